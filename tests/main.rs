@@ -12,30 +12,24 @@
 
 mod apply;
 mod cli;
-mod config;
-mod custody;
 mod docs;
-mod document;
-mod files;
 mod fuzz;
 mod gate;
-mod git;
-mod intake;
 mod layering;
 mod writers;
 mod layouts;
-mod manifest;
 mod module_inputs;
 mod observe;
 mod plan;
 mod plans;
 mod policy;
 mod releases;
-mod review;
 mod test_targets;
-mod trust;
 mod whole_way;
 mod workflow;
+
+/// The top of the repository, which has the fixtures.
+const REPOSITORY: &str = env!("CARGO_MANIFEST_DIR");
 
 /// The helpers that start no server.
 #[allow(dead_code, reason = "shared with system.rs")]
@@ -43,6 +37,7 @@ mod support {
     pub(crate) mod apply;
     pub(crate) mod crash;
     pub(crate) mod git;
+    pub(crate) mod keys;
     pub(crate) mod project;
     pub(crate) mod proposal;
     pub(crate) mod secret;

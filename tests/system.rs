@@ -34,7 +34,10 @@ mod stacks;
 mod support;
 mod web;
 
-// The other files of the following folders belong to `cargo test`.
+/// The top of the repository, which has the fixtures.
+const REPOSITORY: &str = env!("CARGO_MANIFEST_DIR");
+
+// The other files of the following folders belong to `cargo test`, here or in a crate.
 
 mod apply {
     mod kubernetes;
@@ -63,6 +66,7 @@ mod intake {
 }
 
 mod manifest {
+    #[path = "../../crates/plan/tests/manifest/any_value.rs"]
     mod any_value;
     mod as_kubectl;
     mod as_pyyaml;
@@ -74,7 +78,8 @@ mod observe {
     use crate::support::trust::label;
 }
 
-#[allow(dead_code, reason = "shared with main.rs")]
+#[path = "../crates/plan/tests/plan"]
+#[allow(dead_code, reason = "shared with the tests of `countersign-plan`")]
 mod plan {
     pub(crate) mod stack {
         pub(crate) mod harness;

@@ -2,22 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::layering::sources;
+
 /// Folders with Rust files that are no modules of a test target.
 const NO_MODULES: [&str; 2] = ["tests/.installer", "tests/misuse/cases"];
-
-/// The Rust files in a folder and below it.
-fn rust_files(folder: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for entry in std::fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            files.extend(rust_files(&path));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            files.push(path);
-        }
-    }
-    files
-}
 
 /// Adds a file and those of its modules, which are in `folder`.
 fn add_file(file: &Path, folder: &Path, compiled: &mut Vec<PathBuf>) {
@@ -47,17 +35,24 @@ fn add_modules(items: &[syn::Item], folder: &Path, compiled: &mut Vec<PathBuf>) 
 #[test]
 fn every_file_of_tests_belongs_to_one_target() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let tests = root.join("tests");
-    let mut compiled = Vec::new();
-    for target in ["main.rs", "system.rs"] {
-        add_file(&tests.join(target), &tests, &mut compiled);
+    let mut files = Vec::new();
+    for folder in ["tests", "crates"] {
+        sources(&root.join(folder), &mut files);
     }
-    for file in rust_files(&tests) {
-        if NO_MODULES.iter().any(|folder| file.starts_with(root.join(folder))) {
-            continue;
+    files.retain(|file| {
+        let file = file.strip_prefix(root).unwrap();
+        let is_source = file.iter().any(|folder| folder == "src");
+        !is_source && !NO_MODULES.iter().any(|folder| file.starts_with(folder))
+    });
+    let mut compiled = Vec::new();
+    for file in &files {
+        if file.ends_with("tests/main.rs") || file.ends_with("tests/system.rs") {
+            add_file(file, file.parent().unwrap(), &mut compiled);
         }
+    }
+    for file in files {
         let targets = compiled.iter().filter(|other| **other == file).count();
-        assert!(targets > 0, "{} is in neither main.rs nor system.rs", file.display());
+        assert!(targets > 0, "{} is listed in no main.rs or system.rs", file.display());
         let text = std::fs::read_to_string(&file).unwrap();
         let has_tests = text.lines().any(|line| line.trim() == "#[test]");
         assert!(targets == 1 || !has_tests, "the tests of {} run twice", file.display());

@@ -95,3 +95,26 @@ fn progress_is_shown_only_for_slow_work() {
     let short = shop.run(&["schema", "config"]).exits(0);
     assert_eq!(short.warnings(), "");
 }
+
+#[test]
+fn an_image_update_takes_at_most_fifteen_lines() {
+    let shop = Shop::new();
+    for image in [
+        "registry.example/shop/web:2.0.0".to_owned(),
+        format!("registry.example/shop/web:2.0.0@sha256:{}", "9d2c41f7".repeat(8)),
+    ] {
+        let web = shop.text("shop/manifests/shop/web.yaml");
+        shop.write("web.yaml", web.replace("registry.example/shop/web:1.4.2", &image));
+        let run = shop
+            .run(&["plan", "-f", "../web.yaml", "--name", "image", "--requested-by", "alice"])
+            .exits(0);
+        let lines: Vec<&str> = run.stdout.lines().collect();
+        assert!(lines.len() <= 15, "{}", run.stdout);
+        assert_eq!(
+            lines[1],
+            "DISRUPTIVE: Changes image of Deployment shop/web: restarts its pods."
+        );
+        assert_eq!(lines[2], "Requested by alice. Approvals: 0 of 1. Missing: 1 approver (alice).");
+        assert_eq!(run.stdout.matches("web:2.0.0").count(), 1, "{}", run.stdout);
+    }
+}

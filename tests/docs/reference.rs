@@ -125,7 +125,9 @@ fn one_table_has_every_flag() {
 #[test]
 fn the_files_and_tests_that_auditors_are_sent_to_exist() {
     let mut files = Vec::new();
-    crate::layering::sources(&root().join("tests"), &mut files);
+    for folder in ["tests", "crates"] {
+        crate::layering::sources(&root().join(folder), &mut files);
+    }
     let tests: String = files.iter().map(|file| std::fs::read_to_string(file).unwrap()).collect();
     for code in (page("auditing.md") + &page("architecture.md")).split('`').skip(1).step_by(2) {
         if ["src/", "crates/", "tests/", "fixtures/"].iter().any(|start| code.starts_with(start)) {

@@ -12,4 +12,5 @@ mod live;
 mod planner;
 mod race;
 mod resume;
+mod security_key;
 mod trust;

@@ -1,12 +1,20 @@
-//! Tests of `plan`.
+//! Plans that are made from a target. The other tests of plans are in `crates/plan`.
 
 mod related_objects;
-mod diff;
 mod files;
 mod folder;
 mod golden;
-mod impact;
 mod make;
-mod older_rules;
-pub(crate) mod stack;
-mod wanted;
+mod stack_secrets;
+
+#[path = "../../crates/plan/tests/plan/impact"]
+#[allow(dead_code, reason = "shared with the tests of `countersign-plan`")]
+pub(crate) mod impact {
+    pub(crate) mod harness;
+}
+
+#[path = "../../crates/plan/tests/plan/stack"]
+#[allow(dead_code, reason = "shared with the tests of `countersign-plan`")]
+pub(crate) mod stack {
+    pub(crate) mod harness;
+}

@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use countersign::git::{GitEnvironment, Remote, Repository};
+use countersign_project::git::{GitEnvironment, Remote, Repository};
 
 /// An environment without user or system Git configuration.
 pub(crate) fn environment(home: &Path) -> Vec<(OsString, OsString)> {
@@ -25,7 +25,7 @@ pub(crate) fn git_environment(home: &Path) -> GitEnvironment {
         environment: environment(home),
         timeout: Duration::from_secs(60),
         interrupted: Arc::new(|| false),
-        clock: Arc::new(countersign::clock::now),
+        clock: Arc::new(countersign_project::clock::now),
     }
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod git_http;
 pub(crate) mod http;
 pub(crate) mod crash;
 pub(crate) mod tcp_server;
+pub(crate) mod keys;
 pub(crate) mod kubelet;
 pub(crate) mod localstack;
 pub(crate) mod programs;

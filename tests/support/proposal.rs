@@ -1,8 +1,8 @@
 //! Parses proposals for tests.
 
-use countersign::config::Limits;
-use countersign::intake::{Defaults, Source, read};
+use countersign_assist::intake::{Defaults, Source, read};
 use countersign_core::document::proposal::Proposal;
+use countersign_project::config::Limits;
 
 use super::trust::label;
 

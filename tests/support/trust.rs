@@ -3,17 +3,13 @@
 use std::path::Path;
 use std::process::Command;
 
-use countersign::custody::key_file::SecretKey;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::{RootError, TrustRoot};
 use countersign_core::trust::sign::Sign as _;
 use serde_json::{Value, json};
 
-/// The key whose seed is this byte repeated 32 times.
-pub(crate) fn secret(seed: u8) -> SecretKey {
-    SecretKey::from_seed(&[seed; 32]).unwrap()
-}
+pub(crate) use super::keys::secret;
 
 /// The public half of [`secret`].
 pub(crate) fn public(seed: u8) -> PublicKey {

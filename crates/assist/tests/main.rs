@@ -1,0 +1,23 @@
+//! The tests of `countersign-assist`.
+#![allow(missing_docs, reason = "a test's name is its documentation")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    clippy::wildcard_enum_match_arm,
+    reason = "a test stops at the first surprise"
+)]
+
+mod intake;
+
+#[path = "../../../tests/support"]
+#[allow(dead_code, reason = "shared with the tests of the program")]
+mod support {
+    pub(crate) mod keys;
+    pub(crate) mod proposal;
+    pub(crate) mod trust;
+}
+
+/// The top of the repository, which has the fixtures.
+const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");

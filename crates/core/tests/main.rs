@@ -1,0 +1,24 @@
+//! The tests of `countersign-core`.
+#![allow(missing_docs, reason = "a test's name is its documentation")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    clippy::wildcard_enum_match_arm,
+    reason = "a test stops at the first surprise"
+)]
+
+mod document;
+mod keys;
+mod trust;
+
+#[path = "../../../tests/support"]
+#[allow(dead_code, reason = "shared with the tests of the program")]
+mod support {
+    pub(crate) use crate::keys;
+    pub(crate) mod trust;
+}
+
+/// The top of the repository, which has the fixtures.
+const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");

@@ -1,0 +1,8 @@
+//! Tests of `manifest`.
+
+mod any_text;
+mod any_value;
+mod identity;
+mod read;
+mod scalars;
+mod secret_values;

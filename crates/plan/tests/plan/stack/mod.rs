@@ -1,0 +1,11 @@
+//! Stack plans: class, flags and blast radius for the numbered reference cases, and inconsistent
+//! documents.
+
+mod cases;
+mod code;
+mod exports;
+mod guards;
+mod forged_plans;
+mod older;
+pub(crate) mod harness;
+mod types;

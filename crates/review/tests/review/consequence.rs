@@ -1,0 +1,114 @@
+//! The sentence that a review begins with.
+
+use countersign_core::document::plan::PlanDocument;
+use countersign_review::{self as review, Detail, Page, Style};
+use pulldown_cmark::{Event, Options, Parser, Tag};
+use serde_json::{Value, json};
+
+use super::plans::{change, directory, edge, judgements, page};
+
+fn summary(changes: &[Value], says: &[&str], edges: &[(&str, &str)]) -> String {
+    let mut plan = directory("x", changes, &[]);
+    plan["effect"]["facts"]["edges"] =
+        edges.iter().map(|(from, to)| edge(from, to, "claim")).collect();
+    plan["effect"]["impact"]["dependents"] = edges.iter().map(|(from, _)| json!(from)).collect();
+    let plan: PlanDocument = serde_json::from_value(plan).unwrap();
+    let assessments = judgements(&plan, says);
+    let review = review::json(&Page { assessments: &assessments, ..page(&plan) });
+    review["summary"].as_str().unwrap().to_owned()
+}
+
+fn update(id: &str, class: &str, before: Value, after: Value) -> Value {
+    change(id, json!(["update"]), class, before, after)
+}
+
+fn delete(id: &str, class: &str) -> Value {
+    change(id, json!(["delete"]), class, json!({"a": 1}), json!(null))
+}
+
+#[test]
+fn the_sentence_names_the_worst_change_its_effect_and_who_suffers() {
+    let (claim, web) = ("/PersistentVolumeClaim/shop/data", "apps/Deployment/shop/web");
+    let users = ["apps/Deployment/shop/a", "apps/Deployment/shop/b", "apps/Deployment/shop/c"]
+        .map(|user| (user, claim));
+    let image = update(web, "disruptive", json!({"image": "a"}), json!({"image": "b"}));
+    assert_eq!(
+        summary(
+            &[image.clone(), delete(claim, "data-loss")],
+            &["restarts its pods", "its bytes go"],
+            &users
+        ),
+        "Deletes PersistentVolumeClaim shop/data: its bytes go; Deployment shop/a and 2 others lose it; 1 other change."
+    );
+    let stops =
+        update(web, "outage", json!({"spec": {"replicas": 3}}), json!({"spec": {"replicas": 0}}));
+    assert_eq!(
+        summary(&[stops], &["all its pods stop"], &[]),
+        "Sets replicas of Deployment shop/web to 0: all its pods stop."
+    );
+    let services = ["a", "b", "c"].map(|name| delete(&format!("/Service/shop/{name}"), "outage"));
+    assert_eq!(
+        summary(&services, &["goes"; 3], &[]),
+        "Deletes Service shop/a and 2 more Services: goes."
+    );
+    assert_eq!(summary(&[], &[], &[]), "Changes no object.");
+
+    // A serious flag is worse than a restart, and says what it means if no rule does.
+    let mut binding = change(
+        "rbac.authorization.k8s.io/ClusterRoleBinding//ci",
+        json!(["create"]),
+        "additive",
+        json!(null),
+        json!({"a": 1}),
+    );
+    binding["flags"] = json!(["escalation", "privilege"]);
+    assert_eq!(
+        summary(&[image, binding], &["restarts its pods", ""], &[]),
+        "Creates ClusterRoleBinding ci: authority that suffices to take over; 1 other change."
+    );
+}
+
+#[test]
+fn a_dangerous_change_below_the_first_screen_is_told_at_the_top() {
+    let wide =
+        |value: u32| -> Value { (0..40).map(|n| (format!("field-{n}"), json!(value))).collect() };
+    let mut open = update(
+        "/Service/shop/db",
+        "mutating",
+        json!({"type": "ClusterIP"}),
+        json!({"type": "LoadBalancer"}),
+    );
+    open["flags"] = json!(["exposure"]);
+    for (first, count) in [
+        (update("/ConfigMap/shop/a", "outage", wide(1), wide(2)), 1),
+        (delete("/ConfigMap/shop/a", "outage"), 0),
+    ] {
+        let plan: PlanDocument =
+            serde_json::from_value(directory("x", &[first, open.clone()], &[])).unwrap();
+        let assessments = judgements(&plan, &["stops", "is reached from outside"]);
+        let text =
+            review::terminal(&Page { assessments: &assessments, ..page(&plan) }, Style::default())
+                .text;
+        let screen = text.lines().take(24).collect::<Vec<_>>().join("\n");
+        assert_eq!(screen.matches("is reached from outside").count(), 1, "{text}");
+        assert_eq!(
+            screen.matches("EXPOSURE: Changes type of Service shop/db").count(),
+            count,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn the_words_of_a_risk_rule_are_no_markup() {
+    let plan: PlanDocument =
+        serde_json::from_value(directory("x", &[delete("/Service/shop/a", "outage")], &[]))
+            .unwrap();
+    let assessments = judgements(&plan, &["[safe](https://e.example) <img src=x> @root"]);
+    let text =
+        super::markdown(&[Page { assessments: &assessments, ..page(&plan) }], Detail::Folded);
+    assert!(text.contains("@root"), "{text}");
+    for event in Parser::new_ext(&text, Options::all()) {
+        assert!(!matches!(event, Event::InlineHtml(_) | Event::Start(Tag::Link { .. })), "{text}");
+    }
+}

@@ -1,0 +1,21 @@
+//! Tests of `review`.
+
+mod consequence;
+mod hostile;
+mod html;
+mod large;
+mod long_lines;
+mod sanitize;
+mod page;
+mod plans;
+mod shared;
+mod stacks;
+mod structure;
+mod ways;
+
+use countersign_project::custody::masked::Masker;
+use countersign_review::{self as review, Detail, Page};
+
+fn markdown(pages: &[Page<'_>], detail: Detail) -> String {
+    review::markdown(pages, detail, &Masker::with_secrets([])).to_string()
+}
