@@ -26,6 +26,10 @@ terraform {
 provider \"shelf\" {}
 ";
 
+/// Half of a small run goes into certificates for the socket between the program and its providers.
+/// Countersign passes no such variable on, so a script sets it.
+const NO_PLUGIN_TLS: &str = "TF_DISABLE_PLUGIN_TLS";
+
 /// Where tests/install put things.
 struct Installed {
     tofu: PathBuf,
@@ -84,7 +88,8 @@ impl World {
         shop.write("alice/.terraformrc", settings(&INSTALLED.mirror));
         let bin = shop.path("bin");
         std::fs::create_dir(&bin).unwrap();
-        std::os::unix::fs::symlink(&INSTALLED.tofu, bin.join("tofu")).unwrap();
+        let quick = format!("{NO_PLUGIN_TLS}=1 exec '{}' \"$@\"", INSTALLED.tofu.display());
+        write_script(&bin.join("tofu"), &quick);
         let path = std::env::var("PATH").unwrap();
         shop.exports("PATH", &format!("{}:{path}", bin.display()));
         shop.exports("SHELF_ROOT", shop.path("shelf").to_str().unwrap());
@@ -109,7 +114,8 @@ impl World {
         // The provider starts many times, and spends much of each start on garbage collection.
         let tofu = world.shop.path("bin/tofu");
         std::fs::remove_file(&tofu).unwrap();
-        write_script(&tofu, &format!("GOGC=800 exec '{}' \"$@\"", INSTALLED.tofu.display()));
+        let program = INSTALLED.tofu.display();
+        write_script(&tofu, &format!("GOGC=800 {NO_PLUGIN_TLS}=1 exec '{program}' \"$@\""));
         for (name, value) in [
             ("AWS_ENDPOINT_URL", localstack::address()),
             ("AWS_ACCESS_KEY_ID", localstack::ACCOUNT),
@@ -140,7 +146,7 @@ impl World {
         command.args(arguments).current_dir(self.shop.path("shop").join(folder));
         command.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
         command.env("HOME", self.shop.path("alice")).env("SHELF_ROOT", self.shop.path("shelf"));
-        command.env("CHECKPOINT_DISABLE", "1");
+        command.env("CHECKPOINT_DISABLE", "1").env(NO_PLUGIN_TLS, "1");
         command.envs(
             self.shop
                 .exported()
