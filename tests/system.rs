@@ -20,6 +20,7 @@ mod ledger;
 mod mcp;
 mod misuse;
 mod opentofu;
+mod packages;
 mod packaging;
 mod pipelines;
 mod readme;

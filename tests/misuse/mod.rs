@@ -4,46 +4,26 @@
 //! The cases are compiled against the libraries that this test is linked with. `trybuild` would build
 //! every dependency a second time.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
-use serde_json::Value;
-
-use crate::support::trust::run;
+use crate::support::cargo::{self, Library};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
-/// Asks Cargo for the files of this project's libraries and of `serde`, by the name of the crate.
-fn libraries() -> BTreeMap<String, PathBuf> {
-    let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["test", "--frozen", "--no-run", "--test=system", "--message-format=json"]);
-    // Cargo sets these for a test. Build scripts that watch them would run again.
-    for (name, _) in std::env::vars() {
-        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
-            cargo.env_remove(name);
-        }
-    }
-    let mut libraries = BTreeMap::new();
-    for line in run(cargo.current_dir(ROOT)).lines() {
-        let artifact: Value = serde_json::from_str(line).unwrap();
-        let Some(name) = artifact["target"]["name"].as_str() else { continue };
-        let Some(file) = artifact["filenames"][0].as_str() else { continue };
-        if file.ends_with(".rlib") && (name.starts_with("countersign") || name == "serde") {
-            libraries.insert(name.to_owned(), PathBuf::from(file));
-        }
-    }
-    libraries
+/// Macros have a build of `serde` of their own, without the features that this project asks for.
+fn is_linked_serde(library: &Library) -> bool {
+    library.name == "serde" && library.features.iter().any(|feature| feature == "rc")
 }
 
 /// What the compiler says of a file that it must refuse.
-fn compiler_errors(case: &Path, libraries: &BTreeMap<String, PathBuf>) -> String {
+fn compiler_errors(case: &Path, libraries: &[Library]) -> String {
     let scratch = tempfile::tempdir().unwrap();
     let mut rustc = Command::new(std::env::var_os("RUSTC").unwrap_or("rustc".into()));
     rustc.args(["--edition=2024", "--emit=metadata", "--error-format=short", "--allow=warnings"]);
     rustc.arg("--out-dir").arg(scratch.path());
-    rustc.arg(format!("-Ldependency={}", libraries["serde"].parent().unwrap().display()));
-    for (name, file) in libraries {
+    for Library { name, file, .. } in libraries {
+        rustc.arg(format!("-Ldependency={}", file.parent().unwrap().display()));
         rustc.arg(format!("--extern={name}={}", file.display()));
     }
     let output = rustc.arg(case.strip_prefix(ROOT).unwrap()).current_dir(ROOT).output().unwrap();
@@ -53,7 +33,8 @@ fn compiler_errors(case: &Path, libraries: &BTreeMap<String, PathBuf>) -> String
 
 #[test]
 fn permissions_and_masked_text_cannot_be_forged_copied_or_stored() {
-    let libraries = libraries();
+    let mut libraries = cargo::libraries();
+    libraries.retain(|library| library.is_own() || is_linked_serde(library));
     for entry in std::fs::read_dir(Path::new(ROOT).join("tests/misuse/cases")).unwrap() {
         let case = entry.unwrap().path();
         let name = case.file_stem().unwrap().to_str().unwrap();

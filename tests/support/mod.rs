@@ -2,6 +2,7 @@
 
 pub(crate) mod apply;
 pub(crate) mod canary;
+pub(crate) mod cargo;
 pub(crate) mod cluster;
 pub(crate) mod git;
 pub(crate) mod git_http;

@@ -12,4 +12,9 @@ fn store(authorized: Authorized, spent: Spent) {
     spent.store();
 }
 
+// What can be stored gives no error.
+fn store_digest(digest: countersign_core::document::ids::Digest) {
+    digest.store();
+}
+
 fn main() {}

@@ -15,7 +15,7 @@ macro_rules! rules {
     ($name:literal: $($scope:literal),+) => {
         BuiltinFile {
             scope: &[$($scope),+],
-            text: include_str!(concat!("../../../../risk/", $name, ".risk.toml")),
+            text: include_str!(concat!("../../risk/", $name, ".risk.toml")),
             parsed: OnceLock::new(),
         }
     };
