@@ -101,6 +101,7 @@ impl History {
             target,
             planner: label("planner"),
             requested_by: Some(label("carol")),
+            sources: Vec::new(),
         };
         let proposal = edit_proposal(names, std::slice::from_ref(&edit), Consent::Refused)
             .expect("a proposal");

@@ -7,14 +7,24 @@ use countersign_core::document::exit_code::Code;
 use serde_json::json;
 
 use super::session::Session;
-use crate::request::{CoveredFile, PathState, is_plan_record};
+use crate::gate::request::{CoveredFile, PathState, RequestCheck};
+use crate::request::is_plan_record;
 use crate::review;
 use crate::review::Untrusted;
 use crate::workflow::WorkflowError;
 use crate::workflow::request_check::{PullRequestCheck, check_request};
 
 /// The notice for a project that lets rules change without approval.
-pub(super) const UNGUARDED_RULES: &str = "This request changes the rules, and nobody has to approve that. To require the previous quorum, put `approve-rule-changes = true` at the top of countersign.toml.";
+const UNGUARDED_RULES: &str = "This request changes the rules, and nobody has to approve that. To require the previous quorum, put `approve-rule-changes = true` at the top of countersign.toml.";
+
+/// The notice for a project that lets our builds decide whether anybody signs.
+const UNSIGNED_SOURCES: &str = "Some files pass without a signature, only because no effect of theirs is known. To have every change signed, set `sign-sources = true`: `countersign doctor` prints the lines to add.";
+
+/// What passes only because the project lacks a setting that `init` writes.
+pub(super) fn notices(checked: &RequestCheck) -> impl Iterator<Item = &'static str> {
+    let rules = checked.unguarded_rules.then_some(UNGUARDED_RULES);
+    rules.into_iter().chain(checked.unsigned_sources.then_some(UNSIGNED_SOURCES))
+}
 
 pub(super) fn run(report_only: bool, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let checked = check_request(&mut session.workflow())?;
@@ -30,17 +40,16 @@ pub(super) fn report_check(
     report_only: bool,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let fault = checked.error();
-    match &fault {
-        Some(fault) if !report_only => return Err(fault.clone()),
+    match checked.verdict() {
+        Err(fault) if !report_only => return Err(fault),
         _ if session.json() => session.print_json(&to_json(checked)),
-        None => session.print(&format!("The request may be merged.\n{}", render_coverage(checked))),
-        Some(fault) => session.print(&format!(
+        Ok(_mergeable) => {
+            session.print(&format!("The request may be merged.\n{}", render_coverage(checked)))
+        }
+        Err(fault) => session.print(&format!(
             "This check would block the merge if it were required.\n{}{}",
             render_coverage(checked),
-            review::error_entry(
-                &fault.clone().masked(&crate::workflow::masker::for_context(session))
-            )
+            review::error_entry(&fault.masked(&crate::workflow::masker::for_context(session)))
         )),
     }
     Ok(Code::Ok)
@@ -48,18 +57,19 @@ pub(super) fn report_check(
 
 /// Lists the paths that pass, and why.
 fn render_coverage(checked: &PullRequestCheck) -> String {
-    let PullRequestCheck { request, plans, coverage, .. } = checked;
+    let RequestCheck { changes: request, plans, judgement, .. } = &checked.found;
+    let coverage = judgement.coverage();
     let mut text = String::new();
-    if checked.unguarded_rules {
-        text.push_str(&format!("{UNGUARDED_RULES}\n"));
+    for notice in notices(&checked.found) {
+        text.push_str(&format!("{notice}\n"));
     }
     if coverage.covered.is_empty() && coverage.uncovered.is_empty() && plans.is_empty() {
         text.push_str("The request changes no file of a target and brings no plan.\n");
     }
     for CoveredFile { path, plan } in &coverage.covered {
         let path = Untrusted::value(path);
-        let found = plans.iter().find(|one| Some(&one.name) == plan.as_ref());
-        text.push_str(&match (plan, found.and_then(|one| one.examined.as_ref()?.basis())) {
+        let found = plans.iter().find(|one| Some(one.name()) == plan.as_deref());
+        text.push_str(&match (plan, found.and_then(|one| one.checks()?.basis())) {
             (_, Some(Basis::Standing(used))) => {
                 format!("  {path}  under standing approval {}\n", used.name)
             }
@@ -95,22 +105,22 @@ pub(super) fn unplanned_message(name: &str) -> String {
 
 /// The JSON output for a check.
 fn to_json(checked: &PullRequestCheck) -> serde_json::Value {
-    let plans: Vec<_> = checked
-        .plans
+    let RequestCheck { changes, plans, judgement, .. } = &checked.found;
+    let plans: Vec<_> = plans
         .iter()
         .map(|one| {
-            let digest = one.examined.as_ref().map(|examined| examined.plan().digest());
-            let basis = one.examined.as_ref().and_then(|examined| examined.basis());
-            let plan = format!("plans/{}", one.name);
-            json!({"plan": plan, "digest": digest, "basis": basis, "refusals": one.errors})
+            let digest = one.plan().map(|plan| plan.digest());
+            let basis = one.checks().and_then(|checks| checks.basis());
+            let plan = format!("plans/{}", one.name());
+            json!({"plan": plan, "digest": digest, "basis": basis, "refusals": checked.errors_of(one)})
         })
         .collect();
-    let fault = checked.error();
+    let (verdict, coverage) = (checked.verdict(), judgement.coverage());
     json!({
-        "verified": fault.is_none(), "covered": checked.coverage.covered,
-        "uncovered": checked.coverage.uncovered, "rules": checked.request.rules,
-        "unplanned": checked.coverage.unplanned,
-        "outside": checked.coverage.outside(),
-        "paths": checked.coverage.states, "plans": plans, "refusal": fault,
+        "verified": verdict.is_ok(), "covered": coverage.covered,
+        "uncovered": coverage.uncovered, "rules": changes.rules,
+        "unplanned": coverage.unplanned,
+        "outside": coverage.outside(),
+        "paths": coverage.states, "plans": plans, "refusal": verdict.err(),
     })
 }

@@ -100,6 +100,9 @@ pub(super) struct CreateArgs {
     /// A field that may change in any way, with everything below it (repeatable)
     #[arg(long, group = "fields", value_name = "POINTER")]
     field: Vec<Pointer>,
+    /// A downloaded chart whose version may change, by name or address (repeatable)
+    #[arg(long, value_name = "NAME")]
+    chart: Vec<String>,
     /// The highest class of a change; a new image is `disruptive`
     #[arg(long, value_parser = super::approve::parse_class)]
     class: Class,
@@ -220,6 +223,7 @@ fn create(
         environment: args.env.clone(),
         objects: args.object.clone(),
         fields: fields.collect(),
+        charts: args.chart.clone(),
         class: args.class,
         flags: args.flag.iter().copied().collect(),
         expires_at: args.until,

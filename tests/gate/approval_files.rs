@@ -45,6 +45,7 @@ fn a_copy_of_an_approval_is_no_further_approval() {
     let copied = project.attestations().approvals.remove(0);
     project.write_approval_file("copy.intoto.json", &copied.bytes);
     let checks = verify_offline(VerifyInputs {
+        submission: &countersign::gate::Submission::Draft,
         plan: &std::fs::read(project.plan_file("plan.json")).unwrap(),
         attestations: &project.attestations(),
         trusted: &project.trusted(),

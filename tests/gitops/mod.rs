@@ -6,6 +6,7 @@ mod flux;
 mod init;
 pub(crate) mod requests;
 pub(crate) mod servers;
+mod signed_sources;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

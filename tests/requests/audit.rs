@@ -157,7 +157,7 @@ fn built_targets_are_built_unless_a_receipt_vouches_for_them() {
         branch two; echo three > data/motd.txt; cs plan --base main --target infra; approve bob; land
         {DIRECT}echo four > data/motd.txt; direct; echo x > README.md; direct"
     ));
-    let expected = "approved outside uncovered uncovered approved uncovered outside";
+    let expected = "approved uncovered uncovered uncovered approved uncovered outside";
     assert_eq!(
         (office.kinds(""), office.kinds("--rebuild")),
         (expected.to_owned(), expected.to_owned())
@@ -177,7 +177,7 @@ fn a_new_input_of_a_module_is_uncovered_like_an_edited_one() {
     let office = Office::new(MODULE, &[("infra/main.tf", module), ("infra/users/ann", "")], "");
     office.ok(&format!(
         "touch infra/users/bea; cs plan --base main; approve bob; land
-        {DIRECT}touch infra/users/eve; direct; touch infra/other; direct"
+        {DIRECT}touch infra/users/eve; direct; touch infra/other.md; direct"
     ));
     assert_eq!(office.kinds(""), "approved uncovered outside");
 }

@@ -17,6 +17,8 @@ mod planner_owner;
 mod model;
 mod rule_changes;
 mod second_person;
+pub(crate) mod signed_sources;
+mod signed_standing;
 mod standing;
 pub(crate) mod team;
 mod unbuilt;

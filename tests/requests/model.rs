@@ -1,16 +1,35 @@
 //! Random pull requests against an oracle that asks the real tools: if what gets deployed differs
 //! and no valid approval covers it, the check is red. That may be an ordinary, an emergency or a standing
-//! one. Stacks have no files: their plans carry the template.
+//! one. The deployer does more than our builds know. The audit must agree with the check.
+//! Stacks have no files: their plans carry the template.
 
 use super::team::{MODULE, OVERLAY, Team, config_map};
 
-/// Each target, its source folders, and a command that prints what it deploys.
+/// Each target, its source folders, and a command that prints what it deploys. The overlay's deployer
+/// also obeys comments and reads further files, and the chart's turns a condition on.
 const TARGETS: [(&str, &str, &str); 5] = [
     ("manifests", "manifests", "cat manifests/*.yaml | sort"),
-    ("overlay", "overlay base", "kubectl kustomize overlay"),
-    ("chart", "chart", "set -o pipefail; helm template chart chart | sed '/^#/d' | sort"),
+    (
+        "overlay",
+        "overlay base hooks",
+        "kubectl kustomize overlay && { grep -h '#' base/* || true; tail -v overlay/*.env hooks/* 2>/dev/null || true; }",
+    ),
+    (
+        "chart",
+        "chart",
+        "set -o pipefail; helm template chart chart --set live=true | sed '/^#/d' | sort",
+    ),
     ("infra", "infra data", "tofu -chdir=infra plan -no-color -input=false -lock=false"),
     ("cluster", "cluster", "cat cluster/*.yaml | sort"),
+];
+
+/// Edits that no build of ours shows. A bot adds each to an edit that its standing approval covers.
+const SMUGGLED: [(&str, &str); 5] = [
+    ("base/b.yaml", "sed -i s/one/one1/ hooks/sync.sh"),
+    ("base/b.yaml", "sed -i s/one/one1/ overlay/override.env"),
+    ("base/b.yaml", "echo '# one1' >> base/b.yaml"),
+    ("chart/values.yaml", "sed -i s/one/one1/ chart/templates/live.yaml"),
+    ("chart/values.yaml", "sed -i 's/other: old/other: one1/' chart/values.yaml"),
 ];
 
 const MAIN: &str = r#"variable "size" { default = "small" }
@@ -29,6 +48,9 @@ git add -A; git commit -q --amend -m Start; git push -qf origin main";
 /// Signs each plan of the branch alone, as `$who`.
 const EMERGENCY: &str = "save; for plan in plans/*/plan.json; do
 cs approve $plan --emergency --reason down --key ../$who --digest $(sha256sum $plan | cut -c 1-64) --acknowledge $ACKNOWLEDGE || exit; done";
+
+/// Audits the branch as if it had been merged, whatever the check said.
+const AUDIT: &str = "cs audit --branch $(git commit-tree -p main -p HEAD -m Merge HEAD^{tree})";
 
 /// What a target deploys, without what the standing approval lets change. Only ConfigMaps `b` have a value.
 fn beyond_standing(deployed: &str) -> String {
@@ -88,6 +110,8 @@ fn run(seed: u64, broken_base: bool) {
         "namePrefix: one-\nresources: [../base{}]\n",
         if broken_base { ", absent.yaml" } else { "" }
     );
+    let conditional = config_map("live").replace("value: one", "a: one, b: '{{ .Values.other }}'");
+    let conditional = format!("{{{{ if .Values.live }}}}\n{conditional}{{{{ end }}}}\n");
     let files = [
         ("manifests/b.yaml", map.as_str()),
         ("manifests/c.yaml", &config_map("c").replace("value", "other")),
@@ -95,7 +119,7 @@ fn run(seed: u64, broken_base: bool) {
         ("base/kustomization.yaml", "resources: [b.yaml]\n"),
         ("overlay/kustomization.yaml", &overlay),
         ("chart/Chart.yaml", "apiVersion: v2\nname: one\nversion: 1.0.0\n"),
-        ("chart/values.yaml", "value: one\n"),
+        ("chart/values.yaml", "value: one\nother: old\n"),
         ("chart/templates/b.yaml", &map.replace("one", "'{{ .Values.value }}'")),
         ("infra/main.tf", MAIN),
         ("infra/terraform.tfvars", "size = \"one\"\n"),
@@ -103,6 +127,9 @@ fn run(seed: u64, broken_base: bool) {
         ("data/motd.txt", "one\n"),
         ("cluster/b.yaml", &map),
         ("docs/notes.md", "one\n"),
+        ("hooks/sync.sh", "echo one\n"),
+        ("overlay/override.env", "MODE=one\n"),
+        ("chart/templates/live.yaml", &conditional),
     ];
     let team = Team::new(&more, &files);
     team.ok(EXCEPTIONS);
@@ -110,11 +137,16 @@ fn run(seed: u64, broken_base: bool) {
     let base = deployed(&team, &[]);
     let (mut random, mut must_be_red, mut must_be_green) = (Random(seed), 0, 0);
     let (mut by_standing, mut in_emergency) = (0, 0);
-    for (round, (file, _)) in files.iter().cycle().take(2 * files.len() + 7).enumerate() {
-        // The last rounds are a bot's: one edit of a manifest, and no plan.
-        let is_bot = round >= 2 * files.len();
-        let change =
-            if is_bot { format!("sed -i s/one/one1/ {file}; save") } else { random.change(file) };
+    // The last rounds are a bot's, which makes no plan.
+    let by_people = files.iter().cycle().take(2 * files.len()).map(|(file, _)| (*file, None));
+    let routine = files.iter().take(7).map(|(file, _)| (*file, Some("true")));
+    let smuggling = SMUGGLED.iter().map(|(file, more)| (*file, Some(*more)));
+    for (file, by_bot) in by_people.chain(routine).chain(smuggling) {
+        let is_bot = by_bot.is_some();
+        let change = match by_bot {
+            Some(more) => format!("sed -i s/one/one1/ {file}; {more}; save"),
+            None => random.change(file),
+        };
         let mut script = format!("branch one; {change}");
         team.ok(&script);
         let planned = deployed(&team, &base);
@@ -146,7 +178,8 @@ fn run(seed: u64, broken_base: bool) {
             team.run(&format!("save; {path} cs verify --request --trusted ../trusted"));
         let merged = deployed(&team, &planned);
         let has_plan = |target: &str| {
-            team.run(&format!("grep -q '\"target\":\"{target}\"' plans/*/plan.json")).0 == 0
+            let pattern = format!("\"target\":\"({target}|other-files)\"");
+            team.run(&format!("grep -qE '{pattern}' plans/*/plan.json")).0 == 0
         };
         // A module is no manifest, and the cluster cannot be reached.
         let is_standing =
@@ -157,7 +190,14 @@ fn run(seed: u64, broken_base: bool) {
                 && !(is_approved && merged[at].1 == planned[at].1 && has_plan(TARGETS[at].0))
         };
         let story = format!("seed {seed}: {script}; signer {signer:?}; {path}\n{said}");
-        if (0..TARGETS.len()).any(is_uncovered) {
+        // The audit knows a standing approval by its receipt, and nothing is applied here.
+        let must_be_refused = (0..TARGETS.len()).any(is_uncovered);
+        if must_be_refused || (code == 0 && !said.contains("under standing approval")) {
+            let (verdict, rows) = team.run(AUDIT);
+            let expected = if must_be_refused { 11 } else { 0 };
+            assert_eq!(verdict, expected, "the audit disagrees: {story}\n{rows}");
+        }
+        if must_be_refused {
             must_be_red += 1;
             assert_ne!(code, 0, "an unapproved change passes: {story}");
         } else if is_approved && !edits_again && has_programs {

@@ -6,9 +6,9 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-pub(super) const MODULE: &str =
+pub(crate) const MODULE: &str =
     "[environments.prod.targets.infra]\nkind = \"opentofu\"\npath = \"infra\"\n";
-pub(super) const OVERLAY: &str = "[environments.prod.targets.overlay]\nkind = \"directory\"\npath = \"overlay\"\nrender = \"kustomize\"\n";
+pub(crate) const OVERLAY: &str = "[environments.prod.targets.overlay]\nkind = \"directory\"\npath = \"overlay\"\nrender = \"kustomize\"\n";
 
 /// `approve PERSON` signs each plan of the branch, `land` merges the branch and runs `ci merged`.
 const FUNCTIONS: &str = r#"
@@ -28,7 +28,7 @@ land() { merge; cs ci merged --base HEAD^ "$@"; }
 branch() { git clean -qfd; git switch -qC "$1" main; }
 "#;
 
-pub(super) fn config_map(name: &str) -> String {
+pub(crate) fn config_map(name: &str) -> String {
     format!(
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, namespace: shop}}\ndata: {{value: one}}\n"
     )
@@ -51,27 +51,28 @@ impl Team {
             git init -q -b main; git init -q --bare -b main ../remote; git remote add origin ../remote
             cs init --person alice
             for who in bob carol; do cs trust add $who --key ../$who.pub --role approver; done");
+        team.ok("grep -q ^sign-sources countersign.toml || sed -i '1i sign-sources = true\\nnot-deployed = [\"*.md\"]' countersign.toml");
         team.write("countersign.toml", &format!("{}\n{targets}", team.read("countersign.toml")));
         files.iter().for_each(|(path, text)| team.write(path, text));
         team.ok("save; git push -q origin main; branch one");
         team
     }
 
-    pub(super) fn path(&self, path: &str) -> PathBuf {
+    pub(crate) fn path(&self, path: &str) -> PathBuf {
         self.root.path().join("shop").join(path)
     }
 
-    pub(super) fn write(&self, path: &str, text: &str) {
+    pub(crate) fn write(&self, path: &str, text: &str) {
         fs::create_dir_all(self.path(path).parent().unwrap()).unwrap();
         fs::write(self.path(path), text).unwrap();
     }
 
-    pub(super) fn read(&self, path: &str) -> String {
+    pub(crate) fn read(&self, path: &str) -> String {
         fs::read_to_string(self.path(path)).unwrap()
     }
 
     /// Runs a script up to its first failure. `COUNTERSIGN_TEST_RELEASE` names an earlier program.
-    pub(super) fn run(&self, script: &str) -> (i32, String) {
+    pub(crate) fn run(&self, script: &str) -> (i32, String) {
         let release = std::env::var("COUNTERSIGN_TEST_RELEASE").ok();
         let output = Command::new("bash")
             .args(["-ec", &format!("exec 2>&1\n{FUNCTIONS}{script}")])
@@ -110,7 +111,7 @@ impl Team {
     }
 
     #[track_caller]
-    pub(super) fn json(&self, command: &str) -> Value {
+    pub(crate) fn json(&self, command: &str) -> Value {
         serde_json::from_str(&self.ok(&format!("{command} -o json 2>/dev/null"))).unwrap()
     }
 }

@@ -1,11 +1,9 @@
 //! The trusted side, read once from one folder: configuration, trust root and policies. Never from
 //! the plan's folder.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
-use countersign_core::document::basis::Merge;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{RootError, TrustRoot};
@@ -56,39 +54,6 @@ pub struct Trusted {
     pub bundle: Bundle,
     /// The standing approvals, unverified.
     pub standing: Vec<StandingFolder>,
-    /// The merge from which this program made the plan being checked. Only such a plan can have a
-    /// standing approval, and it can have no other.
-    pub merge: Option<Merge>,
-    /// The author of the pull request being checked, if any.
-    pub author: Option<Author>,
-    /// The people who made the edits of the plan being checked; `None` outside a pull request.
-    pub editors: Option<BTreeSet<Label>>,
-    /// How the plan being checked gets to its target.
-    pub route: Route,
-    /// People whose private key this process can read without a passphrase, with the key's path.
-    /// Their approvals do not count.
-    pub exposed: BTreeMap<Label, PathBuf>,
-}
-
-/// The author of a pull request, who is treated as a requester of its plans.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Author {
-    /// A person in the trust root.
-    Person(Label),
-    /// A login that is not mapped to a person.
-    Login(String),
-}
-
-/// How a plan gets to its target.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Route {
-    /// Through a pull request, whose check knows the author.
-    #[default]
-    Request,
-    /// Through a pull request, and this check is not told the author.
-    UnnamedAuthor,
-    /// By `apply`, where no forge vouches for anything.
-    Direct,
 }
 
 impl Trusted {
@@ -110,24 +75,8 @@ impl Trusted {
             });
         }
         let bundle = load_bundle(config.policy.builtin, &bundles).map_err(Box::new)?;
-        Ok(Self {
-            standing: StandingFolder::read_all(&folder),
-            merge: None,
-            folder: Arc::new(folder),
-            editors: None,
-            config,
-            root,
-            bundle,
-            author: None,
-            route: Route::default(),
-            exposed: BTreeMap::new(),
-        })
-    }
-
-    /// These rules, for a plan that this program has made from a merge.
-    #[must_use]
-    pub fn for_merge(self, merge: Merge) -> Self {
-        Self { merge: Some(merge), ..self }
+        let standing = StandingFolder::read_all(&folder);
+        Ok(Self { folder: Arc::new(folder), config, root, bundle, standing })
     }
 
     /// Maps a login to a person, through the configuration or an identical name in the trust root.

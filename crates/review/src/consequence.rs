@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::edited_file;
 use countersign_core::document::effect::Class;
 use countersign_core::document::ids::ResourceId;
+use countersign_core::document::plan::PlanDocument;
 
 use super::change::ChangeItem;
 use super::field_change::FieldView;
@@ -35,11 +36,14 @@ pub struct Consequence {
 }
 
 /// The worst consequence, and how many changes there are beside it.
-pub(super) fn lead(items: &[ChangeItem]) -> Consequence {
+pub(super) fn lead(plan: &PlanDocument, items: &[ChangeItem]) -> Consequence {
     let changes = items.iter().filter(|item| item.has_effect()).count();
     let Some(mut lead) = all(items).next() else {
-        let line = vec![Span::text("Changes no object.")];
-        let word = labels::class(Class::None).to_owned();
+        let (word, line) = match plan.proposal.sources.as_slice() {
+            [] => (labels::class(Class::None), vec![Span::text("Changes no object.")]),
+            [first, others @ ..] => ("EDIT", edits_without_known_effect(&first.path, others.len())),
+        };
+        let word = word.to_owned();
         return Consequence {
             word,
             class: Class::None,
@@ -55,6 +59,16 @@ pub(super) fn lead(items: &[ChangeItem]) -> Consequence {
             .insert(end, Span::text(format!("; {}", labels::count(more as u64, "other change"))));
     }
     lead
+}
+
+/// A build that shows no change does not prove that there is none, so this does not claim it.
+fn edits_without_known_effect(first: &str, others: usize) -> Line {
+    let mut line = vec![Span::text("Edits "), Span::name(first)];
+    if others > 0 {
+        line.push(Span::text(format!(" and {}", labels::count(others as u64, "other file"))));
+    }
+    line.push(Span::text(": no effect on an object is known, so read the diff."));
+    line
 }
 
 /// One consequence for each set of changes that do the same, the worst first.

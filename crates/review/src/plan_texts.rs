@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use countersign_core::document::edited_file;
 use countersign_core::document::effect::{Change, Effect, FileChange};
 use countersign_core::document::operation::ResourceRef;
+use countersign_core::document::plan::PlanDocument;
+use countersign_core::document::source_edit::SourceEdit;
 use countersign_plan::check;
 use countersign_plan::diff::Side;
 use countersign_plan::manifest::kustomization::split;
@@ -15,7 +17,7 @@ use serde_json::Value;
 use super::masking::PageMasker;
 use super::span::Span;
 use super::text_diff::{self, DiffLine, DiffSet, FileDiff, MAX_DIFFS};
-use super::{Detail, change, field_change};
+use super::{Detail, change, field_change, source_diffs};
 
 /// On a folded page, further files are only counted.
 const MAX_EXAMINED_FILES: usize = 500;
@@ -34,6 +36,7 @@ struct FileAccount {
 /// The texts of a plan.
 pub(super) struct PlanTexts<'p> {
     effect: &'p Effect,
+    sources: &'p [SourceEdit],
     detail: Detail,
     masker: Option<&'p PageMasker>,
     files: Vec<(&'p FileChange, FileAccount)>,
@@ -42,9 +45,17 @@ pub(super) struct PlanTexts<'p> {
 }
 
 impl<'p> PlanTexts<'p> {
-    pub(super) fn new(effect: &'p Effect, detail: Detail, masker: Option<&'p PageMasker>) -> Self {
+    pub(super) fn new(
+        plan: &'p PlanDocument,
+        detail: Detail,
+        masker: Option<&'p PageMasker>,
+    ) -> Self {
         let most = detail.limit(MAX_EXAMINED_FILES);
-        Self { masker, ..Self::examine(effect, detail, most) }
+        Self {
+            masker,
+            sources: &plan.proposal.sources,
+            ..Self::examine(&plan.effect, detail, most)
+        }
     }
 
     /// Texts in full that show objects as such, without the time it takes to find their files.
@@ -79,7 +90,7 @@ impl<'p> PlanTexts<'p> {
                 account.is_explained = own_files.entry(*only).or_insert(*file).path == file.path;
             }
         }
-        Self { effect, detail, masker: None, files, own_files }
+        Self { effect, sources: &[], detail, masker: None, files, own_files }
     }
 
     /// The diffs of changes, the most dangerous first, and then [`Self::of_files`].
@@ -137,12 +148,15 @@ impl<'p> PlanTexts<'p> {
         (!diff.lines.is_empty()).then_some(FileDiff { of: Some(index), ..diff })
     }
 
-    /// What files have beyond the diffs of changes.
+    /// The edits of sources, and what files have beyond the diffs of changes.
     pub(super) fn of_files(&self) -> DiffSet {
         let mut set = DiffSet::default();
         if !self.is_built() {
             set.more = self.effect.files().len() - self.files.len();
         }
+        let sources = self.sources.iter().take(self.detail.limit(MAX_DIFFS));
+        set.files.extend(sources.map(|edit| source_diffs::diff(edit, self.detail, self.masker)));
+        set.more += self.sources.len() - set.files.len();
         for (file, FileAccount { changes, is_explained, comments_differ }) in &self.files {
             let objects =
                 changes.iter().filter_map(|at| Some((*at, self.effect.changes.get(*at)?)));

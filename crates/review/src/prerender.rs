@@ -34,9 +34,8 @@ pub struct Prerendered<'p> {
 impl<'p> Prerendered<'p> {
     /// Precomputes the data for `plan`. Skips the diffs if `detail` is `None`.
     pub fn new(plan: &'p PlanDocument, detail: Option<Detail>) -> Self {
-        let texts = detail
-            .map(|detail| PlanTexts::new(&plan.effect, detail, None).all())
-            .unwrap_or_default();
+        let texts =
+            detail.map(|detail| PlanTexts::new(plan, detail, None).all()).unwrap_or_default();
         Self {
             plan,
             detail,
@@ -56,7 +55,7 @@ impl<'p> Prerendered<'p> {
             detail: Some(detail),
             fields: changes.map(|one| masker.fields(one)).collect(),
             losses: lost_comments::count_lost(plan.effect.files()),
-            diffs: Arc::new(PlanTexts::new(&plan.effect, detail, Some(&masker)).all()),
+            diffs: Arc::new(PlanTexts::new(plan, detail, Some(&masker)).all()),
             masker: Some(Arc::new(masker)),
         }
     }

@@ -211,7 +211,7 @@ impl Page<'_> {
         let masker = self.prerendered().and_then(|drawn| drawn.masker.as_deref());
         let diffs = match self.prerendered().filter(|drawn| drawn.detail == Some(detail)) {
             Some(drawn) => Arc::clone(&drawn.diffs),
-            None => Arc::new(PlanTexts::new(&self.plan.effect, detail, masker).all()),
+            None => Arc::new(PlanTexts::new(self.plan, detail, masker).all()),
         };
         self.content_with(diffs, detail)
     }
@@ -228,7 +228,7 @@ impl Page<'_> {
         remarks.extend(super::tracking::lines(self.plan));
         remarks.extend(readiness::lines(self.plan));
         let mut content = PageContent {
-            lead: consequence::lead(&[]),
+            lead: consequence::lead(self.plan, &[]),
             people: vec![attribution_line(proposal)],
             overview: overview::lines(self.plan, &changes, self.verdict),
             brief,
@@ -244,7 +244,7 @@ impl Page<'_> {
             masker.content(&mut content);
         }
         // These quote what is masked by now.
-        content.lead = consequence::lead(&content.changes);
+        content.lead = consequence::lead(self.plan, &content.changes);
         content.people.extend(content.brief.status_lines.iter().cloned());
         content
     }

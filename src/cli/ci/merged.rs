@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::plan::PlanDocument;
-use countersign_core::document::statement::Outcome;
 
 use super::ordered::ApplyQueue;
 use super::{CiContext, MergedArgs};
@@ -15,11 +14,11 @@ use crate::cli::apply;
 use crate::cli::session::Session;
 use crate::config::Config;
 use crate::gate::OfflineChecks;
-use crate::request::{CompareWith, PathState, editors};
+use crate::gate::request::{ExaminedPlan, PathState, RequestCheck, Stage};
 use crate::review::shell_quote;
 use crate::targets::directory::preview::drifted_files;
 use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::request_check::{PullRequestPlan, check, check_plan};
+use crate::workflow::request_check::{PullRequestCheck, check, examine_signed_again};
 use crate::workflow::{ApplyRequest, PlanOrigin, WorkflowError, checkout, rule_history, unapplied};
 
 /// How long an apply waits for the lock, and the delay between attempts.
@@ -45,45 +44,46 @@ fn check_and_apply(
     let CiContext { tree, base, trusted, .. } = step;
     let since = args.rules_since.as_deref().map(|name| tree.base(Some(name))).transpose()?;
     rule_history::ensure_approved(tree, base, since.as_ref(), &session.workflow())?;
-    let mut checked =
-        check(trusted, (tree, base, CompareWith::Checkout), &[], &mut session.workflow())?;
-    let mut refusal = checked.error();
-    let is_uncovered = |path| checked.coverage.states.get(path) == Some(&PathState::Uncovered);
-    if let Some(refusal) = refusal.take_if(|_| checked.request.rules.iter().any(is_uncovered)) {
+    let checked = check(step.inputs(Stage::Merged), &mut session.workflow())?;
+    let mut refusal = checked.verdict().err();
+    let (changes, coverage) = (&checked.found.changes, checked.found.judgement.coverage());
+    let is_uncovered = |path| coverage.states.get(path) == Some(&PathState::Uncovered);
+    if let Some(refusal) = refusal.take_if(|_| changes.rules.iter().any(is_uncovered)) {
         return Err(refusal.because("nothing was applied, because the new rules are not approved"));
     }
-    if !checked.not_standing.is_empty() {
+    if !checked.found.not_standing.is_empty() {
         let hint = "no standing approval holds for this merge: revert it, and bring the change again with approvals";
         refusal = refusal.map(|refusal| refusal.hint(hint));
     }
-    for name in checked.request.signed.difference(&checked.request.plans) {
-        match check_approved_again(name, step, session) {
-            Ok(plan) => checked.plans.extend(plan),
+    let mut approved_again = Vec::new();
+    for name in changes.signed.difference(&changes.plans) {
+        match check_approved_again(name, &checked, step, session) {
+            Ok(plan) => approved_again.extend(plan),
             Err(fault) => _ = refusal.get_or_insert(fault),
         }
     }
+    let RequestCheck { changes, mut plans, judgement, .. } = checked.found;
+    plans.extend(approved_again);
     let (mut queue, mut any) = (ApplyQueue::default(), false);
-    for one in checked
-        .plans
-        .iter()
-        .filter(|one| !one.errors.is_empty() && one.outcome != Some(Outcome::Applied))
-    {
-        one.examined.iter().for_each(|examined| queue.block(examined.plan().document()));
+    for refused in plans.iter().filter(|one| !one.passes()).filter_map(ExaminedPlan::plan) {
+        queue.block(refused.document());
     }
     let (project, copies) =
         (session.project()?, checkout::temp_folder("base", &session.workflow())?);
     let mut arguments = BTreeMap::new();
-    let has_unplanned = checked.coverage.uncovered.iter().any(|one| !one.planned);
+    let coverage = judgement.coverage();
+    let has_unplanned = coverage.uncovered.iter().any(|one| !one.planned);
     // This frees the plans before they are applied, because they can be large.
-    for one in checked.plans.into_iter().filter(|one| one.errors.is_empty()) {
-        let Some(examined) = &one.examined else { continue };
+    for one in plans.into_iter().filter(ExaminedPlan::passes) {
+        let Some(examined) = one.checks() else { continue };
+        let name = one.name().to_owned();
         let document = examined.plan().document();
         let (shown, is_text) =
-            (shell_quote(&one.name), document.effect.target.source_scope().is_some());
+            (shell_quote(&name), document.effect.target.source_scope().is_some());
         any = true;
-        if one.outcome == Some(Outcome::Applied) {
+        if one.is_applied() {
             session.print(&format!("plans/{shown} is done: it was applied already.\n"));
-        } else if !one.has_ledger || trusted.root.is_expired(session.now()) {
+        } else if !one.has_ledger() || trusted.root.is_expired(session.now()) {
             session.print(&format!(
                 "plans/{shown} is approved. The previous rules allow no receipt for it.\n"
             ));
@@ -98,32 +98,30 @@ fn check_and_apply(
         {
             refusal.get_or_insert(fault);
         } else if !is_text
-            || checked.request.all_texts().any(|text| text.matches(document))
-            || !checked.request.plans.contains(&one.name)
+            || coverage.covered.iter().any(|file| file.plan.as_ref() == Some(&name))
+            || !changes.plans.contains(&name)
         {
             let apply = if let Some(used) = one.standing() {
                 let plan = examined.plan();
-                copies.write(&format!("{}/plan.json", one.name), plan.bytes())?;
+                copies.write(&format!("{}/plan.json", name), plan.bytes())?;
                 ApplyRequest {
-                    plan: copies.path().join(&one.name),
+                    plan: copies.path().join(&name),
                     origin: PlanOrigin::Standing(used.merge.clone()),
                     resume: is_begun(examined, step, session)?,
                     ..ApplyRequest::default()
                 }
             } else {
-                let plan = project.join("plans").join(&one.name);
+                let plan = project.join("plans").join(&name);
                 let plan =
                     plan.strip_prefix(&session.directory).map(Path::to_owned).unwrap_or(plan);
                 let commit = args.commit && !is_text;
                 let branch = args.branch.clone().filter(|_| commit);
-                let origin = PlanOrigin::Request(one.editors.clone());
+                let origin = PlanOrigin::Request(one.editors().clone());
                 ApplyRequest { plan, commit, branch, origin, ..ApplyRequest::default() }
             };
-            arguments.insert(
-                one.name.clone(),
-                (apply, one.standing().map(|_| examined.plan().digest())),
-            );
-            queue.add(one.name, document);
+            arguments
+                .insert(name.clone(), (apply, one.standing().map(|_| examined.plan().digest())));
+            queue.add(name, document);
         }
     }
     queue.run(trusted, &mut refusal, session, |ready, session| {
@@ -143,32 +141,20 @@ fn check_and_apply(
 /// count. Returns `None` while it waits for more approvals, or if it is about rules.
 fn check_approved_again(
     name: &str,
+    checked: &PullRequestCheck,
     step: &CiContext,
     session: &mut Session<'_, '_>,
-) -> Result<Option<PullRequestPlan>, WorkflowError> {
-    let CiContext { tree, base, trusted, .. } = step;
-    let repository = tree.repository();
-    let path = format!("{}plans/{name}/plan.json", tree.prefix());
-    let Some(merge) = repository.commits_changing(base, &[path])?.pop() else {
+) -> Result<Option<ExaminedPlan>, WorkflowError> {
+    let inputs = step.inputs(Stage::Merged);
+    let Some(plan) = examine_signed_again(name, inputs, &mut session.workflow())? else {
         return Ok(None);
     };
-    let before = repository.resolve_revision(&format!("{merge}^"))?;
-    let commits = repository.authored_commits(before.as_ref().unwrap_or(&merge), &merge)?;
-    let authors =
-        |_: &[u8]| editors(&commits, |path| tree.is_source(path, &trusted.config), trusted);
-    let mut plan = check_plan(name, &authors, trusted, &mut session.workflow())?;
-    if plan.examined.as_ref().is_some_and(|one| one.plan().document().effect.target.is_rules()) {
-        return Ok(None);
-    }
-    if plan.outcome == Some(Outcome::Applied) {
-        plan.errors.clear();
-    }
-    let waits = |error: &&WorkflowError| {
+    let waits = |error: &WorkflowError| {
         matches!(error.code(), Code::ApprovalRequired | Code::ApprovalInvalid)
     };
-    match plan.errors.iter().find(|error| !waits(error)) {
-        Some(error) => Err(error.clone()),
-        None => Ok(Some(plan).filter(|plan| plan.errors.is_empty())),
+    match checked.errors_of(&plan).into_iter().find(|error| !waits(error)) {
+        Some(error) => Err(error),
+        None => Ok(Some(plan).filter(ExaminedPlan::passes)),
     }
 }
 

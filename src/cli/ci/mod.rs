@@ -17,12 +17,12 @@ use countersign_core::trust::root::TrustRoot;
 use self::event::CiEvent;
 use super::session::Session;
 use crate::files::Scratch;
+use crate::gate::request::{CheckInputs, NamedBase, Stage, choose_base, ensure_repair_keeps_trust};
 use crate::gate::{Author, Trusted};
-use crate::git::{Depth, ObjectId, RefName, Refspec, Remote};
+use crate::git::ObjectId;
 use crate::request::{RequestError, WorkTree, is_plan_record, rules_only_merge};
 use crate::review::Untrusted;
 use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::request_check::trust_rollback_error;
 use crate::workflow::{WorkflowError, checkout, validity};
 
 /// How long git may take for one step.
@@ -108,10 +108,19 @@ struct CiContext {
     tree: WorkTree,
     base: ObjectId,
     trusted: Trusted,
+    /// Who opened the pull request, if that is known.
+    author: Option<Author>,
     _files: Scratch,
 }
 
 impl CiContext {
+    /// What the gate checks at a stage, before this job has planned anything.
+    fn inputs(&self, stage: Stage) -> CheckInputs<'_> {
+        let Self { tree, base, trusted, author, .. } = self;
+        let author = author.as_ref();
+        CheckInputs { tree, base, trusted, stage, author, planned: &[], withdrawn: &[] }
+    }
+
     /// `base` overrides the base commit from the event.
     fn load(
         base: Option<&str>,
@@ -129,32 +138,22 @@ impl CiContext {
                 .hint("start the pipeline of the merge request in the project that it goes to"));
         }
         let tree = checkout::open(GIT_TIMEOUT, &mut session.workflow())?;
-        if let Some(branch) = event.target.take().filter(|_| base.is_none()) {
-            event.base = Some(fetch_branch_tip(&tree, &branch)?);
-        }
-        let merged = event.head.as_deref().filter(|_| event.branch.is_some());
-        let merged = merged.map(|head| merge_first_parent(&tree, head)).transpose()?.flatten();
-        let named = base.or(merged.as_deref()).or(event.base.as_deref()).ok_or_else(|| {
-            WorkflowError::new(Code::Usage, "cannot determine the commit of the protected branch")
-                .hint("pass `--base origin/main`; GitHub Actions and GitLab CI provide it for pull requests and pushes")
-        })?;
-        let base = tree.repository().resolve_revision(named)?.ok_or(missing_commit_error(named))?;
-        if let (Some(head), true) = (&event.head, event.branch.is_some()) {
-            ensure_checked_out(&tree, head)?;
-        }
+        let named = NamedBase {
+            option: base,
+            request_head: event.head.as_deref().filter(|_| event.branch.is_some()),
+            branch: event.target.as_deref(),
+            commit: event.base.as_deref(),
+        };
+        let base = choose_base(&tree, named)?;
         // Take the rules from the base commit, never from the pull request.
         let files = checkout::extract_rules(&tree, &base, &session.workflow())?;
         session.set_trusted_folder(files.path());
-        let (mut trusted, files) = match session.trusted(true) {
+        let (trusted, files) = match session.trusted(true) {
             Ok(trusted) => (trusted, files),
             Err(broken) => load_repaired_rules(broken, (&tree, &base), &files, session)?,
         };
-        let resolve = |login: &str| {
-            trusted
-                .person_for_login(login)
-                .map_or_else(|| Author::Login(login.to_owned()), Author::Person)
-        };
-        trusted.author = match requested_by.or(event.author.as_deref()) {
+        let resolve = |login: &str| Author::of_login(login, &trusted);
+        let author = match requested_by.or(event.author.as_deref()) {
             Some(login) => Some(resolve(login)),
             // A login that nobody knows may be that of the author, whatever it pushed.
             None if event
@@ -170,7 +169,7 @@ impl CiContext {
         };
         session.workflow().warn_of_expiry(&trusted.root);
         event.warning = validity::expiry_warning(&trusted.root, session.now());
-        Ok(Self { event, tree, base, trusted, _files: files })
+        Ok(Self { event, tree, base, trusted, author, _files: files })
     }
 }
 
@@ -193,18 +192,6 @@ fn pusher_of_edits<'e>(
     Ok(has_edits.then_some(login))
 }
 
-/// Fails unless the checkout contains the pull request's head commit.
-fn ensure_checked_out(tree: &WorkTree, request: &str) -> Result<(), WorkflowError> {
-    let repository = tree.repository();
-    let request = repository.resolve_revision(request)?.ok_or(missing_commit_error(request))?;
-    let head = repository.head()?.ok_or(RequestError::Unborn)?;
-    match repository.is_ancestor(&request, &head)? {
-        true => Ok(()),
-        false => Err(WorkflowError::new(Code::NotApplyable, "the pull request is not checked out")
-            .hint("run this for the event `pull_request`, with GitHub's default checkout")),
-    }
-}
-
 /// Loads the pull request's own rules if those on the protected branch are broken and it changes
 /// nothing else. Otherwise a fix could never be merged.
 fn load_repaired_rules(
@@ -223,46 +210,8 @@ fn load_repaired_rules(
     brought.config.approve_rule_changes = false;
     let root = std::fs::read(old.path().join("trust.json")).ok();
     let root = root.and_then(|bytes| TrustRoot::parse(&bytes).ok());
-    let root = root.map(|root| (root.version(), root.digest()));
     let ledger = LedgerSelection::default().open(&brought, &mut session.workflow()).ok();
     let seen = ledger.and_then(|ledger| ledger.latest_trust().ok().flatten());
-    match root.into_iter().chain(seen).find_map(|known| trust_rollback_error(&brought.root, known))
-    {
-        Some(older) => Err(older),
-        None if root.is_some_and(|(_, digest)| digest != brought.root.digest()) => {
-            Err(broken.hint("repair the rules in a request that leaves trust.json as it is"))
-        }
-        None => Ok((brought, files)),
-    }
-}
-
-/// The error for a commit id or revision name that is not in this clone.
-fn missing_commit_error(named: &str) -> RequestError {
-    match named.len() >= 40 && named.bytes().all(|letter| letter.is_ascii_hexdigit()) {
-        true => RequestError::NoBase(named.to_owned()),
-        false => RequestError::UnknownRevision(named.to_owned()),
-    }
-}
-
-/// Returns the tip of a remote branch, fetching it if necessary.
-fn fetch_branch_tip(tree: &WorkTree, branch: &str) -> Result<String, RequestError> {
-    let (repository, remote) = (tree.repository(), "origin".parse::<Remote>()?);
-    let from = RefName::branch(branch)?;
-    let found = repository.remote_ref(&remote, &from)?;
-    let found = found.ok_or_else(|| RequestError::UnknownRevision(branch.to_owned()))?;
-    if !repository.contains(&found)? {
-        let to = format!("refs/countersign/{branch}").parse()?;
-        repository.fetch(&remote, &[Refspec { from, to }], Depth::Full)?;
-    }
-    Ok(found.as_str().to_owned())
-}
-
-/// Returns the first parent if HEAD is the CI service's merge of the pull request. That tip of the
-/// protected branch can be newer than the one in the event.
-fn merge_first_parent(tree: &WorkTree, head: &str) -> Result<Option<String>, RequestError> {
-    let repository = tree.repository();
-    let second = repository.resolve_revision("HEAD^2")?;
-    let is_merge = second.is_some_and(|second| second.as_str() == head);
-    let first = if is_merge { repository.resolve_revision("HEAD^1")? } else { None };
-    Ok(first.map(|first| first.as_str().to_owned()))
+    ensure_repair_keeps_trust(&brought.root, root.as_ref(), seen, broken)?;
+    Ok((brought, files))
 }

@@ -5,11 +5,11 @@ use std::path::Path;
 use countersign_core::document::exit_code::Code;
 
 use super::event::CiEvent;
-use crate::cli::request::{UNGUARDED_RULES, unplanned_message};
+use crate::cli::request::{notices, unplanned_message};
 use crate::cli::session::Session;
 use crate::custody::masked::{Masked, Masker};
 use crate::files::{self, Mode};
-use crate::request::UncoveredFile;
+use crate::gate::request::{Mergeable, UncoveredFile};
 use crate::review::escape::code_span;
 use crate::review::sanitize::{TextKind, sanitize, sanitize_prose};
 use crate::review::{self, ApprovalsView, Detail, Page};
@@ -33,8 +33,8 @@ pub(super) fn write(
     let text = render_comment(checked, event, masker, session);
     write_comment_and_summary(&text, event, comment, session)?;
     if event.annotates && !session.json() {
-        let lines: String =
-            checked.coverage.uncovered.iter().map(|one| annotation(one, masker)).collect();
+        let uncovered = &checked.found.judgement.coverage().uncovered;
+        let lines: String = uncovered.iter().map(|one| annotation(one, masker)).collect();
         session.print(&lines);
     }
     Ok(())
@@ -48,7 +48,7 @@ pub(super) fn write_error(
     session: &Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
     let masker = &masker::for_context(session);
-    let mut text = format!("{MARK}\n{}", heading(Some(error), masker));
+    let mut text = format!("{MARK}\n{}", heading(Err(error), masker));
     for line in error.causes().iter().chain(error.hints()).take(MAX_LISTED) {
         text.push_str(&format!("- {}\n", code_span(&sanitize_line(line, masker))));
     }
@@ -82,24 +82,24 @@ fn render_comment(
     masker: &Masker,
     context: &Context,
 ) -> Masked {
-    let notice =
-        if checked.unguarded_rules { format!("> {UNGUARDED_RULES}\n\n") } else { String::new() };
-    let mut text = format!("{MARK}\n{notice}{}", heading(checked.error().as_ref(), masker));
-    for UncoveredFile { path, because, .. } in checked.coverage.uncovered.iter().take(MAX_LISTED) {
+    let coverage = checked.found.judgement.coverage();
+    let notices: String = notices(&checked.found).map(|text| format!("> {text}\n\n")).collect();
+    let mut text = format!("{MARK}\n{notices}{}", heading(checked.verdict().as_ref(), masker));
+    for UncoveredFile { path, because, .. } in coverage.uncovered.iter().take(MAX_LISTED) {
         text.push_str(&format!(
             "- {}: {}\n",
             code_span(&sanitize_line(path, masker)),
             code_span(&sanitize_line(because, masker))
         ));
     }
-    if let more @ 1.. = checked.coverage.uncovered.len().saturating_sub(MAX_LISTED) {
+    if let more @ 1.. = coverage.uncovered.len().saturating_sub(MAX_LISTED) {
         text.push_str(&format!("- and {more} more\n"));
     }
-    for reason in checked.not_standing.iter().take(MAX_LISTED) {
+    for reason in checked.found.not_standing.iter().take(MAX_LISTED) {
         let reason = sanitize(masker.mask_message(reason.trim()).as_str(), TextKind::Prose, 300);
         text.push_str(&format!("- {}\n", code_span(&reason)));
     }
-    for name in checked.coverage.unplanned.iter().take(MAX_LISTED) {
+    for name in coverage.unplanned.iter().take(MAX_LISTED) {
         text.push_str(&format!("- {}\n", unplanned_message(name)));
     }
     text.push('\n');
@@ -107,13 +107,13 @@ fn render_comment(
         matches!(error.code(), Code::ApprovalRequired | Code::ApprovalInvalid)
     };
     if let Some(branch) = event.branch.as_ref().filter(|_| !event.is_fork)
-        && checked.plans.iter().any(|one| one.errors.first().is_some_and(waits))
+        && checked.found.plans.iter().any(|one| checked.errors_of(one).first().is_some_and(waits))
     {
         let command = format!("countersign approve --request {}", review::shell_quote(branch));
         text.push_str(&format!("To read and approve it: {}\n\n", code_span(&command)));
     }
     text.extend(event.warning.iter().map(|warning| format!("> {warning}\n\n")));
-    let outside = checked.coverage.outside();
+    let outside = coverage.outside();
     if !outside.is_empty() {
         let mut paths: Vec<String> = outside
             .iter()
@@ -126,8 +126,8 @@ fn render_comment(
         );
         text.push_str(&format!("Outside all targets, and not checked: {}\n\n", paths.join(", ")));
     }
-    let examined = checked.plans.iter().filter_map(|one| {
-        Some((format!("plans/{}", one.name), PageData::for_review(one.examined.as_ref()?, context)))
+    let examined = checked.found.plans.iter().filter_map(|one| {
+        Some((format!("plans/{}", one.name()), PageData::for_review(one.checks()?, context)))
     });
     let views: Vec<(String, PageData<'_>)> = examined.collect();
     let standings: Vec<Option<ApprovalsView<'_>>> =
@@ -147,8 +147,8 @@ fn render_comment(
 }
 
 /// The verdict.
-fn heading(refusal: Option<&WorkflowError>, masker: &Masker) -> String {
-    let Some(refusal) = refusal else { return "**This request may be merged.**\n\n".to_owned() };
+fn heading(verdict: Result<&Mergeable<'_>, &WorkflowError>, masker: &Masker) -> String {
+    let Err(refusal) = verdict else { return "**This request may be merged.**\n\n".to_owned() };
     let (message, code) = (
         code_span(&sanitize_prose(masker.mask_message(refusal.message()).as_str())),
         refusal.code().name(),

@@ -6,12 +6,13 @@ use super::event::CiEvent;
 use super::{CiContext, RequestArgs, output};
 use crate::cli::request::report_check;
 use crate::cli::session::Session;
+use crate::gate::request::{CheckInputs, ExaminedPlan, Stage};
 use crate::git::RefName;
-use crate::request::{CompareWith, Destination, Identity, RequestError, TargetName, publish};
+use crate::request::{Destination, Identity, RequestError, TargetName, publish};
 use crate::review;
 use crate::review::Untrusted;
-use crate::workflow::request_check::{PullRequestCheck, PullRequestPlan, check};
-use crate::workflow::{WorkflowError, keys, plan, rendered};
+use crate::workflow::request_check::{PullRequestCheck, check};
+use crate::workflow::{WorkflowError, keys, plan};
 
 pub(super) fn run(
     args: &RequestArgs,
@@ -42,47 +43,47 @@ fn plan_and_check(
     session: &mut Session<'_, '_>,
 ) -> Result<(CiEvent, PullRequestCheck), WorkflowError> {
     let (base, asked) = (args.base.as_deref(), args.requested_by.as_deref());
-    let mut step = CiContext::load(base, asked, session)?;
-    if step.trusted.author.is_none() && !step.event.is_queue {
-        step.trusted.route = crate::gate::Route::UnnamedAuthor;
-    }
-    let compared = (&step.tree, &step.base, CompareWith::Merge);
-    let (mut planned, mut not_standing) = (Vec::new(), Vec::new());
+    let step = CiContext::load(base, asked, session)?;
+    let inputs = step.inputs(if step.event.is_queue { Stage::Queued } else { Stage::Open });
+    let (mut pushed, mut not_standing) = (plan::PullRequestOutcome::default(), Vec::new());
     if can_plan(&step, session)? {
         // The check builds the request's files, so a commit that was not allowed must stop here.
         is_allowed(args, &step)?;
         // What a standing approval covers gets no plan on the branch. Errors show in the check below.
         let first = (!step.trusted.standing.is_empty())
-            .then(|| check(&step.trusted, compared, &[], &mut session.workflow()).ok());
+            .then(|| check(inputs, &mut session.workflow()).ok());
         let mut covered = Vec::new();
         if let Some(first) = first.flatten() {
-            let has_own_plans = first.plans.iter().any(|one| one.standing().is_none());
-            if first.error().is_none() && !has_own_plans && args.allow.is_none() {
+            let has_own_plans = first.found.plans.iter().any(|one| one.standing().is_none());
+            if first.verdict().is_ok() && !has_own_plans && args.allow.is_none() {
                 return Ok((step.event, first));
             }
             covered = covered_targets(&first);
-            not_standing = first.not_standing;
+            not_standing = first.found.not_standing;
         }
-        planned = plan_and_push(args, &step, &covered, session)?;
+        pushed = plan_and_push(args, &step, &covered, session)?;
     }
     ensure_build_allowed(args, &step)?;
-    let mut checked = check(&step.trusted, compared, &planned, &mut session.workflow())?;
-    if checked.not_standing.is_empty() {
-        checked.not_standing = not_standing;
+    let inputs = CheckInputs { planned: &pushed.names, withdrawn: &pushed.withdrawn, ..inputs };
+    let mut checked = check(inputs, &mut session.workflow())?;
+    if checked.found.not_standing.is_empty() {
+        checked.found.not_standing = not_standing;
     }
     Ok((step.event, checked))
 }
 
 /// The targets that have a standing approval, and no plan of the request that needs to be made again.
 fn covered_targets(checked: &PullRequestCheck) -> Vec<TargetName> {
-    let target = |one: &PullRequestPlan| {
-        let proposal = &one.examined.as_ref()?.plan().document().proposal;
+    let target = |examined: &ExaminedPlan| {
+        let proposal = &examined.plan()?.document().proposal;
         Some((proposal.environment.clone(), proposal.target.clone()))
     };
-    let is_stale =
-        |one: &&PullRequestPlan| one.errors.iter().any(|error| error.code() == Code::PlanStale);
-    let stale: Vec<TargetName> = checked.plans.iter().filter(is_stale).filter_map(target).collect();
-    let covered = checked.plans.iter().filter(|one| one.standing().is_some()).filter_map(target);
+    let is_stale = |examined: &&ExaminedPlan| {
+        checked.errors_of(examined).iter().any(|error| error.code() == Code::PlanStale)
+    };
+    let plans = &checked.found.plans;
+    let stale: Vec<TargetName> = plans.iter().filter(is_stale).filter_map(target).collect();
+    let covered = plans.iter().filter(|examined| examined.standing().is_some()).filter_map(target);
     covered.filter(|name| !stale.contains(name)).collect()
 }
 
@@ -91,7 +92,7 @@ fn ensure_build_allowed(args: &RequestArgs, step: &CiContext) -> Result<(), Work
     let head = step.event.head.as_deref().unwrap_or_default();
     if !step.event.is_fork
         || is_allowed(args, step)?
-        || rendered::targets(&step.trusted.config).next().is_none()
+        || step.trusted.config.all_targets().all(|(.., target)| target.render_settings().is_none())
     {
         return Ok(());
     }
@@ -152,13 +153,13 @@ fn can_plan(step: &CiContext, session: &mut Session<'_, '_>) -> Result<bool, Wor
     Ok(false)
 }
 
-/// Plans the edits and pushes new plans to the pull request's branch. Returns the plan names.
+/// Plans the edits and pushes new plans to the pull request's branch.
 fn plan_and_push(
     args: &RequestArgs,
     step: &CiContext,
     covered: &[TargetName],
     session: &mut Session<'_, '_>,
-) -> Result<Vec<String>, WorkflowError> {
+) -> Result<plan::PullRequestOutcome, WorkflowError> {
     let branch = match args.branch.clone().or_else(|| step.event.branch.clone()) {
         Some(branch) => Some(branch),
         None => step.tree.branch()?,
@@ -175,8 +176,9 @@ fn plan_and_push(
         covered,
         plans_rules: step.trusted.config.approve_rule_changes,
     };
-    let plan::PullRequestOutcome { names, error: unplanned } =
-        plan::plan_pull_request(asked, step.trusted.author.as_ref(), &mut session.workflow())?;
+    let mut outcome =
+        plan::plan_pull_request(asked, step.author.as_ref(), &mut session.workflow())?;
+    let names = [outcome.names.as_slice(), &outcome.withdrawn].concat();
     let parent = match pull_request_head(step) {
         Some(head) => step.tree.repository().resolve_revision(head)?,
         None => step.tree.repository().head()?,
@@ -195,5 +197,5 @@ fn plan_and_push(
         let commit: String = published.commit.chars().take(12).collect();
         session.note(&format!("Pushed the plans to branch {}: {commit}", published.branch));
     }
-    unplanned.map_or(Ok(names), Err)
+    outcome.error.take().map_or(Ok(outcome), Err)
 }

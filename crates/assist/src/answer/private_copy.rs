@@ -20,8 +20,9 @@ use crate::workflow::ledger::open::git_environment;
 use crate::workflow::plan::{PlanRequest, PlanSource, PlanningContext, edits, write};
 use crate::workflow::project_files::{GIT_TIMEOUT, ProjectFiles, unignored_files};
 use crate::workflow::{
-    Session, WorkflowError, checkout, external_access, module_changes, target_reader,
+    Session, WorkflowError, checkout, external_access, module_files, target_reader,
 };
+use countersign_change::request::ModuleChange;
 
 /// A copy with two commits: the work tree as it is, and the edits.
 struct PrivateCopy {
@@ -210,7 +211,7 @@ fn plan_copy(
         plans.push((plan, notes));
     }
     session.enable_sandbox();
-    let mut modules = planning.edited_module_proposals(asked.name, &found.taken, session)?;
+    let mut modules = planning.edited_module_proposals(asked.name, &found, session)?;
     if let Some(own) = asked.module {
         modules.retain(|one| (&one.environment, &one.target) != (&own.environment, &own.target));
         modules.push(own);
@@ -223,16 +224,23 @@ fn plan_copy(
             .because("as in a pull request, a person must allow that, and it runs in a sandbox")
             .hint("start `countersign mcp` or `countersign ask` with `--sandbox`, or read the answer and run `countersign plan -f FILE`"));
     }
-    if modules.iter().any(|one| {
-        config
-            .target(&one.environment, &one.target)
-            .is_ok_and(|target| module_changes::is_deleted(target, &planning.project))
-    }) {
+    let is_deleted = |module: &ModuleChange| {
+        let target = config.target(&module.text.environment, &module.text.target);
+        target.is_ok_and(|target| module_files::is_deleted(target, &planning.project))
+    };
+    if found.changes.modules.iter().any(is_deleted) {
         return Err(WorkflowError::new(Code::Error, "these edits delete a root module")
             .hint("plan `tofu destroy` first"));
     }
+    planning.add_module_sources(&mut modules, &found)?;
     for planned in planning.plan_in_parallel(modules, session)? {
         plans.push(planned.map(|(plan, notes, _)| (plan, notes))?);
+    }
+    // An answer that changes no target is a mistake, and gets no plan of its edits alone.
+    if !plans.is_empty() {
+        for named in planning.name_other_files(&found, found.other_files.clone(), true)? {
+            plans.push((planning.plan_text(named)?.0, Vec::new()));
+        }
     }
     Ok(plans)
 }

@@ -12,8 +12,7 @@ use crate::config::Target;
 use crate::modules::is_code;
 use crate::workflow::plan::edits::EditsToPlan;
 use crate::workflow::plan::{PlanningContext, modules};
-use crate::workflow::project_files::GIT_TIMEOUT;
-use crate::workflow::{Session, WorkflowError, checkout, connect};
+use crate::workflow::{Session, WorkflowError, connect};
 
 /// Whether the sources of a target are known exactly without building or reading it.
 pub(super) fn has_exact_sources(target: &Target) -> bool {
@@ -40,13 +39,21 @@ pub(super) fn ensure_read(
     if edits.is_empty() {
         return Ok(());
     }
-    let tree = checkout::open(GIT_TIMEOUT, session)?;
+    let tree = &found.tree;
     let from_top = |file: &FileChange| format!("{}{}", tree.prefix(), file.path);
+    let of_controllers = found.changes.built.iter().filter(|((environment, name), _)| {
+        let settings = config.target(environment, name).ok().and_then(Target::render_settings);
+        settings.is_some_and(|settings| settings.renderer.is_controller())
+    });
+    let inputs: BTreeSet<&str> = of_controllers
+        .flat_map(|(_, built)| built.reads.iter().flat_map(|reads| reads.paths()))
+        .map(String::as_str)
+        .collect();
     // Of a whole folder, a controller reads the manifests, unless it is a chart.
     edits.retain(|file| {
         let path = from_top(file);
         let is_manifest = is_manifest_name(&path) || is_kustomization_name(split(&path).1);
-        !found.gitops_inputs.iter().any(|input| {
+        !inputs.iter().any(|input| {
             is_within(&path, input)
                 && (is_manifest
                     || path == *input

@@ -3,8 +3,11 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_core::error_chain;
 use countersign_plan::manifest::diagnostic::Problem;
+use countersign_project::workflow_error::WorkflowError;
 use thiserror::Error;
 
 use crate::files::FileError;
@@ -74,6 +77,14 @@ pub enum RenderError {
 }
 
 impl RenderError {
+    /// The error to report for a target.
+    pub fn of_target(&self, target: &Label) -> WorkflowError {
+        WorkflowError::new(Code::Error, format!("target {target} cannot be built"))
+            .because(self.to_string())
+            .because_all(error_chain::causes(self))
+            .hint(self.hint())
+    }
+
     /// Whether the files are at fault, so that the build fails on every machine.
     pub fn is_in_sources(&self) -> bool {
         match self {

@@ -193,6 +193,7 @@ pub fn read_with_fallback_name(
             proposal: Proposal {
                 risk_rules: Default::default(),
                 tracking: Default::default(),
+                sources: Vec::new(),
                 project: defaults.project.clone(),
                 name: header.name,
                 environment: header.environment,

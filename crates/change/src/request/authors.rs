@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::Label;
 use serde::Deserialize;
 
-use super::{PullRequestChanges, owners};
+use super::{ChangeSet, TargetName, owners};
 use crate::config::Config;
 use crate::git::AuthoredCommit;
 use countersign_project::trusted::Trusted;
@@ -47,6 +47,8 @@ struct PlanHeader {
 struct TargetHeader {
     environment: Label,
     target: Label,
+    #[serde(default)]
+    sources: Vec<FileHeader>,
 }
 
 #[derive(Deserialize)]
@@ -59,7 +61,17 @@ struct FileHeader {
     path: String,
 }
 
-impl PullRequestChanges {
+/// The target that a plan names, before it is verified; `None` if it cannot be read.
+pub fn target_of_plan(plan: &[u8]) -> Option<TargetName> {
+    #[derive(Deserialize)]
+    struct Header {
+        proposal: TargetHeader,
+    }
+    let Header { proposal } = serde_json::from_slice(plan).ok()?;
+    Some((proposal.environment, proposal.target))
+}
+
+impl ChangeSet {
     /// The changed paths that a plan is about. A push can have several requests, whose authors may
     /// approve each other's plans.
     pub fn paths_of_plan(&self, plan: &[u8], config: &Config) -> BTreeSet<String> {
@@ -84,6 +96,7 @@ impl PullRequestChanges {
             self.all_texts().filter(|text| (&text.environment, &text.target) == (&name.0, &name.1));
         let others =
             texts.map(|text| &text.paths).chain(self.built.get(&name).map(|built| &built.sources));
-        plain.chain(others.flatten().cloned()).collect()
+        let sources = proposal.sources.into_iter().map(|source| source.path);
+        plain.chain(others.flatten().cloned()).chain(sources).collect()
     }
 }

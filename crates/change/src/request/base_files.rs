@@ -1,7 +1,7 @@
 //! Exports a commit's trusted side (configuration, trust root, policies and standing approvals) to a
 //! scratch folder, so that the commit need not be checked out.
 
-use super::edits::WorkTree;
+use super::WorkTree;
 use super::error::RequestError;
 use crate::config::{Config, ConfigError};
 use crate::files::{Scratch, read_path};

@@ -1,40 +1,46 @@
-//! Changes in Git: which target each edited file belongs to, and whether approved plans cover a
-//! pull request.
+//! Changes in Git: what they affect, and the branches that they come on.
 
-mod account;
 mod annotations;
 mod authors;
-mod rules;
-mod text_change;
 mod base_files;
-mod changes;
-mod cover;
-mod edits;
+mod built;
+mod change_set;
 mod error;
+mod merge;
+mod module_change;
 mod objects;
 mod open;
+mod other_files;
 mod owner;
+mod plain_files;
+mod plan_records;
 mod proposal;
 mod protected;
 mod publish;
 mod release;
-mod unplanned;
+mod rules;
+mod source_change;
+mod source_secrets;
+mod sources;
+mod target_edits;
+mod text_change;
 mod upstream;
+mod work_tree;
 
-pub use account::{ModuleChange, OfferedPlan, PathState, account};
 pub use annotations::wait_for;
-pub use authors::editors;
+pub use authors::{editors, target_of_plan};
 pub use base_files::{export_path, export_trusted_side};
-pub use changes::{
-    BuiltChange, ChangedFile, CompareWith, PullRequestChanges, TargetName, is_plan_record,
-    rules_only_merge, split_plan_path, split_standing_path,
-};
-pub use cover::{Coverage, CoveredFile, UncoveredFile, changes_nothing};
-pub use edits::{Edits, TargetEdits, WorkTree};
+pub use built::{BuiltChange, changed_files};
+pub use change_set::{ChangeSet, TargetName};
 pub use error::RequestError;
-pub use objects::{is_planned_as, object_proposal};
+pub use merge::{merge_result, rules_only_merge};
+pub use module_change::ModuleChange;
+pub use objects::{has_operations, is_planned_as, object_proposal};
 pub use open::{RemoteBranches, RequestBranch};
+pub use other_files::OTHER_FILES_TARGET;
 pub use owner::{Owner, owners};
+pub use plain_files::{ChangedFile, changes_nothing};
+pub use plan_records::{is_plan_record, split_plan_path, split_standing_path};
 pub use proposal::{ProposalMetadata, edit_proposal};
 pub use protected::{
     config_at, is_protected, merged_plans, protected_config, protected_plans, protected_remote_tip,
@@ -43,5 +49,9 @@ pub use protected::{
 pub use publish::{COMMIT_ADDRESS, Destination, Identity, PublishedCommit, publish, push_commit};
 pub use release::{HELM_MANAGER, is_release_of, release_proposal};
 pub use rules::{RULES_TARGET, is_git_or_ci_config};
+pub use source_change::{SourceChange, Version};
+pub use sources::ChangedSource;
+pub use target_edits::TargetEdits;
 pub use text_change::TextChange;
 pub use upstream::{UpstreamChanges, fast_forward, fetch_changes as fetch_upstream_changes};
+pub use work_tree::WorkTree;

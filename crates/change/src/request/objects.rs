@@ -95,7 +95,7 @@ fn is_same_object(asked: &ResourceRef, id: &ResourceId) -> bool {
 
 /// Whether a plan has exactly the operations that manifests ask for, with whatever options. It may
 /// forget an object that is gone, instead of deleting it.
-pub(super) fn has_operations<'o>(
+pub fn has_operations<'o>(
     asked: &[Operation],
     planned: impl Iterator<Item = &'o Operation>,
     forgets: &BTreeSet<ResourceId>,
@@ -124,7 +124,8 @@ pub(super) fn operations_proposal(
     operations: Vec<Value>,
     limits: &Limits,
 ) -> Result<Proposal, RequestError> {
-    let ProposalMetadata { project, name, environment, target, planner, requested_by } = names;
+    let ProposalMetadata { project, name, environment, target, planner, requested_by, sources } =
+        names;
     let document = json!({
         "apiVersion": "countersign/v1", "kind": "Proposal", "name": name,
         "environment": environment, "target": target,
@@ -146,7 +147,8 @@ pub(super) fn operations_proposal(
         namespace: None,
     };
     let read = intake::read(&[source], &defaults, limits);
-    read.map(|read| read.proposal).map_err(|error| RequestError::Objects(error.to_string()))
+    read.map(|read| Proposal { sources, ..read.proposal })
+        .map_err(|error| RequestError::Objects(error.to_string()))
 }
 
 fn contains_placeholder(value: &Value) -> bool {

@@ -5,6 +5,7 @@ use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Label;
 use countersign_plan::check::directory::edited_objects;
 
+use super::TargetName;
 use crate::config::{Config, TargetPath};
 
 /// A target that a file belongs to.
@@ -18,6 +19,13 @@ pub struct Owner<'c> {
     pub folder: &'c TargetPath,
     /// The file's path relative to that folder.
     pub path: String,
+}
+
+impl Owner<'_> {
+    /// The environment and the target's name.
+    pub fn target(&self) -> TargetName {
+        (self.environment.clone(), self.name.clone())
+    }
 }
 
 /// The targets that own a file, given its path in the project. Among nested targets, the one that

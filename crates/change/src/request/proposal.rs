@@ -4,6 +4,7 @@ use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Digest, IdentError, Label};
 use countersign_core::document::operation::{Action, Consent, EditBody, Operation};
 use countersign_core::document::proposal::{Intent, Proposal};
+use countersign_core::document::source_edit::SourceEdit;
 
 /// The name, target and originators of a proposal made from edits.
 #[derive(Clone, Debug)]
@@ -20,6 +21,8 @@ pub struct ProposalMetadata {
     pub planner: Label,
     /// Who requested the plan.
     pub requested_by: Option<Label>,
+    /// The diffs that the plan binds.
+    pub sources: Vec<SourceEdit>,
 }
 
 impl ProposalMetadata {
@@ -32,15 +35,17 @@ impl ProposalMetadata {
             target: proposal.target.clone(),
             planner: proposal.planner.clone(),
             requested_by: proposal.requested_by.clone(),
+            sources: proposal.sources.clone(),
         }
     }
 
     /// The proposal of these operations.
     pub fn proposal(self, operations: Vec<Operation>) -> Proposal {
-        let Self { project, name, environment, target, planner, requested_by } = self;
+        let Self { project, name, environment, target, planner, requested_by, sources } = self;
         Proposal {
             risk_rules: Default::default(),
             tracking: Default::default(),
+            sources,
             project,
             name,
             environment,

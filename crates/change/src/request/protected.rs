@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_plan::manifest::text;
 
-use super::edits::WorkTree;
+use super::WorkTree;
 use super::error::RequestError;
 use crate::config::Config;
 use crate::git::{ObjectId, RefName};

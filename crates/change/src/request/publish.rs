@@ -1,7 +1,7 @@
 //! Commits plan folders with their signatures and pushes them to their branch. The rest of the work
 //! tree and the index is left untouched.
 
-use super::edits::WorkTree;
+use super::WorkTree;
 use super::error::RequestError;
 use super::protected::is_protected;
 use crate::files;

@@ -12,6 +12,7 @@ use countersign_core::document::ids::{Digest, Label, ResourceId};
 use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::proposal::Proposal;
+use countersign_core::document::source_edit::SourceEdit;
 use countersign_plan::check::FileTexts;
 use countersign_plan::check::Observed;
 use countersign_plan::check::directory::edited_objects;
@@ -24,7 +25,7 @@ use crate::config::Config;
 use crate::git::{Difference, Entry, EntryKind};
 
 /// Larger files are bound by their digest, without their text.
-const MAX_TEXT_BYTES: usize = 4 << 20;
+pub(super) const MAX_TEXT_BYTES: usize = 4 << 20;
 
 /// What a plan of source text must contain.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,6 +42,8 @@ pub struct TextChange {
     pub paths: BTreeSet<String>,
     /// The texts of those that can be shown.
     pub files: Vec<FileChange>,
+    /// The hunks that a plan of scope `edits` has in place of whole texts and digests.
+    pub sources: Vec<SourceEdit>,
     /// Each file and each known object, before and after.
     pub(super) changes: BTreeMap<ResourceId, (ResourceRef, Value, Value)>,
 }
@@ -57,25 +60,9 @@ impl TextChange {
         differences: &[Difference],
         config: &Config,
     ) -> Result<Self, RequestError> {
-        let entries = differences.iter().flat_map(|one| one.before.iter().chain(&one.after));
-        let ids: Vec<_> = entries
-            .filter(|one| one.kind != EntryKind::Submodule)
-            .filter_map(|one| one.id.clone())
-            .collect();
-        let limit = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);
-        let mut blobs = tree.repository().blobs(&ids, limit)?.into_iter();
-        let mut read = |side: &Option<Entry>| match side {
-            Some(Entry { kind: EntryKind::Submodule, id: Some(id) }) => {
-                Ok(Some(id.as_str().as_bytes().to_vec()))
-            }
-            Some(Entry { id: Some(id), .. }) => {
-                blobs.next().flatten().map(Some).ok_or_else(|| RequestError::NoBase(id.to_string()))
-            }
-            Some(_) | None => Ok(None),
-        };
+        let contents = read_contents(tree, differences, config)?;
         let (mut files, mut changes) = (Vec::new(), BTreeMap::new());
-        for Difference { path, before, after } in differences {
-            let (old, new) = (read(before)?, read(after)?);
+        for (Difference { path, before, after }, [old, new]) in differences.iter().zip(contents) {
             let resource = edited_file::resource(path, FileKind::Plain);
             let describe = |entry: &Option<Entry>, bytes: &Option<Vec<u8>>| {
                 let Some((entry, bytes)) = entry.as_ref().zip(bytes.as_ref()) else {
@@ -89,7 +76,13 @@ impl TextChange {
         }
         files.sort_by(|a, b| a.path.cmp(&b.path));
         let paths = differences.iter().map(|one| one.path.clone()).collect();
-        Ok(Self { environment, target, scope, reason: String::new(), paths, files, changes })
+        let (reason, sources) = (String::new(), Vec::new());
+        Ok(Self { environment, target, scope, reason, paths, files, sources, changes })
+    }
+
+    /// The environment and the target.
+    pub fn name(&self) -> super::TargetName {
+        (self.environment.clone(), self.target.clone())
     }
 
     /// Adds the objects that these manifests change, unless they are there already.
@@ -152,6 +145,18 @@ impl TextChange {
         })
     }
 
+    /// An object of this change that none of the plans has in the same form.
+    pub fn object_missing_from(&self, plans: &[&PlanDocument]) -> Option<&ResourceId> {
+        let mut planned: BTreeMap<&ResourceId, Vec<(&Value, &Value)>> = BTreeMap::new();
+        for change in plans.iter().flat_map(|plan| &plan.effect.changes) {
+            planned.entry(&change.id).or_default().push((&change.before, &change.after));
+        }
+        let missing = self.changes.iter().find(|(id, (_, before, after))| {
+            !planned.get(id).is_some_and(|forms| forms.contains(&(before, after)))
+        });
+        missing.map(|(id, _)| id)
+    }
+
     /// Whether a plan is exactly this change.
     pub fn matches(&self, plan: &PlanDocument) -> bool {
         self.is_subject_of(plan)
@@ -182,6 +187,31 @@ impl TextChange {
             related: None,
         }
     }
+}
+
+/// The old and the new content of each path. That of a submodule is the id of its commit.
+pub(super) fn read_contents(
+    tree: &WorkTree,
+    differences: &[Difference],
+    config: &Config,
+) -> Result<Vec<[Option<Vec<u8>>; 2]>, RequestError> {
+    let entries = differences.iter().flat_map(|one| one.before.iter().chain(&one.after));
+    let ids: Vec<_> = entries
+        .filter(|one| one.kind != EntryKind::Submodule)
+        .filter_map(|one| one.id.clone())
+        .collect();
+    let limit = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);
+    let mut blobs = tree.repository().blobs(&ids, limit)?.into_iter();
+    let mut read = |side: &Option<Entry>| match side {
+        Some(Entry { kind: EntryKind::Submodule, id: Some(id) }) => {
+            Ok(Some(id.as_str().as_bytes().to_vec()))
+        }
+        Some(Entry { id: Some(id), .. }) => {
+            blobs.next().flatten().map(Some).ok_or_else(|| RequestError::NoBase(id.to_string()))
+        }
+        Some(_) | None => Ok(None),
+    };
+    differences.iter().map(|one| Ok([read(&one.before)?, read(&one.after)?])).collect()
 }
 
 /// Both texts of a file; `None` if it is binary, large, or a source with values of Secrets.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::edits::WorkTree;
+use super::WorkTree;
 use super::error::RequestError;
 use super::publish::Destination;
 use crate::git::{Depth, ObjectId, Refspec};

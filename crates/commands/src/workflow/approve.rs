@@ -26,7 +26,7 @@ use super::rule_history::rules_before;
 use super::{Event, Session, WorkflowError, drift, protected_rules, validity};
 use crate::files;
 use crate::gate::approval::ApprovalError;
-use crate::gate::{OfflineChecks, Refusal, Trusted};
+use crate::gate::{OfflineChecks, Refusal, Submission, Trusted};
 use crate::review;
 
 pub(crate) use confirm::show_signing_key;
@@ -184,18 +184,19 @@ fn load_for_review<'t>(
 ) -> Result<PlanUnderReview<'t>, WorkflowError> {
     let folder = plan_folder::open(plan, trusted.config.limits.max_plan_bytes, session)?;
     let trusted = rules_before(&folder.bytes, trusted);
-    examine_for_review(folder, trusted, session)
+    examine_for_review(folder, trusted, &Submission::Draft, session)
 }
 
 fn examine_for_review<'t>(
     folder: PlanFolder,
     trusted: Cow<'t, Trusted>,
+    submission: &Submission,
     session: &mut Session<'_>,
 ) -> Result<PlanUnderReview<'t>, WorkflowError> {
     let papers = folder.attestations(&[], session)?;
     let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
     let examined = folder
-        .check_offline(&papers, &trusted, ledger.as_deref(), session)
+        .check_offline(&papers, &trusted, submission, ledger.as_deref(), session)
         .map_err(|refusal| refusal.to_error(&folder.display_path))?;
     let rounds = ledger.as_ref().map(|ledger| ledger.attempts(examined.plan().digest()));
     let last = rounds.and_then(Result::ok).and_then(|rounds| rounds.last().cloned());

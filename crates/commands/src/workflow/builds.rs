@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::ApprovalId;
-use countersign_core::error_chain;
 
 use super::{Session, WorkflowError, checkout, external_access, keys};
 use crate::config::Config;
 use crate::git::{ObjectId, Repository};
-use crate::render::{BuildSetup, Builds, Manifests, RenderError};
+use crate::render::{BuildSetup, Builds, Manifests};
 
 /// The subfolder of the state folder with downloads and the builds of applications.
 const CACHE: &str = "gitops-cache";
@@ -68,13 +66,5 @@ pub(super) fn build_target(
             builds.repository().snapshot_work_tree(&checkout::temp_folder(SCRATCH, session)?)?
         }
     };
-    builds.build(config, environment, target, &tree).map_err(|error| build_error(target, &error))
-}
-
-/// Reports why a target cannot be built.
-pub(crate) fn build_error(target: &Label, error: &RenderError) -> WorkflowError {
-    WorkflowError::new(Code::Error, format!("target {target} cannot be built"))
-        .because(error.to_string())
-        .because_all(error_chain::causes(error))
-        .hint(error.hint())
+    builds.build(config, environment, target, &tree).map_err(|error| error.of_target(target))
 }

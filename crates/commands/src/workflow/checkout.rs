@@ -31,6 +31,11 @@ pub fn open(timeout: Duration, session: &Session<'_>) -> Result<WorkTree, Workfl
     Ok(tree)
 }
 
+/// Writes the work tree, as it would be committed, as a tree of the repository.
+pub(crate) fn snapshot(tree: &WorkTree, session: &Session<'_>) -> Result<ObjectId, WorkflowError> {
+    Ok(tree.repository().snapshot_work_tree(&temp_folder("render", session)?)?)
+}
+
 /// Extracts a commit's configuration, trust root and policies into a temporary folder.
 ///
 /// # Errors

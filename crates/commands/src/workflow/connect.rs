@@ -8,7 +8,7 @@ use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::Proposal;
 use countersign_target::Connection;
 
-use super::{builds, external_access, module_changes, secrets};
+use super::{builds, external_access, module_files, secrets};
 use crate::config::Target;
 use crate::custody::vault::Vault;
 use crate::gate::Trusted;
@@ -63,7 +63,7 @@ pub(crate) fn open_target<'a>(
         Some((_, true)) => session.enable_sandbox(),
         Some((module, false)) => {
             let named = (&proposal.environment, &proposal.target, module);
-            module_changes::ensure_committed(named, trusted, session)?;
+            module_files::ensure_committed(named, trusted, session)?;
         }
         None => {}
     }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use countersign_core::document::basis::Emergency;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::TrustRoot;
-use countersign_plan::Plan;
 
 use super::ledger::selection::LedgerSelection;
 use super::past::Past;
@@ -83,20 +82,6 @@ pub fn unreviewed(
         )
     };
     Ok(open.iter().map(line).collect())
-}
-
-/// Whether an emergency approval was spent on a plan.
-///
-/// # Errors
-/// Its ledger cannot be read.
-pub(super) fn was_applied_in_one(
-    plan: &Plan,
-    trusted: &Trusted,
-    session: &mut Session<'_>,
-) -> Result<bool, WorkflowError> {
-    let ledger = LedgerSelection::for_plan(plan.bytes()).open(trusted, session)?;
-    let all = ledger.emergencies()?;
-    Ok(all.iter().any(|(stored, _)| stored.plan == plan.digest()))
 }
 
 fn ledgers(

@@ -29,10 +29,10 @@ pub mod protected_rules;
 pub mod project_files;
 pub(crate) mod receipts;
 pub mod request_check;
-pub mod rendered;
+mod request_refusal;
 mod release;
 mod review;
-pub mod module_changes;
+pub mod module_files;
 pub mod rule_history;
 pub mod unapplied;
 mod unrendered;
@@ -61,7 +61,7 @@ pub use plan::{
     AgentRequest, CreatedPlan, PlanOutcome, PlanRequest, PlanSource, SetRequest, StackRequest,
     no_edits_message, stray_files_message, unchanged_message,
 };
-pub use request_check::{PullRequestCheck, PullRequestPlan, check_request};
+pub use request_check::{PullRequestCheck, check_request};
 pub use review::{PlanReview, ReviewContent, review};
 pub use session::{Event, ProgressCallback, Session, User};
 pub use status::{NO_PLAN, PlanState, PlanStatus, status};

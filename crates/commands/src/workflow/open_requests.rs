@@ -12,15 +12,16 @@ use super::ledger::selection::LedgerSelection;
 use super::plan_folder::{self, PlanFolder};
 use super::rule_history::rules_before;
 use super::status::{PlanState, derive_state};
-use super::{Session, WorkflowError, checkout, unapplied};
-use crate::config::{GitLedger, Target};
+use super::{Session, WorkflowError, checkout};
+use crate::config::GitLedger;
 use crate::files::Scratch;
 use crate::gate::approval::ApprovalError;
-use crate::gate::{OfflineChecks, Trusted};
+use crate::gate::request::{Occasion, OfferedPlan, judge};
+use crate::gate::{OfflineChecks, Submission, Trusted};
 use crate::git::{Edit, ObjectId};
 use crate::request::{
-    Destination, Identity, OfferedPlan, PullRequestChanges, RemoteBranches, RequestBranch,
-    RequestError, WorkTree, account, editors, export_path, push_commit,
+    ChangeSet, Destination, Identity, RemoteBranches, RequestBranch, RequestError, WorkTree,
+    editors, export_path, merge_result, push_commit,
 };
 use crate::review::{Untrusted, shell_quote};
 
@@ -47,8 +48,10 @@ pub(crate) struct RequestPlans {
 pub(crate) struct RequestPlan {
     /// Its paths are those in the project.
     pub(crate) folder: PlanFolder,
-    /// The rules, with the people who made the plan's edits.
+    /// The rules under which it is signed.
     pub(crate) trusted: Trusted,
+    /// Has the people who made its edits.
+    pub(crate) submission: Submission,
     /// Why it is not the change that the request makes.
     pub(crate) stale: Option<WorkflowError>,
 }
@@ -110,14 +113,15 @@ impl Origin {
         session: &Session<'_>,
     ) -> Result<RequestPlans, WorkflowError> {
         let (tree, config) = (&self.tree, &trusted.config);
-        let changes = PullRequestChanges::of_branch(tree, &self.tip, &request.head, trusted)?;
+        let merged = merge_result(tree.repository(), &self.tip, request.head.clone())?;
+        // Nothing is built, because that would run programs. The check does it.
+        let changes = ChangeSet::between(tree, &self.tip, &merged, trusted)?;
         let commits = tree.repository().authored_commits(&self.tip, &request.head)?;
         let files = checkout::temp_folder("base", session)?;
-        let (mut plans, mut plain) = (Vec::new(), Vec::new());
+        let (mut plans, mut opened) = (Vec::new(), Vec::new());
         for name in changes.plans.union(&changes.signed) {
             let place = format!("plans/{name}");
-            let merged = changes.merged.as_ref().unwrap_or(&request.head);
-            export_path(tree, merged, &format!("{}{place}", tree.prefix()), &files)?;
+            export_path(tree, &merged, &format!("{}{place}", tree.prefix()), &files)?;
             let folder = plan_folder::open(
                 &files.path().join(&place),
                 config.limits.max_plan_bytes,
@@ -126,28 +130,21 @@ impl Origin {
             let folder =
                 PlanFolder { display_path: shell_quote(&place), raw_path: place, ..folder };
             let paths = changes.paths_of_plan(&folder.bytes, config);
-            let mut trusted = rules_before(&folder.bytes, trusted).into_owned();
-            trusted.editors = Some(editors(&commits, |path| paths.contains(path), &trusted));
-            // What is built or read by a module is left to the check: that would run programs.
-            let is_plain = |plan: &Plan| {
-                let proposal = &plan.document().proposal;
-                config
-                    .target(&proposal.environment, &proposal.target)
-                    .ok()
-                    .and_then(Target::folder)
-                    .is_some()
+            let trusted = rules_before(&folder.bytes, trusted).into_owned();
+            let editors = editors(&commits, |path| paths.contains(path), &trusted);
+            // A plan of rules may be for ones that are merged already.
+            let is_offered = |plan: &Plan| {
+                changes.plans.contains(name) && !plan.document().effect.target.is_rules()
             };
-            let opened =
-                folder.plan().ok().filter(|plan| changes.plans.contains(name) && is_plain(plan));
-            plain.extend(opened.map(|plan| (name, plan)));
-            plans.push(RequestPlan { folder, trusted, stale: None });
+            opened.extend(folder.plan().ok().filter(is_offered).map(|plan| (name, plan)));
+            let submission = Submission::Merged { editors };
+            plans.push(RequestPlan { folder, trusted, submission, stale: None });
         }
         let offered: Vec<_> =
-            plain.iter().map(|(name, plan)| OfferedPlan { name, plan, approved: false }).collect();
+            opened.iter().map(|(name, plan)| OfferedPlan::unchecked(name, plan)).collect();
+        let judgement = judge(&changes, &offered, trusted, Occasion::Report);
         let mut unplanned = Vec::new();
-        for file in
-            account(&changes, config, &offered).uncovered.into_iter().filter(|file| !file.planned)
-        {
+        for file in judgement.coverage().uncovered.iter().filter(|file| !file.planned).cloned() {
             let place = file.plan.map(|name| format!("plans/{name}"));
             match plans.iter_mut().find(|one| Some(&one.folder.raw_path) == place.as_ref()) {
                 Some(plan) => {
@@ -159,9 +156,7 @@ impl Origin {
                             .hint("wait until the check has planned the newest commit"),
                     );
                 }
-                None if changes.files.iter().any(|one| one.path == file.path) => {
-                    unplanned.push(file.path)
-                }
+                None if is_edit_to_plan(&file.path, &changes) => unplanned.push(file.path),
                 None => {}
             }
         }
@@ -180,6 +175,13 @@ impl Origin {
         Ok(push_commit(self.tree.repository(), &to, edits, (subject, Identity::Countersign))?
             .commit)
     }
+}
+
+/// Whether a path of the project is one for which the absence of a plan is known without a build.
+fn is_edit_to_plan(path: &str, changes: &ChangeSet) -> bool {
+    changes.files.iter().any(|file| file.path == path)
+        || (changes.not_built.is_empty()
+            && changes.sources.contains_key(&format!("{}{path}", changes.prefix)))
 }
 
 /// A plan of an open request.
@@ -236,19 +238,21 @@ fn examine(
     session: &mut Session<'_>,
 ) -> Result<Vec<RequestStatus>, WorkflowError> {
     let (copy, mut found) = (origin.plans(request, trusted, session)?, Vec::new());
-    for RequestPlan { folder, trusted, stale } in &copy.plans {
+    for RequestPlan { folder, trusted, submission, stale } in &copy.plans {
         let ledger =
             LedgerSelection::for_plan(&folder.bytes).open_if_available(trusted, session)?;
         // A branch outlives a squash merge.
-        if ledger
-            .as_ref()
-            .and_then(|ledger| unapplied::outcome(ledger, Digest::of(&folder.bytes)))
-            .is_some()
-        {
+        if ledger.as_ref().and_then(|ledger| ledger.outcome(Digest::of(&folder.bytes))).is_some() {
             continue;
         }
         let examined = folder
-            .check_offline(&folder.attestations(&[], session)?, trusted, ledger.as_deref(), session)
+            .check_offline(
+                &folder.attestations(&[], session)?,
+                trusted,
+                submission,
+                ledger.as_deref(),
+                session,
+            )
             .map_err(|refusal| refusal.to_error(&folder.display_path))?;
         found.push(RequestStatus {
             number: origin.branches.number_of(&request.head),
@@ -294,7 +298,7 @@ pub fn expire(session: &mut Session<'_>) -> Result<Vec<String>, WorkflowError> {
 
 fn has_expired_since(plan: &RequestPlan, seconds: i64, session: &mut Session<'_>) -> bool {
     let Ok(papers) = plan.folder.attestations(&[], session) else { return false };
-    plan.folder.check_offline(&papers, &plan.trusted, None, session).is_ok_and(|examined| {
+    plan.folder.check_offline(&papers, &plan.trusted, &plan.submission, None, session).is_ok_and(|examined| {
         let mut errors = examined.approvals().iter().filter_map(|one| one.result.as_ref().err());
         !examined.refusals().is_empty()
             && errors.any(|error| matches!(error, ApprovalError::Expired { at } if at.unix_seconds() > seconds))

@@ -11,6 +11,7 @@ mod existing;
 pub mod edits;
 pub mod input;
 mod kustomize;
+mod other_files;
 mod parallel;
 mod pull_request;
 mod request;
@@ -30,6 +31,7 @@ pub mod write;
 use std::path::{Path, PathBuf};
 
 use self::edits::EditsToPlan;
+pub(crate) use self::edits::plan_unattended;
 use self::input::ReadProposal;
 pub use self::pull_request::{PullRequestOptions, PullRequestOutcome, plan_pull_request};
 pub use self::request::{AgentRequest, PlanRequest, PlanSource, SetRequest, StackRequest};
@@ -46,7 +48,7 @@ use crate::intake::Source;
 use crate::observe;
 use crate::observe::PlanError;
 use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
-use crate::request::{RULES_TARGET, TargetEdits};
+use crate::request::{OTHER_FILES_TARGET, RULES_TARGET, TargetEdits};
 use crate::review::{ApprovalsView, Page, Prerendered, Untrusted};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
@@ -75,7 +77,7 @@ pub struct PlanOutcome {
     pub from_edits: bool,
     /// Targets that already match the proposal.
     pub unchanged: Vec<Label>,
-    /// Edits to the sources of rendered manifests. They are not part of any plan.
+    /// Without `sign-sources`, the edits to the sources of built manifests, which no plan has.
     pub sources: Vec<FileChange>,
     /// Edited files that belong to no target.
     pub strays: Vec<String>,
@@ -178,7 +180,7 @@ pub fn plan_rendered_edits(
         // Rendered manifests are changed by editing their sources.
         let found = edits::find(planning, session)?;
         if found.has_rendered_changes(&planning.trusted.config) {
-            return planning.plan_each_target(found, session).map(Some);
+            return planning.plan_each_target(&found, session).map(Some);
         }
     }
     Ok(None)
@@ -233,7 +235,7 @@ pub fn plan_proposal(
     if plan.is_empty() && edits::inputs_are_in_work_tree(planning, session) {
         let found = edits::find(planning, session)?;
         if !found.targets.is_empty() {
-            return planning.plan_each_target(found, session);
+            return planning.plan_each_target(&found, session);
         }
     }
     let mut done = PlanOutcome::default();
@@ -243,8 +245,11 @@ pub fn plan_proposal(
 
 /// Fails if `--env` or `--target` names nothing, which would otherwise look like no change.
 fn ensure_known_names(args: &PlanRequest, config: &Config) -> Result<(), WorkflowError> {
-    // Rule changes are planned under a name that is no target of the configuration.
-    let target = args.target.as_ref().filter(|name| name.as_str() != RULES_TARGET);
+    // Rules and other files are planned under names that are no targets of the configuration.
+    let target = args
+        .target
+        .as_ref()
+        .filter(|name| ![RULES_TARGET, OTHER_FILES_TARGET].contains(&name.as_str()));
     match (&args.env, target) {
         (env, Some(_)) => select(config, env.as_ref(), target).map(drop),
         (Some(env), None) => ensure_known_environment(config, env),
@@ -299,29 +304,43 @@ impl<'a> PlanningContext<'a> {
     pub fn plan_edits(&self, session: &mut Session<'_>) -> Result<PlanOutcome, WorkflowError> {
         let config = &self.trusted.config;
         let mut whole = modules::targets(self.args, config);
-        let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
-        if whole.is_empty() || config.file_backed_targets().next().is_some() {
-            let found = edits::find(self, session)?;
-            let has_exempt = !config.requests.exempt.is_empty();
-            done = PlanOutcome { has_exempt, ..self.plan_each_target(found, session)? };
-        }
-        let texts = self.module_texts(&mut whole, None, session)?;
+        let needs_history = whole.is_empty()
+            || config.file_backed_targets().next().is_some()
+            || self.args.source_only.is_some();
+        let found = if needs_history {
+            Some(edits::find(self, session)?)
+        } else {
+            edits::find_if_committed(self, session)?
+        };
+        let Some(mut found) = found else {
+            let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
+            self.plan_modules(whole, None, &mut done, session)?;
+            return Ok(done);
+        };
+        let mut done = self.plan_each_target(&found, session)?;
+        done.has_exempt = !config.requests.exempt.is_empty();
+        let texts = self.module_texts(&mut whole, &found, session)?;
         self.plan_texts(texts, &mut done, session)?;
-        self.plan_modules(whole, &mut done, session)?;
+        self.plan_modules(whole, Some(&found), &mut done, session)?;
         // A request changes either targets or rules.
         if done.plans.is_empty()
             && self.args.target.as_ref().is_none_or(|name| name.as_str() == RULES_TARGET)
         {
-            let texts = self.rule_texts(None, session)?;
+            let texts = self.rule_texts(&found, session)?;
             self.plan_texts(texts, &mut done, session)?;
         }
+        let texts =
+            self.name_other_files(&found, found.other_files.clone(), !done.plans.is_empty())?;
+        let current = texts.iter().map(|(name, _)| name.to_string()).collect();
+        self.plan_texts(texts, &mut done, session)?;
+        self.delete_superseded(&found, &current, session)?;
         // A release is compared as a whole, so it needs no edit.
         if done.plans.is_empty()
             && done.unchanged.is_empty()
             && (self.args.base.is_none() || !self.earlier.is_empty())
-            && let Some(found) = edits::unedited_releases(self, session)?
         {
-            let PlanOutcome { plans, unchanged, .. } = self.plan_each_target(found, session)?;
+            found.targets = edits::unedited_releases(self);
+            let PlanOutcome { plans, unchanged, .. } = self.plan_each_target(&found, session)?;
             (done.plans, done.unchanged) = (plans, unchanged);
         }
         Ok(done)
@@ -330,7 +349,7 @@ impl<'a> PlanningContext<'a> {
     /// Creates one plan per edited target.
     fn plan_each_target(
         &self,
-        found: EditsToPlan,
+        found: &EditsToPlan,
         session: &mut Session<'_>,
     ) -> Result<PlanOutcome, WorkflowError> {
         let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
@@ -346,9 +365,9 @@ impl<'a> PlanningContext<'a> {
                 false => self.finish(plan, &notes, input, &mut done, session)?,
             }
         }
-        self.plan_texts(self.unbuilt_texts(&found)?, &mut done, session)?;
-        done.sources = found.sources;
-        done.strays = found.strays;
+        self.plan_texts(self.unbuilt_texts(found)?, &mut done, session)?;
+        done.sources = found.changes.unsigned_source_texts(&found.tree, &self.trusted.config)?;
+        done.strays = found.changes.strays(&self.trusted.config);
         Ok(done)
     }
 
@@ -470,6 +489,14 @@ pub fn plan_from_input(
         }
     }
     context.add_force(&mut proposal);
+    let target = trusted.config.target(&proposal.environment, &proposal.target);
+    // A module is planned from the files as they are now, whatever an earlier plan bound.
+    if trusted.config.sign_sources
+        && target.is_ok_and(|target| target.as_module().is_some())
+        && let Some(found) = edits::find_if_committed(context, session)?
+    {
+        context.add_module_sources(std::slice::from_mut(&mut proposal), &found)?;
+    }
     let set = match (args.source.set(), proposal.tracking.set.take()) {
         (Some(set), _) => {
             Some((set.name.clone(), if set.allow_large_prune { usize::MAX } else { 0 }))

@@ -6,7 +6,7 @@ use countersign_plan::Plan;
 
 use crate::files::line_endings::crlf_to_lf;
 use crate::files::{self, Folder, Mode};
-use crate::gate::{self, Attestations, OfflineChecks, Refusal, Trusted, VerifyInputs};
+use crate::gate::{self, Attestations, OfflineChecks, Refusal, Submission, Trusted, VerifyInputs};
 use crate::ledger::Ledger;
 use crate::review;
 use crate::workflow::{Session, WorkflowError};
@@ -84,6 +84,7 @@ impl PlanFolder {
         &self,
         attestations: &Attestations,
         trusted: &Trusted,
+        submission: &Submission,
         ledger: Option<&Ledger>,
         session: &mut Session<'_>,
     ) -> Result<OfflineChecks, Refusal> {
@@ -93,6 +94,7 @@ impl PlanFolder {
             plan: &self.bytes,
             attestations,
             trusted,
+            submission,
             ledger,
             worker: &worker,
             now: session.now(),

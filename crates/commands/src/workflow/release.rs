@@ -3,20 +3,23 @@
 use std::sync::Arc;
 
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::tracking::{Release, ReleaseAction};
 
-use super::builds::{build_error, builds};
-use super::rendered::{self, RenderedTarget};
+use super::builds::builds;
 use super::{Session, WorkflowError};
 use crate::config::Config;
 use crate::git::ObjectId;
 use crate::render::{Builds, Chart, RenderError};
-use crate::request::{WorkTree, is_release_of};
+use crate::request::{ChangeSet, is_release_of};
 
 /// The files of a chart: the new ones, or the old ones if a change removes it.
 pub(super) struct ChartSource<'c> {
-    target: RenderedTarget<'c>,
+    environment: &'c Label,
+    target: &'c Label,
+    /// The namespace that the configuration gives the release, if any.
+    namespace: Option<&'c Label>,
     config: &'c Config,
     builds: Arc<Builds>,
     tree: ObjectId,
@@ -35,21 +38,28 @@ impl<'c> ChartSource<'c> {
         config: &'c Config,
         session: &mut Session<'_>,
     ) -> Result<Option<Self>, WorkflowError> {
-        let is_own = |one: &RenderedTarget<'_>| {
-            (one.environment, one.name) == (&proposal.environment, &proposal.target)
-        };
-        let Some(target) =
-            rendered::targets(config).find(is_own).filter(|one| one.is_release(config))
-        else {
-            return Ok(None);
-        };
+        let own = config.all_targets().find(|(environment, name, target)| {
+            (*environment, *name) == (&proposal.environment, &proposal.target)
+                && target.is_release()
+        });
+        let Some((environment, target, declared)) = own else { return Ok(None) };
+        let Some(settings) = declared.render_settings() else { return Ok(None) };
         let builds = builds(config, session)?;
-        let name = target.rendering.helm.release.clone().unwrap_or_else(|| target.name.to_string());
+        let name = settings.helm.release.clone().unwrap_or_else(|| target.to_string());
         for (tree, is_removed) in [(after, false), (before, true)] {
-            let has_chart = builds.has_sources(config, target.environment, target.name, tree);
-            if has_chart.map_err(|error| build_error(target.name, &error))? {
-                let tree = tree.clone();
-                return Ok(Some(Self { target, config, builds, tree, name, is_removed }));
+            let has_chart = builds.has_sources(config, environment, target, tree);
+            if has_chart.map_err(|error| error.of_target(target))? {
+                let (tree, namespace) = (tree.clone(), settings.namespace);
+                return Ok(Some(Self {
+                    environment,
+                    target,
+                    namespace,
+                    config,
+                    builds,
+                    tree,
+                    name,
+                    is_removed,
+                }));
             }
         }
         Ok(None)
@@ -57,12 +67,11 @@ impl<'c> ChartSource<'c> {
 
     /// Renders it once.
     pub(super) fn render(&self, release: &Release) -> Result<Chart, WorkflowError> {
-        self.try_render(release).map_err(|error| build_error(self.target.name, &error))
+        self.try_render(release).map_err(|error| error.of_target(self.target))
     }
 
     fn try_render(&self, release: &Release) -> Result<Chart, RenderError> {
-        let RenderedTarget { environment, name, .. } = self.target;
-        self.builds.build_release(self.config, environment, name, &self.tree, release)
+        self.builds.build_release(self.config, self.environment, self.target, &self.tree, release)
     }
 
     /// Refuses a chart that does not come out as `first` again.
@@ -79,21 +88,17 @@ impl<'c> ChartSource<'c> {
 /// Whether the plan of a release has what the merged chart gives with the facts that the plan states.
 pub(super) fn is_current(
     proposal: &Proposal,
-    commits: (&WorkTree, &ObjectId, &ObjectId),
+    changes: &ChangeSet,
     config: &Config,
     session: &mut Session<'_>,
 ) -> Result<bool, WorkflowError> {
     let Some(release) = &proposal.tracking.release else { return Ok(false) };
-    let (_, before, after) = commits;
+    let ChangeSet { before, after, .. } = changes;
     let Some(source) = ChartSource::open(proposal, before, after, config, session)? else {
         return Ok(false);
     };
     let is_own = release.name == source.name
-        && source
-            .target
-            .rendering
-            .namespace
-            .is_none_or(|namespace| *namespace == release.namespace)
+        && source.namespace.is_none_or(|namespace| *namespace == release.namespace)
         && source.is_removed == (release.action == ReleaseAction::Uninstall);
     if !is_own {
         return Ok(false);
@@ -102,6 +107,6 @@ pub(super) fn is_current(
         Ok(chart) => Ok(is_release_of(proposal, &chart, &config.limits)),
         // The chart is at fault, or the facts that the plan states.
         Err(error) if error.is_in_sources() => Ok(false),
-        Err(error) => Err(build_error(source.target.name, &error)),
+        Err(error) => Err(error.of_target(source.target)),
     }
 }

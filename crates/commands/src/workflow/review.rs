@@ -9,7 +9,7 @@ use super::receipts::was_applied;
 use super::rule_history::rules_before;
 use super::{Session, WorkflowError};
 use crate::config::Limits;
-use crate::gate::{OfflineChecks, Trusted};
+use crate::gate::{OfflineChecks, Submission, Trusted};
 
 /// A plan, with its verdict and approvals if available.
 #[derive(Debug)]
@@ -71,8 +71,13 @@ fn load_content(
     }
     let papers = folder.attestations(&[], session)?;
     // Skip the ledger, which may be remote. `status` and `verify` query it.
-    let examined =
-        folder.check_offline(&papers, &rules_before(&folder.bytes, trusted), None, session);
+    let examined = folder.check_offline(
+        &papers,
+        &rules_before(&folder.bytes, trusted),
+        &Submission::Draft,
+        None,
+        session,
+    );
     let examined = examined.map_err(|refusal| refusal.to_error(&folder.display_path))?;
     Ok(ReviewContent::Examined(Box::new(examined)))
 }

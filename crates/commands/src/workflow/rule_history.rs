@@ -14,7 +14,7 @@ use countersign_plan::Plan;
 
 use super::ledger::selection::LedgerSelection;
 use super::{Session, WorkflowError, checkout, plan_folder};
-use crate::gate::{self, Attestations, Trusted, VerifyInputs, approval};
+use crate::gate::{self, Attestations, Submission, Trusted, VerifyInputs, approval};
 use crate::git::ObjectId;
 use crate::request::{
     RULES_TARGET, TextChange, WorkTree, config_at, editors, export_path, is_git_or_ci_config,
@@ -118,12 +118,12 @@ impl Walk<'_> {
             let differences = tree.repository().differences(from, commit)?;
             let mut rules = tree.changed_rules(&differences, commit, &previous.config)?;
             rules.retain(|one| decides(&one.path));
-            let mut previous = previous.clone();
             let commits = tree.repository().authored_commits(from, commit)?;
-            previous.editors =
-                Some(editors(&commits, |path| rules.iter().any(|one| one.path == path), &previous));
-            for text in tree.rule_changes(&rules, &previous)? {
-                let Some(plan) = self.find_approved(&text, &previous, session)? else {
+            let editors =
+                editors(&commits, |path| rules.iter().any(|one| one.path == path), previous);
+            let submission = Submission::Merged { editors };
+            for text in tree.rule_changes(&rules, previous)? {
+                let Some(plan) = self.find_approved(&text, previous, &submission, session)? else {
                     return Ok(false);
                 };
                 plans.push(plan);
@@ -143,6 +143,7 @@ impl Walk<'_> {
         &self,
         text: &TextChange,
         previous: &Trusted,
+        submission: &Submission,
         session: &Session<'_>,
     ) -> Result<Option<Digest>, WorkflowError> {
         let (tree, repository) = (self.tree, self.tree.repository());
@@ -170,6 +171,7 @@ impl Walk<'_> {
                         plan: &folder.bytes,
                         attestations,
                         trusted: previous,
+                        submission,
                         ledger: None,
                         worker: &session.program,
                         now,

@@ -16,7 +16,7 @@ use super::receipts::{self, Receipts};
 use super::rule_history::rules_before;
 use super::{Session, WorkflowError, drift, plan_folder};
 use crate::files;
-use crate::gate::{OfflineChecks, Refusal, Trusted};
+use crate::gate::{OfflineChecks, Refusal, Submission, Trusted};
 use crate::ledger::{ApplyAttempt, AttemptState};
 use crate::request::protected_plans;
 use crate::review::{self, IgnoredApproval};
@@ -203,6 +203,7 @@ fn plan_status(
     let examined = folder.check_offline(
         &papers,
         &rules_before(&folder.bytes, trusted),
+        &Submission::Draft,
         ledger.as_deref(),
         session,
     );

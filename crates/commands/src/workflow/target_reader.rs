@@ -162,6 +162,7 @@ pub(super) fn metadata(
         environment,
         target,
         requested_by: None,
+        sources: Vec::new(),
     }
 }
 

@@ -8,16 +8,7 @@ use countersign_core::document::statement::Outcome;
 use super::ledger::selection::LedgerSelection;
 use super::{Session, WorkflowError, plan_folder, receipts, status};
 use crate::gate::Trusted;
-use crate::ledger::{AttemptState, Ledger};
 use crate::request::RULES_TARGET;
-
-/// How the latest apply of a plan ended, if it is finished.
-pub(crate) fn outcome(ledger: &Ledger, plan: Digest) -> Option<Outcome> {
-    let AttemptState::Finished { outcome, .. } = ledger.attempts(plan).ok()?.pop()?.state else {
-        return None;
-    };
-    Some(outcome)
-}
 
 /// The plans of the checkout for which neither a receipt nor a ledger shows a completed apply.
 ///
@@ -46,7 +37,7 @@ pub fn plans(trusted: &Trusted, session: &mut Session<'_>) -> Result<Vec<PathBuf
             return false;
         }
         let ledger = selection.open_if_available(trusted, session).ok().flatten();
-        !ledger.and_then(|ledger| outcome(&ledger, digest)).is_some_and(is_over)
+        !ledger.and_then(|ledger| ledger.outcome(digest)).is_some_and(is_over)
     });
     Ok(found)
 }

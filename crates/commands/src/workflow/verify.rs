@@ -48,8 +48,7 @@ pub fn verify<T>(
     show: impl FnOnce(&Page<'_>) -> T,
     session: &mut Session<'_>,
 ) -> Result<VerifyOutcome<T>, WorkflowError> {
-    let mut trusted = session.trusted(true)?;
-    trusted.route = gate::Route::Direct;
+    let trusted = session.trusted(true)?;
     let folder = plan_folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
     let papers = folder.attestations(&args.approvals, session)?;
     // The other checks work without a ledger. Skipped checks are reported.
@@ -63,7 +62,7 @@ pub fn verify<T>(
         unchecked.push("whether the live target still gives this plan: use `--live`");
     }
     let examined = folder
-        .check_offline(&papers, &trusted, ledger.as_deref(), session)
+        .check_offline(&papers, &trusted, &gate::Submission::direct(), ledger.as_deref(), session)
         .map_err(|refusal| refusal.to_error(&folder.display_path))?;
     let page = with_page(&examined, Some(&folder.display_path), show);
     // Check even if the plan is already refused, to report all refusals at once.

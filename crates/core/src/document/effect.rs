@@ -305,7 +305,7 @@ pub enum TargetIdentity {
     Source {
         /// What the files are.
         scope: SourceScope,
-        /// Why they cannot be built; empty for rules. Untrusted text.
+        /// Why they cannot be built; empty for other scopes. Untrusted text.
         reason: String,
     },
 }
@@ -318,6 +318,8 @@ pub enum SourceScope {
     Unbuilt,
     /// The trusted side, workflows and `.gitattributes`.
     Rules,
+    /// Edits that no plan of a target binds, with the objects that can be read in them.
+    Edits,
 }
 
 impl TargetIdentity {
@@ -334,6 +336,11 @@ impl TargetIdentity {
     /// Whether the plan is about a change of the rules.
     pub fn is_rules(&self) -> bool {
         self.source_scope() == Some(SourceScope::Rules)
+    }
+
+    /// Whether the plan is about edits that no plan of a target binds.
+    pub fn is_edits(&self) -> bool {
+        self.source_scope() == Some(SourceScope::Edits)
     }
 
     /// Whether its changes are read from text, without asking a server or a provider.

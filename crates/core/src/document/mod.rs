@@ -17,6 +17,7 @@ pub mod plan;
 pub mod preview;
 pub mod proposal;
 pub mod root_module;
+pub mod source_edit;
 pub mod stack;
 pub mod statement;
 pub mod tracking;

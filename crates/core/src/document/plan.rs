@@ -6,9 +6,15 @@ use serde::{Deserialize, Serialize};
 use super::effect::Effect;
 use super::proposal::Proposal;
 
-/// The version of the format of plans. Risk knowledge has none, because every reader assesses a plan
-/// itself. Older plans keep their bytes; newer ones are refused.
-pub const RULES: u32 = 2;
+/// The latest version of the format of plans. Risk knowledge has none, because every reader assesses
+/// a plan itself. Older plans keep their bytes; newer ones are refused.
+pub const RULES: u32 = 3;
+
+/// The version of a new plan: the lowest that can hold it, so that earlier releases open the plans of
+/// projects that use nothing new.
+pub fn rules_for(proposal: &Proposal) -> u32 {
+    if proposal.sources.is_empty() { 2 } else { RULES }
+}
 
 /// Version of every document of this project.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -36,7 +42,7 @@ pub struct PlanDocument {
     pub api_version: ApiVersion,
     /// `Plan`.
     pub kind: PlanKind,
-    /// Version of the format; [`RULES`] for new plans.
+    /// Version of the format; see [`rules_for`].
     pub rules: u32,
     /// The requested change.
     pub proposal: Proposal,

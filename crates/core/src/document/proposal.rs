@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ids::Label;
 use super::operation::{Action, EditBody, Operation};
+use super::source_edit::SourceEdit;
 use super::tracking::Tracking;
 
 /// Untrusted descriptions of the request. They are shown as quotations and affect no decision.
@@ -48,6 +49,10 @@ pub struct Proposal {
     /// The set, release, undo or restore that the operations are. Omitted if they are none.
     #[serde(default, skip_serializing_if = "Tracking::is_empty")]
     pub tracking: Tracking,
+    /// The edits in Git that the change comes from, sorted by path. Omitted if there are none, or if
+    /// the plan's files are those edits.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<SourceEdit>,
 }
 
 impl Proposal {

@@ -1,5 +1,6 @@
 //! Runs all checks before an apply, in a fixed order (steps 1 to 8). The result is an
-//! [`Authorized`], which nothing else can create, or a refusal with its reason.
+//! [`Authorized`], which nothing else can create, or a refusal with its reason. [`request`] does the
+//! same for a pull request.
 
 mod drift;
 pub mod emergency;
@@ -12,6 +13,8 @@ mod pipeline;
 mod planner;
 mod scope;
 mod refusal;
+pub mod request;
+mod submission;
 
 use countersign_project::{attestations, trusted};
 
@@ -26,7 +29,8 @@ pub use planner::verify_planner;
 pub use quorum::required_quorum;
 pub use refusal::{Refusal, Refusals};
 pub use scope::check_trust_root;
-pub use trusted::{Author, Route, Trusted, TrustedError, read_settings};
+pub use submission::{Author, Submission};
+pub use trusted::{Trusted, TrustedError, read_settings};
 pub use verify::{
     CheckedApproval, ClearedPlan, OfflineChecks, PastInputs, UncountedApproval, VerifyInputs,
     verify_offline, verify_past,

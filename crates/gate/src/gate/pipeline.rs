@@ -6,7 +6,7 @@ use countersign_core::document::statement::PlannerPredicate;
 use countersign_core::trust::principal::PLANNER;
 use countersign_core::trust::root::TrustRoot;
 
-use super::trusted::{Route, Trusted};
+use super::submission::Submission;
 
 /// Whether a planner can be a pipeline's. `init` names the ones on people's own machines.
 pub fn is_shared_planner(root: &TrustRoot, planner: &Label) -> bool {
@@ -17,11 +17,21 @@ pub fn is_shared_planner(root: &TrustRoot, planner: &Label) -> bool {
 }
 
 /// Whether the planner's owner counts like anybody else. `planned` is the verified statement.
-pub(super) fn is_by_pipeline(planned: Option<&PlannerPredicate>, trusted: &Trusted) -> bool {
-    let shared = planned.filter(|one| is_shared_planner(&trusted.root, &one.principal));
-    shared.and_then(|one| one.request_author.as_ref()).is_some_and(|author| match trusted.route {
-        Route::Request => true,
-        Route::UnnamedAuthor => !author.is_empty(),
-        Route::Direct => false,
-    })
+pub(super) fn is_by_pipeline(
+    planned: Option<&PlannerPredicate>,
+    root: &TrustRoot,
+    submission: &Submission,
+) -> bool {
+    let shared = planned.filter(|statement| is_shared_planner(root, &statement.principal));
+    let Some(planned_for) = shared.and_then(|statement| statement.request_author.as_ref()) else {
+        return false;
+    };
+    match submission {
+        Submission::Direct { resumes, .. } => *resumes,
+        Submission::Request { author: None, .. } => !planned_for.is_empty(),
+        Submission::Request { author: Some(_), .. }
+        | Submission::Draft
+        | Submission::Merged { .. }
+        | Submission::Standing(_) => true,
+    }
 }

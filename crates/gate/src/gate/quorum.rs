@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Class, Flag};
+use countersign_core::document::effect::{Class, Flag, SourceScope};
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::{
     Approval, ApprovalId, Decision, PlannerPredicate, Purpose,
@@ -18,7 +18,8 @@ use super::approval::{self, ApprovalContext, ApprovalError};
 use super::attestations::Attestations;
 use super::emergency;
 use super::refusal::Refusal;
-use super::trusted::{Author, Trusted};
+use super::submission::{Author, Submission};
+use super::trusted::Trusted;
 use super::verify::{CheckedApproval, UncountedApproval};
 
 /// The approval files of a plan. Reviews of an emergency allow nothing, and are left out.
@@ -38,6 +39,7 @@ pub(super) fn check_approvals(
     plan: &Plan,
     attestations: &Attestations,
     trusted: &Trusted,
+    submission: &Submission,
     spent: &dyn Fn(&ApprovalId) -> bool,
     now: Instant,
 ) -> Approvals {
@@ -48,7 +50,7 @@ pub(super) fn check_approvals(
     let (mut emergency_signers, mut set_aside) = (BTreeSet::new(), Vec::new());
     for paper in &attestations.approvals {
         let said = approval::authenticate(paper, plan.digest(), &trusted.root)
-            .and_then(|(purpose, said)| Ok((purpose, ensure_key_not_exposed(said, trusted)?)));
+            .and_then(|(purpose, said)| Ok((purpose, ensure_key_not_exposed(said, submission)?)));
         let (result, uncounted) = match said {
             Err(fault) => (Err(fault), None),
             Ok((Purpose::Review, _)) => continue,
@@ -92,8 +94,11 @@ pub(super) fn check_approvals(
 }
 
 /// Refuses an approval that this process could have signed itself. Rejections are always kept.
-fn ensure_key_not_exposed(said: Approval, trusted: &Trusted) -> Result<Approval, ApprovalError> {
-    match (said.decision, trusted.exposed.get(&said.principal)) {
+fn ensure_key_not_exposed(
+    said: Approval,
+    submission: &Submission,
+) -> Result<Approval, ApprovalError> {
+    match (said.decision, submission.exposed_key(&said.principal)) {
         (Decision::Approve, Some(path)) => {
             Err(ApprovalError::Exposed { who: said.principal, path: path.clone() })
         }
@@ -110,7 +115,15 @@ pub fn required_quorum(
     trusted: &Trusted,
     verdict: &Verdict,
 ) -> Result<QuorumStatus, QuorumError> {
-    count_quorum(plan, None, quorum_class(plan), trusted, Some(verdict), (&[], &[]))
+    count_quorum(
+        plan,
+        None,
+        quorum_class(plan),
+        trusted,
+        &Submission::Draft,
+        Some(verdict),
+        (&[], &[]),
+    )
 }
 
 /// The class that selects a plan's quorum: the higher of the recorded one and this program's.
@@ -121,10 +134,14 @@ pub(super) fn quorum_class(plan: &Plan) -> Class {
 /// The class that selected the quorum when the plan was made.
 pub(super) fn recorded_quorum_class(plan: &Plan) -> Class {
     let effect = &plan.document().effect;
-    if effect.target.source_scope().is_some() || effect.has_flag(Flag::EffectUnknown) {
-        return Class::DataLoss;
+    let recorded = plan.recorded_risk().map_or_else(|| effect.worst_class(), |risk| risk.class);
+    match effect.target.source_scope() {
+        _ if effect.has_flag(Flag::EffectUnknown) => Class::DataLoss,
+        Some(SourceScope::Rules | SourceScope::Unbuilt) => Class::DataLoss,
+        // That no object is known to change does not make an edit as harmless as a comment.
+        Some(SourceScope::Edits) => recorded.max(Class::Mutating),
+        None => recorded,
     }
-    plan.recorded_risk().map_or_else(|| effect.worst_class(), |recorded| recorded.class)
 }
 
 /// The approvals that policies ask for.
@@ -139,6 +156,7 @@ pub(super) fn count_quorum(
     planned: Option<&PlannerPredicate>,
     worst: Class,
     trusted: &Trusted,
+    submission: &Submission,
     verdict: Option<&Verdict>,
     (statements, lapsed): (&[Approval], &[Approval]),
 ) -> Result<QuorumStatus, QuorumError> {
@@ -148,13 +166,13 @@ pub(super) fn count_quorum(
         worst,
         raised: &raised_by(verdict),
         planner: Some(&proposal.planner),
-        by_pipeline: super::pipeline::is_by_pipeline(planned, trusted),
+        by_pipeline: super::pipeline::is_by_pipeline(planned, &trusted.root, submission),
         requested_by: proposal.requested_by.as_ref(),
-        author: match &trusted.author {
+        author: match submission.author() {
             Some(Author::Person(person)) => Some(person),
             Some(Author::Login(_)) | None => None,
         },
-        editors: trusted.editors.as_ref(),
+        editors: submission.editors(),
         statements,
         lapsed,
     };

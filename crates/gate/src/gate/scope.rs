@@ -45,7 +45,8 @@ pub(super) fn check_target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Re
         refusals.push(Refusal::Project { found, wanted });
     }
     match trusted.config.target(&proposal.environment, &proposal.target) {
-        _ if effect.target.is_rules() => {}
+        // Neither belongs to a target.
+        _ if effect.target.is_rules() || effect.target.is_edits() => {}
         // A plan of source text writes nothing.
         Ok(_) if effect.target.source_scope().is_some() => {}
         Err(error) => refusals.push(Refusal::Target(Box::new(error))),

@@ -22,6 +22,7 @@ use super::quorum::{
 };
 use super::refusal::{Refusal, Refusals};
 use super::scope::{check_target, check_trust_root};
+use super::submission::Submission;
 use super::trusted::Trusted;
 use super::{emergency, standing};
 use crate::ledger::{ApprovalUse, Ledger};
@@ -36,6 +37,8 @@ pub struct VerifyInputs<'a> {
     pub attestations: &'a Attestations,
     /// The trusted side.
     pub trusted: &'a Trusted,
+    /// How the plan comes before the gate.
+    pub submission: &'a Submission,
     /// The ledger. Without it, spent approvals and trust root rollbacks are not detected.
     pub ledger: Option<&'a Ledger>,
     /// The program that runs the policy worker.
@@ -97,6 +100,7 @@ pub(super) struct Exception {
 #[derive(Debug)]
 pub struct OfflineChecks {
     plan: Plan,
+    submission: Submission,
     verdict: Option<Verdict>,
     approvals: Vec<CheckedApproval>,
     /// The valid approvals of emergencies' signers, or the one use of a standing approval.
@@ -144,6 +148,11 @@ impl OfflineChecks {
     /// The plan.
     pub fn plan(&self) -> &Plan {
         &self.plan
+    }
+
+    /// How the plan came before the gate.
+    pub fn submission(&self) -> &Submission {
+        &self.submission
     }
 
     /// The policies' verdict, if they could be evaluated.
@@ -210,7 +219,15 @@ impl OfflineChecks {
         lapsed: &[Approval],
     ) -> Result<QuorumStatus, QuorumError> {
         let (plan, planned, verdict) = (&self.plan, self.planned.as_ref(), self.verdict.as_ref());
-        count_quorum(plan, planned, quorum_class(plan), trusted, verdict, (valid, lapsed))
+        count_quorum(
+            plan,
+            planned,
+            quorum_class(plan),
+            trusted,
+            &self.submission,
+            verdict,
+            (valid, lapsed),
+        )
     }
 
     /// The planner's statement, if the planner signed it.
@@ -266,10 +283,10 @@ fn is_counted(quorum: &QuorumStatus, approval: &Approval) -> bool {
 /// # Errors
 /// [`Refusal::Plan`] if the bytes are not a valid plan, since no other check can run then.
 pub fn verify_offline(inputs: VerifyInputs<'_>) -> Result<OfflineChecks, Refusal> {
-    let VerifyInputs { plan, attestations, trusted, ledger, worker, now } = inputs;
+    let VerifyInputs { plan, attestations, trusted, submission, ledger, worker, now } = inputs;
     let plan = Plan::open(plan.to_vec()).map_err(|error| Refusal::Plan(Box::new(error)))?;
     let digest = plan.digest();
-    let mut checks = OfflineChecks::begin(plan, attestations, trusted, ledger, now);
+    let mut checks = OfflineChecks::begin(plan, attestations, trusted, submission, ledger, now);
     let stale_position = checks.refusals.len();
     checks.evaluate_policies(trusted, worker);
     let unread = RefCell::new(None);
@@ -306,6 +323,8 @@ pub struct PastInputs<'a> {
     pub attestations: &'a Attestations,
     /// The trusted side of that time.
     pub trusted: &'a Trusted,
+    /// How the plan came before the gate.
+    pub submission: &'a Submission,
     /// The program that runs the policy worker; `None` if a receipt shows that the policies passed.
     pub worker: Option<&'a Path>,
     /// Whether an approval was not available for this change.
@@ -316,8 +335,8 @@ pub struct PastInputs<'a> {
 
 /// Runs steps 2 to 6 for the audit, with the class that the plan records. The result clears no plan.
 pub fn verify_past(plan: Plan, inputs: PastInputs<'_>) -> OfflineChecks {
-    let PastInputs { attestations, trusted, worker, spent, at } = inputs;
-    let mut checks = OfflineChecks::begin(plan, attestations, trusted, None, at);
+    let PastInputs { attestations, trusted, submission, worker, spent, at } = inputs;
+    let mut checks = OfflineChecks::begin(plan, attestations, trusted, submission, None, at);
     if let Some(worker) = worker {
         checks.evaluate_policies(trusted, worker);
     }
@@ -333,6 +352,7 @@ impl OfflineChecks {
         plan: Plan,
         attestations: &Attestations,
         trusted: &Trusted,
+        submission: &Submission,
         ledger: Option<&Ledger>,
         now: Instant,
     ) -> Self {
@@ -342,15 +362,16 @@ impl OfflineChecks {
             refusals.retain(|refusal| !matches!(refusal, Refusal::TrustExpired { .. }));
         }
         check_target(&plan, trusted, &mut refusals);
-        let planned = match trusted.merge {
+        let planned = if matches!(submission, Submission::Standing(_)) {
             // No planner vouches for what this program has made itself.
-            Some(_) => None,
-            None => verify_planner(&plan, attestations, &trusted.root)
-                .map_err(|refusal| refusals.push(refusal))
-                .ok(),
+            None
+        } else {
+            let verified = verify_planner(&plan, attestations, &trusted.root);
+            verified.map_err(|refusal| refusals.push(refusal)).ok()
         };
         Self {
             plan,
+            submission: submission.clone(),
             verdict: None,
             approvals: Vec::new(),
             exceptions: Vec::new(),
@@ -386,19 +407,28 @@ impl OfflineChecks {
         now: Instant,
     ) -> Vec<Refusal> {
         let (plan, verdict) = (&self.plan, self.verdict.as_ref());
-        let exception = if let Some(merge) = &trusted.merge {
+        let submission = &self.submission;
+        let exception = if let Submission::Standing(merge) = submission {
             match standing::find(plan, merge, trusted, &raised_by(verdict), now) {
                 Ok(found) => found,
                 Err(reasons) => return vec![Refusal::NotStanding(reasons)],
             }
         } else {
-            let all = check_approvals(plan, attestations, trusted, spent, now);
+            let all = check_approvals(plan, attestations, trusted, submission, spent, now);
             self.exceptions = [all.set_aside.as_slice(), &all.emergencies].concat();
             (self.approvals, self.emergency_signers) = (all.checked, all.emergency_signers);
             let valid: Vec<Approval> = valid_approvals(&self.approvals).cloned().collect();
             let lapsed = lapsed_approvals(&self.approvals);
             let usual = |some: &[Approval]| {
-                count_quorum(plan, self.planned.as_ref(), class, trusted, verdict, (some, &lapsed))
+                count_quorum(
+                    plan,
+                    self.planned.as_ref(),
+                    class,
+                    trusted,
+                    submission,
+                    verdict,
+                    (some, &lapsed),
+                )
             };
             let counted = usual(&valid).and_then(|status| {
                 let signed = emergency::Signed { usual: &valid, emergencies: &all.emergencies };

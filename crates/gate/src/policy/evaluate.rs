@@ -9,7 +9,7 @@ use std::time::Duration;
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::plan::{PlanDocument, RULES};
+use countersign_core::document::plan::{PlanDocument, rules_for};
 use countersign_plan::Plan;
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_policy::bundle::{Bundle, summarize_problems};
@@ -153,7 +153,8 @@ pub fn evaluate_plan(
     if plan.recorded_risk().is_none() {
         return Ok(signed);
     }
-    let now = PlanDocument { rules: RULES, ..plan.document().clone() };
+    let rules = rules_for(&plan.document().proposal);
+    let now = PlanDocument { rules, ..plan.document().clone() };
     let bytes = canonical::to_bytes(&now).map_err(PolicyError::Document)?;
     Ok(signed.merge(evaluate_bytes(program, bundle, &bytes, limits)?))
 }

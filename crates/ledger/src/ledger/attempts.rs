@@ -1,12 +1,12 @@
 //! Reads the recorded apply attempts of a plan, and whether they have spent an approval.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::ApprovalId;
+use countersign_core::document::statement::{ApprovalId, Outcome};
 
 use super::Ledger;
 use super::error::LedgerError;
 use super::lock::Lock;
-use super::record::{self, ApplyAttempt, Claim, PlanRecord};
+use super::record::{self, ApplyAttempt, AttemptState, Claim, PlanRecord};
 use super::store::{Name, StoredRecord, Version};
 
 /// Whether an approval can still be used for a plan.
@@ -79,6 +79,14 @@ impl Ledger {
     /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
     pub fn attempts(&self, plan: Digest) -> Result<Vec<ApplyAttempt>, LedgerError> {
         Ok(self.plan_record(&plan)?.map(|(record, _)| record.rounds).unwrap_or_default())
+    }
+
+    /// How the latest apply of a plan ended; `None` unless it is known to have finished.
+    pub fn outcome(&self, plan: Digest) -> Option<Outcome> {
+        let AttemptState::Finished { outcome, .. } = self.attempts(plan).ok()?.pop()?.state else {
+            return None;
+        };
+        Some(outcome)
     }
 
     /// The plan that has claimed an approval, if any.

@@ -9,6 +9,7 @@ mod parse;
 mod risk;
 mod hidden_values;
 mod sealed_plan;
+pub mod source_diff;
 
 pub use build_records::OBJECTS_LISTED;
 pub use risk::{RecordedRisk, Risk, adopt, shorten};

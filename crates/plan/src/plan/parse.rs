@@ -20,6 +20,9 @@ pub(super) fn parse(bytes: &[u8]) -> Result<(PlanDocument, BTreeSet<String>), Op
         canonical::check(bytes)?;
         return Err(OpenError::Rules { found: rules.to_string() });
     }
+    if version < Some(3) && value.pointer("/proposal/sources").is_some() {
+        return Err(CanonicalError::Bytes { at: 0 }.into());
+    }
     let other_flags = take_other_flags(&mut value);
     if version == Some(1) {
         upgrade_version_1(&mut value)?;

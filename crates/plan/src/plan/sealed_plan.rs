@@ -8,7 +8,7 @@ use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::content::Content;
 use countersign_core::document::effect::{Change, Effect, Facts, FileChange};
 use countersign_core::document::ids::{Digest, Pointer};
-use countersign_core::document::plan::{ApiVersion, PlanDocument, PlanKind, RULES};
+use countersign_core::document::plan::{ApiVersion, PlanDocument, PlanKind, RULES, rules_for};
 use countersign_core::document::proposal::Proposal;
 use serde_json::Value;
 use thiserror::Error;
@@ -131,7 +131,8 @@ impl Plan {
         let derived = derive::derive(basis, around)?;
         let DerivedPlan { effect, assessments: judgements, order } = derived;
         let (api_version, kind) = (ApiVersion::V1, PlanKind::Plan);
-        let document = PlanDocument { api_version, kind, rules: RULES, proposal, effect };
+        let rules = rules_for(&proposal);
+        let document = PlanDocument { api_version, kind, rules, proposal, effect };
         let bytes = canonical::to_bytes(&document)?;
         let digest = Digest::of(&bytes);
         Ok(Self { bytes, digest, document, assessments: judgements, order, recorded: None })
@@ -177,7 +178,7 @@ impl Plan {
             effect.waves.clone_from(&signed.waves);
         }
         let mut recorded = None;
-        if effect != *signed || !other_flags.is_empty() || document.rules != RULES {
+        if effect != *signed || !other_flags.is_empty() || document.rules == 1 {
             recorded = Some(RecordedRisk::new(signed, &effect, &other_flags));
             effect.complete &= signed.complete;
             risk::adopt(signed, &effect);
@@ -242,7 +243,9 @@ impl Plan {
     pub fn is_empty(&self) -> bool {
         let Effect { changes, content, .. } = &self.document.effect;
         // Editing a comment changes a file but no object.
-        changes.iter().all(|change| change.actions.is_empty()) && content.files().is_empty()
+        changes.iter().all(|change| change.actions.is_empty())
+            && content.files().is_empty()
+            && self.document.proposal.sources.is_empty()
     }
 
     /// The files of a directory target in the order of execution.

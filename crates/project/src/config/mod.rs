@@ -116,6 +116,14 @@ pub struct Config {
     /// highest quorum of the rules before it. `init` turns this on.
     #[serde(default)]
     pub approve_rule_changes: bool,
+    /// Whether every changed path needs an approved plan with its diff, whatever the builds say.
+    /// `init` turns this on.
+    #[serde(default)]
+    pub sign_sources: bool,
+    /// With `sign-sources`, the paths that need no plan while no target reads them, as `.gitignore`
+    /// patterns relative to the root of the repository.
+    #[serde(default)]
+    pub not_deployed: Exclude,
     /// For how many hours an approval is valid, unless its signer says otherwise. Default: 8.
     pub approval_hours: Option<std::num::NonZeroU16>,
     /// Environments by name.

@@ -110,6 +110,14 @@ impl Folder {
         self.sync(name, &format!("remove {name}"))
     }
 
+    /// Removes a subfolder with all that is in it. Follows no symlink.
+    ///
+    /// # Errors
+    /// [`FileError`]; a part of it may be gone then.
+    pub fn remove_folder(&self, name: &str) -> Result<(), FileError> {
+        self.dir.remove_dir_all(name).map_err(|source| self.io_error(name, "removed", source))
+    }
+
     /// Like [`Folder::remove`], but the file must have the expected contents.
     ///
     /// # Errors

@@ -92,6 +92,29 @@ impl Repository {
         self.run(call)?.into_text()?.trim_end().parse()
     }
 
+    /// Writes an unreferenced tree that differs from `tree` in the content of one file.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn tree_with_file(
+        &self,
+        tree: &ObjectId,
+        path: &str,
+        bytes: Vec<u8>,
+        scratch: &Scratch,
+    ) -> Result<ObjectId, GitError> {
+        let index = scratch.path().join("index");
+        let store = GitCommand::new("git hash-object", &["hash-object", "-w", "--stdin"]);
+        let blob = self.run(store.stdin(bytes))?.into_text()?;
+        let read = GitCommand::new("git read-tree", &["read-tree", tree.as_str()]);
+        self.run(read.with_index(&index))?.into_stdout()?;
+        let entry = format!("100644 {}\t{path}\0", blob.trim_end());
+        let update = GitCommand::new("git update-index", &["update-index", "-z", "--index-info"]);
+        self.run(update.with_index(&index).stdin(entry.into()))?.into_stdout()?;
+        let write = GitCommand::new("git write-tree", &["write-tree"]).with_index(&index);
+        self.run(write)?.into_text()?.trim_end().parse()
+    }
+
     /// Where two commits or trees differ, sorted by path.
     ///
     /// # Errors

@@ -113,7 +113,7 @@ fn lay_out(
 /// Renders a plan as one HTML element.
 pub fn article(page: &Page<'_>, detail: Detail, options: &HtmlOptions<'_>) -> Html {
     let effect = &page.plan.effect;
-    let texts = PlanTexts::new(effect, detail, None);
+    let texts = PlanTexts::new(page.plan, detail, None);
     let (content, review, files) = lay_out(page, &texts, detail);
     let printer = Printer::new(&content, effect, &texts, options, style(detail));
     let (files, has_all_files) = fold::other_diffs(&files, Room::new(FOLDED_ROWS, style(detail)));
@@ -148,7 +148,7 @@ pub fn article(page: &Page<'_>, detail: Detail, options: &HtmlOptions<'_>) -> Ht
 
 /// The sentence that says what a plan does.
 pub fn lead(page: &Page<'_>) -> Html {
-    sentence(&consequence::lead(&page.changes(Detail::Folded).0))
+    sentence(&consequence::lead(page.plan, &page.changes(Detail::Folded).0))
 }
 
 /// The worst that a plan does, a sentence each, and a count of the other changes.
@@ -159,7 +159,7 @@ pub fn consequences(page: &Page<'_>) -> Html {
     let more = (more > 0)
         .then(|| Html::text(&format!("and {}", labels::count(more as u64, "more change"))));
     match worst.is_empty() {
-        true => sentence(&consequence::lead(&items)),
+        true => sentence(&consequence::lead(page.plan, &items)),
         false => Html::join(worst.iter().map(sentence).chain(more)),
     }
 }
@@ -197,7 +197,7 @@ struct RowsTemplate {
 impl ChangeList {
     /// Collects the changes of `page`.
     pub fn new(page: &Page<'_>) -> Self {
-        let texts = PlanTexts::new(&page.plan.effect, Detail::Folded, None);
+        let texts = PlanTexts::new(page.plan, Detail::Folded, None);
         let (content, review, _) = lay_out(page, &texts, Detail::Folded);
         let numbers = |block| {
             if let Block::Change(heading, _) = block { heading.numbers } else { Vec::new() }

@@ -295,6 +295,7 @@ fn query<T>(
     let proposal = Proposal {
         risk_rules: Default::default(),
         tracking: Default::default(),
+        sources: Vec::new(),
         project: nobody()?,
         name: nobody()?,
         environment: nobody()?,

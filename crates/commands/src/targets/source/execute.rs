@@ -50,7 +50,11 @@ fn report(plan: &Plan) -> Report {
     let changes = plan.document().effect.changes.iter();
     let files: Vec<_> =
         changes.filter_map(|one| Some((edited_file::path_of(&one.id)?, one))).collect();
-    let mut report = Report::new(files.iter().map(|(path, _)| path.clone()));
+    let sources = &plan.document().proposal.sources;
+    let paths = files.iter().map(|(path, _)| path).chain(sources.iter().map(|edit| &edit.path));
+    let mut report = Report::new(paths.cloned());
+    // A diff says nothing about the digest of its whole file.
+    (files.len()..files.len() + sources.len()).for_each(|at| report.mark_already_written(at, None));
     for (at, (_, change)) in files.iter().enumerate() {
         report
             .mark_already_written(at, countersign_plan::check::source::file_digest(&change.after));

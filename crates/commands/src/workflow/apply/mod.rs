@@ -26,7 +26,7 @@ use super::{Session, WorkflowError, keys, stored_plans};
 use crate::apply::Report;
 use crate::apply::{self as writer, AbandonRequest, ApplyContext, ApplyError, ApplyResult};
 use crate::files::{self, Mode};
-use crate::gate::{self, AuthorizeInputs};
+use crate::gate::{self, AuthorizeInputs, Submission};
 use crate::ledger::LedgerError;
 use crate::review::shell_quote;
 
@@ -104,26 +104,22 @@ pub struct AppliedPlan {
 /// # Errors
 /// Fails only if no receipt was produced. A partial apply returns `Ok` with its receipt.
 pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPlan, WorkflowError> {
-    let mut trusted = session.trusted(true)?;
-    // Only an apply that has passed the gate can be resumed.
-    if matches!(args.origin, PlanOrigin::Folder) && !args.resume {
-        trusted.route = gate::Route::Direct;
-    }
-    if args.refuse_exposed_keys {
-        trusted.exposed = keys::find_exposed(&trusted, session);
-    }
+    let trusted = session.trusted(true)?;
     let project = session.project()?;
     let mut folder = plan_folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
     let digest = Digest::of(&folder.bytes);
-    match &args.origin {
-        PlanOrigin::Folder => {}
-        PlanOrigin::Request(editors) => trusted.editors = Some(editors.clone()),
+    let submission = match &args.origin {
+        PlanOrigin::Folder => {
+            let exposed = args.refuse_exposed_keys.then(|| keys::find_exposed(&trusted, session));
+            Submission::Direct { exposed: exposed.unwrap_or_default(), resumes: args.resume }
+        }
+        PlanOrigin::Request(editors) => Submission::Merged { editors: editors.clone() },
         PlanOrigin::Standing(merge) => {
-            trusted = trusted.for_merge(merge.clone());
             folder.display_path =
                 format!("plans/{}", args.plan.file_name().unwrap_or_default().display());
+            Submission::Standing(merge.clone())
         }
-    }
+    };
     if let Some(wanted) = args.digest.filter(|wanted| *wanted != digest) {
         let message = format!("{} is not the requested plan", folder.display_path);
         return Err(WorkflowError::new(Code::PlanIntegrity, message)
@@ -192,7 +188,7 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     let shown = folder.display_path.clone();
     let refused = |refused: gate::Refusals| refused.to_error(&shown);
     let examined = folder
-        .check_offline(&papers, &trusted, Some(&ledger), session)
+        .check_offline(&papers, &trusted, &submission, Some(&ledger), session)
         .map_err(|refusal| refusal.to_error(&shown))?;
     // Free the bytes: they can be large, and the verified plan has its own copy.
     folder.bytes = Vec::new();

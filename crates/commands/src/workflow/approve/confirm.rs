@@ -74,7 +74,7 @@ pub(super) fn show_plan(
     let place = reviewed.folder.display_path.as_str();
     show_signing_key(person, session);
     // Commands that name the folder of a copy would not find it.
-    let is_copy = reviewed.trusted.editors.is_some();
+    let is_copy = reviewed.examined.submission().editors().is_some();
     let view = PageData::for_review(&reviewed.examined, session);
     let whole = view.with_page(Some(place).filter(|_| !is_copy), |page| session.review(page));
     if let Some(emergency) = &reviewed.applied_in {

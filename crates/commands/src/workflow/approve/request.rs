@@ -80,7 +80,7 @@ fn examine(
     plan: RequestPlan,
     session: &mut Session<'_>,
 ) -> Result<PlanUnderReview<'static>, WorkflowError> {
-    examine_for_review(plan.folder, Cow::Owned(plan.trusted), session)
+    examine_for_review(plan.folder, Cow::Owned(plan.trusted), &plan.submission, session)
 }
 
 /// Rejects all plans of a request.

@@ -9,7 +9,7 @@ use super::plans::{self, Examined, Examiner, Files};
 use super::receipts::Entry;
 use super::row::{Kind, Review, Row};
 use super::walk::{BATCH, BATCH_BYTES, Snapshot, Walk};
-use crate::gate::{Attestations, Trusted, emergency};
+use crate::gate::{Attestations, Submission, Trusted, emergency};
 use crate::workflow::{Session, WorkflowError};
 
 impl Walk<'_> {
@@ -117,7 +117,7 @@ impl Walk<'_> {
                     used: &BTreeSet::new(),
                     merged_at: None,
                 };
-                let examined = examiner.examine(name, opened, files, session);
+                let examined = examiner.examine(name, opened, files, &Submission::Draft, session);
                 let passes = examined.passes();
                 refused = Some((examined, *step));
                 if passes {

@@ -7,14 +7,14 @@ use countersign_core::document::effect::SourceScope;
 use countersign_core::document::ids::Label;
 
 use super::branch::{self, Step};
+use super::builds::Built;
 use super::plans::{self, Examined, Examiner};
 use super::row::{Kind, Row};
 use super::walk::Walk;
-use crate::gate::Trusted;
+use crate::gate::request::{Occasion, PathState, judge};
+use crate::gate::{Submission, Trusted};
 use crate::git::{AuthoredCommit, Difference};
-use crate::request::{
-    OfferedPlan, PathState, PullRequestChanges, account, editors, is_plan_record, split_plan_path,
-};
+use crate::request::{ChangeSet, TextChange, editors, is_plan_record, split_plan_path};
 use crate::workflow::rule_history::{decides, is_plan_of, needs_approval};
 use crate::workflow::{Session, WorkflowError};
 
@@ -57,7 +57,9 @@ impl Walk<'_> {
             rules_approved: None,
             rule_editors: BTreeSet::new(),
         };
-        let (Some((_, rules)), Some(last)) = (self.rules.last(), steps.last()) else {
+        let base = steps.first().and_then(|step| step.parent.as_ref());
+        let (Some((_, rules)), Some(base), Some(last)) = (self.rules.last(), base, steps.last())
+        else {
             // The audit begins with the first rules that load.
             let is_setting = |one: &Difference| {
                 one.path.ends_with("countersign.toml")
@@ -77,12 +79,9 @@ impl Walk<'_> {
             author.map(|one| one.name.clone()).unwrap_or_default(),
         );
         let mut row = Row { commits: steps.len(), step: Some(*judged.range.end()), ..row };
-        let mut request = match PullRequestChanges::from_differences(
-            tree,
-            judged.differences.clone(),
-            last.id.clone(),
-            rules,
-        ) {
+        let differences = judged.differences.clone();
+        let mut request = match ChangeSet::of_differences(tree, base, &last.id, differences, rules)
+        {
             Ok(request) => request,
             Err(error) if error.is_too_large() => {
                 judged.rows.push(Row {
@@ -96,43 +95,45 @@ impl Walk<'_> {
             Err(error) => return Err(error.into()),
         };
         let examined = self.examine_plans(&request, &commits, last, rules, session)?;
-        let built = self.add_built(&mut request, &judged.range, &examined, rules, session)?;
-        row.rebuilt = built.is_complete;
-        let is_planned = |text: &crate::request::TextChange| {
+        let built = self.build_if_needed(&mut request, &judged.range, &examined, rules, session)?;
+        let has_sources = request.source_differences(tree, &rules.config).next().is_some();
+        let has_module =
+            rules.config.all_targets().any(|(.., target)| target.as_module().is_some());
+        row.rebuilt = built == Built::Compared && !(has_sources && has_module);
+        let is_planned = |text: &TextChange| {
             examined.iter().any(|one| one.passes() && text.matches(one.checks.plan().document()))
         };
         request.texts.retain(|text| {
             text.scope != SourceScope::Rules || needs_approval(rules) || is_planned(text)
         });
-        let mut offered: Vec<OfferedPlan<'_>> = examined
-            .iter()
-            .filter(|one| !built.vouched.contains(&one.name))
-            .map(|one| OfferedPlan {
-                name: &one.name,
-                plan: one.checks.plan(),
-                approved: one.passes(),
-            })
-            .collect();
-        let mut coverage = account(&request, &rules.config, &offered);
-        if !coverage.uncovered.is_empty() {
-            // A plan that was merged earlier, and is only signed here, says nothing against this change.
-            let covers =
-                |name| coverage.covered.iter().any(|one| one.plan.as_deref() == Some(name));
-            offered.retain(|one| request.plans.contains(one.name) || covers(one.name));
-            coverage = account(&request, &rules.config, &offered);
+        let mut offered = Vec::new();
+        for plan in &examined {
+            offered.extend(self.offer(
+                plan,
+                &request,
+                &built,
+                steps.len(),
+                &rules.config,
+                session,
+            )?);
         }
-        let mut names: BTreeSet<String> = coverage
-            .covered
-            .iter()
-            .filter_map(|one| one.plan.clone())
-            .chain(built.vouched)
-            .collect();
+        let mut judgement = judge(&request, &offered, rules, Occasion::Report);
+        if !judgement.coverage().uncovered.is_empty() {
+            // A plan that was merged earlier, and is only signed here, says nothing against this change.
+            let covered = &judgement.coverage().covered;
+            let covers = |name| covered.iter().any(|one| one.plan.as_deref() == Some(name));
+            offered.retain(|one| request.plans.contains(one.name()) || covers(one.name()));
+            judgement = judge(&request, &offered, rules, Occasion::Report);
+        }
+        let coverage = judgement.coverage();
+        let mut names: BTreeSet<String> =
+            coverage.covered.iter().filter_map(|one| one.plan.clone()).collect();
         // A stale plan fails the check, but changes nothing.
         let is_change = |path: &str| {
             !is_plan_record(tree.prefix(), path)
                 || request.files.iter().any(|one| path.ends_with(&one.path))
         };
-        let mut causes = built.uncovered;
+        let mut causes = if let Built::Failed(cause) = built { vec![cause] } else { Vec::new() };
         if coverage
             .states
             .iter()
@@ -202,7 +203,7 @@ impl Walk<'_> {
     /// the ledger has for it.
     fn examine_plans(
         &self,
-        request: &PullRequestChanges,
+        request: &ChangeSet,
         commits: &[AuthoredCommit],
         last: &Step,
         rules: &Trusted,
@@ -221,7 +222,7 @@ impl Walk<'_> {
                 folders.extend(self.plans.get(name).map(|listing| (name.clone(), listing.clone())));
             }
         }
-        let (mut found, mut own) = (Vec::new(), rules.clone());
+        let mut found = Vec::new();
         let examiner = Examiner {
             rules,
             receipts: &self.receipts,
@@ -253,10 +254,14 @@ impl Walk<'_> {
                     .cloned(),
             );
             // Whoever commits the files that an apply wrote is not their author.
-            own.editors = (document.proposal.edit().is_some()
-                || document.effect.target.folder().is_none())
-            .then_some(authors);
-            found.push(Examiner { rules: &own, ..examiner }.examine(name, plan, &files, session));
+            let has_authors =
+                document.proposal.edit().is_some() || document.effect.target.folder().is_none();
+            let submission = if has_authors {
+                Submission::Merged { editors: authors }
+            } else {
+                Submission::Draft
+            };
+            found.push(examiner.examine(name, plan, &files, &submission, session));
         }
         for (digest, merge) in self.receipts.standing.get(last.id.as_str()).into_iter().flatten() {
             let Some((stored, files)) = self.stored.get(digest).map(|one| (one, one.file_bytes()))
@@ -268,11 +273,11 @@ impl Walk<'_> {
             else {
                 continue;
             };
-            own = own.for_merge(merge.clone());
-            let examined = Examiner { rules: &own, merged_at: None, ..examiner }.examine(
+            let examined = Examiner { merged_at: None, ..examiner }.examine(
                 stored.name.as_str(),
                 plan,
                 &files,
+                &Submission::Standing(merge.clone()),
                 session,
             );
             found.extend(Some(examined).filter(|one| !one.run.is_empty()));

@@ -1,9 +1,9 @@
 //! Judges each change of the protected branch, and each apply in the ledgers, by the rules of its time.
-//! It uses the gate and the accounting of the required check, and reads only Git and the ledgers.
+//! It asks the gate as the required check does, and reads only Git and the ledgers.
 
 mod applies;
 mod branch;
-mod built;
+mod builds;
 mod change;
 mod plans;
 mod receipts;

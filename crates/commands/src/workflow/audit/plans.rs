@@ -10,7 +10,7 @@ use countersign_plan::Plan;
 
 use super::receipts::{Entry, Receipts};
 use crate::files::line_endings::crlf_to_lf;
-use crate::gate::{self, Attestations, OfflineChecks, PastInputs, Trusted, approval};
+use crate::gate::{self, Attestations, OfflineChecks, PastInputs, Submission, Trusted, approval};
 use crate::git::{Difference, ObjectId};
 use crate::request::{RequestError, WorkTree, is_plan_record};
 use crate::workflow::{Session, WorkflowError};
@@ -100,6 +100,7 @@ impl Examiner<'_> {
         name: &str,
         plan: Plan,
         files: &Files,
+        submission: &Submission,
         session: &Session<'_>,
     ) -> Examined {
         let Self { rules, receipts, used, merged_at } = *self;
@@ -119,7 +120,7 @@ impl Examiner<'_> {
             let at = receipt.started_at;
             let checks = gate::verify_past(
                 plan,
-                PastInputs { attestations, trusted: rules, worker, spent, at },
+                PastInputs { attestations, trusted: rules, submission, worker, spent, at },
             );
             let is_here = |id: &ApprovalId| checks.spendable().any(|said| said.approval_id == *id);
             if merged_at.is_none()
@@ -140,7 +141,7 @@ impl Examiner<'_> {
         let worker = Some(session.program.as_path());
         let checks = gate::verify_past(
             plan,
-            PastInputs { attestations, trusted: rules, worker, spent: &is_used, at },
+            PastInputs { attestations, trusted: rules, submission, worker, spent: &is_used, at },
         );
         Examined { name, checks, run, policies_by_receipt: false }
     }

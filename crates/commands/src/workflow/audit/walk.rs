@@ -126,7 +126,10 @@ impl<'w> Walk<'w> {
             let config = self.rules.last().map(|(_, rules)| &rules.config);
             let path = one.path.strip_prefix(self.tree.prefix()).unwrap_or_default();
             (is_plan_record("", path) && one.after.is_some())
-                || config.is_some_and(|config| !owners(config, path).is_empty())
+                || config.is_some_and(|config| {
+                    !owners(config, path).is_empty()
+                        || (config.sign_sources && !config.not_deployed.matches(&one.path, false))
+                })
         };
         let changed = steps.clone().take(BATCH).flat_map(|step| &step.differences).filter(is_read);
         let ids = changed
@@ -172,7 +175,10 @@ impl<'w> Walk<'w> {
                 .strip_prefix(self.tree.prefix())
                 .is_some_and(|path| !owners(&rules.config, path).is_empty());
             !is_plan_record(self.tree.prefix(), path)
-                && (builds || is_owned || self.tree.is_rule(path, &rules.config))
+                && (builds
+                    || is_owned
+                    || rules.config.sign_sources
+                    || self.tree.is_rule(path, &rules.config))
         };
         let hides_nothing =
             |end: &usize| !branch::combine(self.slice(&(at..=*end))).1.iter().any(matters);

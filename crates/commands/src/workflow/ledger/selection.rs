@@ -11,20 +11,9 @@ use super::open::{self, OpenMode};
 use crate::config::{self, Config, Target};
 use crate::gate::Trusted;
 use crate::ledger::{Ledger, LedgerError, TargetKey};
+use crate::request::target_of_plan;
 use crate::review;
 use crate::workflow::{Session, WorkflowError, external_access};
-
-/// The part of a plan that is read before verification, to find its target.
-#[derive(serde::Deserialize)]
-struct PlanHeader {
-    proposal: TargetHeader,
-}
-
-#[derive(serde::Deserialize)]
-struct TargetHeader {
-    environment: Label,
-    target: Label,
-}
 
 /// Selects a ledger. Defaults to the project's.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
@@ -45,11 +34,7 @@ impl LedgerSelection {
 
     /// Selects the ledger of the plan's target, or the project's if the plan is unreadable.
     pub fn for_plan(plan: &[u8]) -> Self {
-        let place = || {
-            let PlanHeader { proposal } = serde_json::from_slice(plan).ok()?;
-            Some((proposal.environment, proposal.target))
-        };
-        let (env, target) = place().unzip();
+        let (env, target) = target_of_plan(plan).unzip();
         Self { env, target }
     }
 

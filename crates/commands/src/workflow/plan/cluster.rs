@@ -38,6 +38,7 @@ impl PlanningContext<'_> {
             target: target.clone(),
             planner: self.planner.principal.clone(),
             requested_by: self.args.requested_by.clone(),
+            sources: Vec::new(),
         }
     }
 

@@ -10,36 +10,39 @@ use countersign_core::document::operation::Consent;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::Plan;
 
-use super::{PlanRequest, PlanningContext, existing, kustomize};
+use super::{PlanRequest, PlanningContext, existing, kustomize, observe_and_plan};
 use crate::config::{Config, Target, TargetPath};
 use crate::files;
+use crate::gate::Trusted;
 use crate::git::ObjectId;
-use crate::observe;
-use crate::observe::{PlanError, Preview};
+use crate::observe::{self, PlanError};
 use crate::request::{
-    Edits as RequestEdits, ProposalMetadata, TargetEdits, TextChange, WorkTree, edit_proposal,
-    object_proposal, taken_names,
+    ChangeSet, OTHER_FILES_TARGET, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree,
+    edit_proposal, object_proposal, taken_names,
 };
+use crate::review::sanitize::sanitize_prose;
 use crate::workflow::connect::ConnectOptions;
-use crate::workflow::rendered::{self, SourceChange};
-use crate::workflow::{Session, WorkflowError, checkout, connect};
+use crate::workflow::{Session, WorkflowError, builds, checkout, connect};
+
+/// How many failed applications of one target are explained.
+const MAX_NOTES: usize = 10;
 
 /// The edits in the work tree, with the information needed to name their plans.
 pub struct EditsToPlan {
-    /// The edits of each target that has any.
+    /// The checkout that has them.
+    pub tree: WorkTree,
+    /// All that the work tree changes.
+    pub changes: ChangeSet,
+    /// The edits of the selected folders and clusters.
     pub targets: Vec<TargetEdits>,
-    /// Edits to targets that cannot be built.
+    /// Edits to the selected targets that cannot be built.
     pub unbuilt: Vec<TextChange>,
-    /// Edited files that manifests are built from.
-    pub(crate) sources: Vec<FileChange>,
-    /// The files and folders that builds of Flux and Argo CD read, from the repository root.
-    pub gitops_inputs: BTreeSet<String>,
-    /// The work tree that targets were built from, if any is built.
-    built_tree: Option<ObjectId>,
-    /// Edited manifests that belong to no target.
-    pub(crate) strays: Vec<String>,
+    /// For each selected environment, the edits that it signs without a target.
+    pub other_files: Vec<TextChange>,
+    /// Whether those were asked for, so that there are no others.
+    pub(super) has_all_other_files: bool,
     /// The branch name as a label; `None` with a detached HEAD.
-    name: Option<Label>,
+    pub(super) name: Option<Label>,
     /// Names of merged plans.
     pub taken: BTreeSet<String>,
 }
@@ -49,67 +52,70 @@ pub fn find(
     context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<EditsToPlan, WorkflowError> {
-    let args = context.args;
+    let PlanningContext { args, trusted, .. } = context;
+    let config = &trusted.config;
     session.progress("comparing the files with what is committed");
     let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
     let base = tree.base(args.base.as_deref())?;
-    let wanted = |environment: &Label, target: &Label| is_selected(args, environment, target);
-    let config = &context.trusted.config;
-    let found = tree.edits(&base, config, &wanted)?;
-    let RequestEdits { mut targets, mut strays } = found;
+    let mut changes =
+        ChangeSet::between(&tree, &base, &checkout::snapshot(&tree, session)?, trusted)?;
+
+    let wanted = |(environment, target): &TargetName| is_selected(args, environment, target);
+    let has_all_other_files = config.sign_sources
+        && args.source.files().is_empty()
+        && args.target.as_ref().is_none_or(|name| name.as_str() == OTHER_FILES_TARGET);
+    // That no target reads a file is known only once all of them are built.
+    let is_needed = |name: &TargetName| has_all_other_files || wanted(name);
+    if changes.not_built.iter().any(is_needed) {
+        changes.build(&tree, &*builds::builds(config, session)?, trusted, &is_needed)?;
+    }
+    for (_, built) in changes.built.iter().filter(|(name, _)| wanted(name)) {
+        built.notes.iter().take(MAX_NOTES).for_each(|note| session.note(&sanitize_prose(note)));
+    }
+
+    let mut unbuilt = changes.texts.clone();
+    unbuilt.retain(|text| changes.built.contains_key(&text.name()) && wanted(&text.name()));
+    let mut other_files =
+        if has_all_other_files { changes.other_files(config) } else { Vec::new() };
+    other_files.retain(|text| wanted(&text.name()));
+    let mut found = EditsToPlan {
+        targets: changes.edits(config, &wanted)?,
+        unbuilt,
+        other_files,
+        has_all_other_files,
+        name: tree.branch()?.as_deref().and_then(branch_label),
+        taken: taken_names(&tree, args.base.as_deref())?,
+        changes,
+        tree,
+    };
     if !args.source.files().is_empty() {
         let named: Vec<PathBuf> =
             args.source.files().iter().map(|typed| session.path(typed)).collect();
-        for edits in &mut targets {
-            let Some(folder) = target_folder(config, edits) else { continue };
-            let root = context.project.join(folder.as_str());
-            let is_named =
-                |path: &str| named.iter().any(|named| root.join(path).starts_with(named));
-            edits.files.retain(|file| is_named(&file.path));
-        }
-        targets.retain(|edits| !edits.files.is_empty());
+        found.retain_named(&named, context);
     }
-    let mut gitops_inputs = BTreeSet::new();
-    let found = (&mut targets, &mut strays, &mut gitops_inputs);
-    let (mut sources, mut unbuilt, mut built_tree) = Default::default();
-    if rendered::targets(config).next().is_some() {
-        let change = SourceChange::from_edits(&tree, &base, config, session)?;
-        (sources, unbuilt) = add_rendered_changes(&tree, &change, context, found, session)?;
-        built_tree = Some(change.after);
-    }
-    let branch = tree.branch()?;
-    let taken = taken_names(&tree, args.base.as_deref())?;
-    Ok(EditsToPlan {
-        targets,
-        unbuilt,
-        sources,
-        gitops_inputs,
-        built_tree,
-        strays,
-        name: branch.as_deref().and_then(branch_label),
-        taken,
-    })
+    Ok(found)
 }
 
-/// The selected Helm releases, as if they were edited; `None` if there is none.
-pub(super) fn unedited_releases(
+/// Like [`find`]; `None` if there is no commit to compare with. Root modules are planned all the same.
+pub(super) fn find_if_committed(
     context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<Option<EditsToPlan>, WorkflowError> {
-    let (args, config) = (context.args, &context.trusted.config);
-    let releases = rendered::targets(config)
-        .filter(|one| one.is_release(config) && is_selected(args, one.environment, one.name));
-    let targets: Vec<_> = releases
-        .map(|one| TargetEdits {
-            environment: one.environment.clone(),
-            target: one.name.clone(),
-            files: Vec::new(),
-        })
-        .collect();
-    if targets.is_empty() {
+    if files::git_work_tree_above(&context.project).is_ok_and(|found| found.is_none()) {
         return Ok(None);
     }
-    Ok(Some(EditsToPlan { targets, ..find(context, session)? }))
+    let head = checkout::open(checkout::LOCAL_TIMEOUT, session)?.repository().head()?;
+    head.map(|_| find(context, session)).transpose()
+}
+
+/// The selected Helm releases, as if they were edited.
+pub(super) fn unedited_releases(context: &PlanningContext<'_>) -> Vec<TargetEdits> {
+    let releases = context.trusted.config.all_targets().filter(|(environment, name, target)| {
+        target.is_release() && is_selected(context.args, environment, name)
+    });
+    releases
+        .map(|(environment, name, _)| TargetEdits::none((environment.clone(), name.clone())))
+        .collect()
 }
 
 /// Whether the target matches `--env` and `--target`.
@@ -118,67 +124,68 @@ fn is_selected(args: &PlanRequest, environment: &Label, target: &Label) -> bool 
         && args.target.as_ref().is_none_or(|wanted| wanted == target)
 }
 
-/// Adds changes in rendered manifests to `found` and removes their sources from `strays`. Returns
-/// the edits to those sources, and the changes that cannot be built.
-fn add_rendered_changes(
-    tree: &WorkTree,
-    change: &SourceChange<'_>,
-    context: &PlanningContext<'_>,
-    (found, strays, gitops): (&mut Vec<TargetEdits>, &mut Vec<String>, &mut BTreeSet<String>),
+/// Plans the edits of a folder or a cluster with none of a command's options, for a standing approval.
+pub(crate) fn plan_unattended(
+    names: ProposalMetadata,
+    edits: &TargetEdits,
+    trusted: &Trusted,
     session: &mut Session<'_>,
-) -> Result<(Vec<FileChange>, Vec<TextChange>), WorkflowError> {
-    let (args, config) = (context.args, &context.trusted.config);
-    let mut unbuilt = Vec::new();
-    let mut used: Vec<String> = Vec::new();
-    let named: Vec<PathBuf> = args.source.files().iter().map(|typed| session.path(typed)).collect();
-    for target in
-        rendered::targets(config).filter(|one| is_selected(args, one.environment, one.name))
-    {
-        let Some(sides) = change.render(target, config, session)? else { continue };
-        used.extend(sides.sources().filter(|_| sides.unbuilt.is_none()).cloned());
-        gitops
-            .extend(sides.sources().filter(|_| target.rendering.renderer.is_controller()).cloned());
-        let sources: Vec<PathBuf> = sides.sources().map(|path| tree.top().join(path)).collect();
-        strays.retain(|path| {
-            !sources
-                .iter()
-                .any(|context| tree.top().join(tree.prefix()).join(path).starts_with(context))
-        });
-        let meets = |file: &PathBuf| {
-            sources.iter().any(|source| file.starts_with(source) || source.starts_with(file))
-        };
-        unbuilt
-            .extend(sides.unbuilt.clone().filter(|_| named.is_empty() || named.iter().any(meets)));
-        let files = sides.changes()?;
-        // What a chart gives also depends on its cluster.
-        let may_change =
-            !files.is_empty() || (target.is_release(config) && sides.unbuilt.is_none());
-        if may_change && (named.is_empty() || named.iter().any(meets)) {
-            let (environment, target) = (target.environment.clone(), target.name.clone());
-            found.push(TargetEdits { environment, target, files });
-        }
+) -> Result<Plan, WorkflowError> {
+    let config = &trusted.config;
+    let target =
+        config.target(&edits.environment, &edits.target).map_err(WorkflowError::general)?;
+    if let Some(cluster) = target.as_cluster() {
+        let namespace = cluster.default_namespace();
+        let proposal = object_proposal(names, &edits.files, namespace, &config.limits)?;
+        return Ok(observe_and_plan(proposal, namespace, trusted, session)?.0);
     }
-    Ok((change.source_edits(&used)?, unbuilt))
+    let proposal =
+        edit_proposal(names, &edits.files, Consent::Refused).map_err(WorkflowError::general)?;
+    plan_folder_edits(proposal, edits.files.clone(), None, trusted, session)
 }
 
-impl PlanningContext<'_> {
-    /// Makes the plan of edited files of a folder.
-    pub(super) fn observe_edits(
-        &self,
-        proposal: Proposal,
-        edits: Vec<FileChange>,
-        target: &dyn Preview,
-    ) -> Result<Plan, WorkflowError> {
-        let observed =
-            target.observe_edits(self.trusted.bundle.with_risk_rules(proposal), edits)?;
-        observe::plan_from_observed(observed, target).map_err(|error| match error {
-            PlanError::Observe(error) => error.into(),
-            PlanError::Make(error) => WorkflowError::general(error),
-        })
-    }
+/// Makes the plan of edited files of a folder. A built one is built from `tree`, or else the work tree.
+pub(super) fn plan_folder_edits(
+    proposal: Proposal,
+    edits: Vec<FileChange>,
+    tree: Option<&ObjectId>,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<Plan, WorkflowError> {
+    let (project, options) = (session.project()?, ConnectOptions { tree, ..Default::default() });
+    let target = connect::open_target(&proposal, options, (&project, trusted), session)?;
+    let observed = target.observe_edits(trusted.bundle.with_risk_rules(proposal), edits)?;
+    observe::plan_from_observed(observed, &*target).map_err(|error| match error {
+        PlanError::Observe(error) => error.into(),
+        PlanError::Make(error) => WorkflowError::general(error),
+    })
 }
 
 impl EditsToPlan {
+    /// Keeps the plain files below the `named` paths, and the built targets that read any of them.
+    fn retain_named(&mut self, named: &[PathBuf], context: &PlanningContext<'_>) {
+        let Self { tree, changes, targets, unbuilt, .. } = self;
+        let reads_named = |name: &TargetName| {
+            let reads = changes.built.get(name).and_then(|built| built.reads.as_ref());
+            let mut inputs = reads.into_iter().flat_map(|reads| reads.paths());
+            inputs.any(|input| {
+                let input = tree.top().join(input);
+                named.iter().any(|path| path.starts_with(&input) || input.starts_with(path))
+            })
+        };
+        unbuilt.retain(|text| reads_named(&text.name()));
+        targets.retain_mut(|edits| {
+            let Some(folder) = target_folder(&context.trusted.config, edits) else {
+                return reads_named(&edits.name());
+            };
+            let root = context.project.join(folder.as_str());
+            let is_named = |path: PathBuf| named.iter().any(|named| path.starts_with(named));
+            edits.files.retain(|file| is_named(root.join(&file.path)));
+            edits.sources.retain(|source| is_named(tree.top().join(&source.path)));
+            !edits.files.is_empty()
+        });
+    }
+
     /// Whether any rendered target changes.
     pub(crate) fn has_rendered_changes(&self, config: &Config) -> bool {
         let target = |one: &TargetEdits| config.target(&one.environment, &one.target).ok();
@@ -199,11 +206,12 @@ impl EditsToPlan {
         session: &mut Session<'_>,
     ) -> Result<Option<(Plan, Vec<String>, Digest)>, WorkflowError> {
         let (args, config) = (context.args, &context.trusted.config);
-        let TargetEdits { environment, target, files } = edits;
+        let TargetEdits { environment, target, files, sources } = edits;
         let texts = files.iter().filter_map(|file| file.after.as_deref());
         let input = Digest::of(texts.collect::<String>().as_bytes());
         let replace = if args.allow_replace { Consent::Allowed } else { Consent::Refused };
         let names = context.metadata(self.plan_name(edits, context)?, environment, target);
+        let names = ProposalMetadata { sources: sources.clone(), ..names };
         let folder = config.target(environment, target).ok().and_then(Target::as_directory);
         let Some(folder) = folder else {
             let planned = plan_objects(names, files, context, session)?;
@@ -211,9 +219,8 @@ impl EditsToPlan {
         };
         let mut proposal = edit_proposal(names, files, replace).map_err(WorkflowError::general)?;
         proposal.intent = args.intent.clone();
-        let purpose = ConnectOptions { tree: self.built_tree.as_ref(), ..Default::default() };
-        let target = connect::open_target(&proposal, purpose, context.sides(), session)?;
-        let plan = context.observe_edits(proposal, files.clone(), &*target)?;
+        let tree = Some(&self.changes.after);
+        let plan = plan_folder_edits(proposal, files.clone(), tree, &context.trusted, session)?;
         let notes = match folder.render {
             None => kustomize::check(files, folder, context)?,
             // Unknown values and other people's charts need not match the schemas.
@@ -274,10 +281,8 @@ impl EditsToPlan {
             0 | 1 => format!("{name}-{target}"),
             _ => format!("{name}-{environment}-{target}"),
         };
-        self.available_name(&shorten(&whole), edits, context)?.ok_or_else(|| {
-            WorkflowError::new(Code::Error, format!("{whole} is too long for the name of a plan"))
-                .hint("choose a shorter one with --name")
-        })
+        let free = self.available_name(&shorten(&whole), edits, context)?;
+        free.ok_or_else(|| super::write::name_too_long(&whole))
     }
 }
 

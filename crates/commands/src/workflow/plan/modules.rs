@@ -1,19 +1,17 @@
 //! `plan` without `-f` for root modules, whose changes are computed by OpenTofu or Terraform.
 
-use std::collections::BTreeSet;
-
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::{Operation, Wait};
 use countersign_core::document::proposal::Proposal;
-use countersign_core::error_chain;
 
+use super::edits::EditsToPlan;
 use super::{PlanOutcome, PlanRequest, PlanningContext, edits, existing, write};
 use crate::config::{Config, Target};
-use crate::files;
+use crate::request::{ChangeSet, ModuleChange, protected_tip};
 use crate::review;
 use crate::workflow::target_reader::{metadata, selected};
-use crate::workflow::{Session, WorkflowError, checkout, connect};
+use crate::workflow::{Session, WorkflowError};
 
 /// The maximum length of a plan name, leaving space for a numeric suffix.
 const MAX_NAME_LEN: usize = 58;
@@ -42,33 +40,34 @@ pub fn base_proposal(
     Ok(Proposal { name: environment.clone(), ..names.proposal(vec![operation]) })
 }
 
+impl EditsToPlan {
+    /// The edits of a root module's inputs, if there are any.
+    pub(super) fn module(&self, environment: &Label, name: &Label) -> Option<&ModuleChange> {
+        let mut modules = self.changes.modules.iter();
+        modules
+            .find(|module| module.text.environment == *environment && module.text.target == *name)
+    }
+}
+
 impl PlanningContext<'_> {
     /// Plans module targets. If there are several and none was selected, plans the edited ones, or
     /// all of them if nothing was edited.
     pub(super) fn plan_modules(
         &self,
         targets: Vec<NamedTarget<'_>>,
+        found: Option<&EditsToPlan>,
         done: &mut PlanOutcome,
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let is_named = self.args.env.is_some() || self.args.target.is_some();
         let is_choice =
             targets.len() > 1 || self.trusted.config.file_backed_targets().next().is_some();
-        let edited = match is_choice && !is_named || self.args.base.is_some() {
-            true => self.edited_files(session)?,
-            false => None,
-        };
+        let only_edited = found.filter(|_| is_choice && !is_named || self.args.base.is_some());
         let mut asked = Vec::new();
         for (environment, name, target) in targets {
-            let proposal = self.module_proposal(environment, name, target)?;
-            let is_edited = match &edited {
-                None => true,
-                Some(files) => {
-                    let target = connect::open_files(&proposal, self.sides(), session)?;
-                    target.uses_any_file(files)?
-                }
-            };
-            asked.push((proposal, is_edited));
+            let is_edited =
+                only_edited.is_none_or(|found| found.module(environment, name).is_some());
+            asked.push((self.module_proposal(environment, name, target)?, is_edited));
         }
         let any = asked.iter().any(|(_, is_edited)| *is_edited);
         let all = !any && self.args.base.is_none() && done.plans.is_empty();
@@ -87,9 +86,12 @@ impl PlanningContext<'_> {
                     false => name.to_string(),
                 };
                 proposal.name = write::available_name(&self.root, &name, is_taken)
-                    .ok_or_else(|| name_too_long(&name))?;
+                    .ok_or_else(|| write::name_too_long(&name))?;
             }
             proposals.push(proposal);
+        }
+        if let Some(found) = found {
+            self.add_module_sources(&mut proposals, found)?;
         }
         // One failure must not block the other plans.
         let mut failure: Option<WorkflowError> = None;
@@ -107,30 +109,24 @@ impl PlanningContext<'_> {
         failure.map_or(Ok(()), Err)
     }
 
-    /// Builds proposals, named after `branch`, for the modules that a pull request edits. `taken`
-    /// has the names of merged plans. Skips unreadable modules, such as deleted ones.
+    /// Builds proposals, named after `branch`, for the modules that a pull request edits. Skips
+    /// unreadable modules.
     pub fn edited_module_proposals(
         &self,
         branch: &str,
-        taken: &BTreeSet<String>,
+        edited: &EditsToPlan,
         session: &mut Session<'_>,
     ) -> Result<Vec<Proposal>, WorkflowError> {
-        let config = &self.trusted.config;
-        let edited = self.edited_files(session)?.unwrap_or_default();
+        let (config, taken) = (&self.trusted.config, &edited.taken);
         let is_only = selected(config, None, None).len() == 1;
         let mut found: Vec<Proposal> = Vec::new();
         for (environment, name, target) in targets(self.args, config) {
-            let mut proposal = self.module_proposal(environment, name, target)?;
-            let files = connect::open_files(&proposal, self.sides(), session)?;
-            match files.uses_any_file(&edited) {
-                Ok(true) => {}
-                Ok(false) => continue,
-                Err(error) => {
-                    let cause = error_chain::to_line(&error);
-                    session.note(&format!("{environment}/{name} is not planned: {cause}"));
-                    continue;
-                }
+            let Some(module) = edited.module(environment, name) else { continue };
+            if let Some(obstacle) = &module.obstacle {
+                session.note(&format!("{environment}/{name} is not planned: {obstacle}"));
+                continue;
             }
+            let mut proposal = self.module_proposal(environment, name, target)?;
             let end = if is_only { String::new() } else { format!("-{environment}-{name}") };
             // Truncate the branch name, not the suffix that distinguishes its plans.
             let branch =
@@ -150,21 +146,28 @@ impl PlanningContext<'_> {
         Ok(found)
     }
 
-    /// The edited files, relative to the repository root; `None` without a Git history.
-    fn edited_files(
+    /// Binds the diffs of their inputs into proposals of modules. A module's plan replaces the one
+    /// before it, so it has all edits of the branch, also without `--base`.
+    pub fn add_module_sources(
         &self,
-        session: &mut Session<'_>,
-    ) -> Result<Option<BTreeSet<String>>, WorkflowError> {
-        if files::git_work_tree_above(&self.project).is_ok_and(|found| found.is_none()) {
-            return Ok(None);
+        proposals: &mut [Proposal],
+        found: &EditsToPlan,
+    ) -> Result<(), WorkflowError> {
+        if !self.trusted.config.sign_sources || proposals.is_empty() {
+            return Ok(());
         }
-        let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
-        if tree.repository().head()?.is_none() {
-            return Ok(None);
+        let EditsToPlan { tree, changes, .. } = found;
+        let protected = protected_tip(tree)?.filter(|_| self.args.base.is_none());
+        let start = protected.map(|tip| tree.repository().merge_base(&changes.before, &tip));
+        let start = start.transpose()?.flatten().filter(|start| *start != changes.before);
+        let of_branch =
+            start.map(|start| ChangeSet::between(tree, &start, &changes.after, &self.trusted));
+        let of_branch = of_branch.transpose()?;
+        for proposal in proposals {
+            let name = (proposal.environment.clone(), proposal.target.clone());
+            proposal.sources = of_branch.as_ref().unwrap_or(changes).source_edits_of(&name);
         }
-        let base = tree.base(self.args.base.as_deref())?;
-        let found = tree.repository().work_tree_changes(&base, None)?;
-        Ok(Some(found.into_iter().map(|edit| edit.path).collect()))
+        Ok(())
     }
 
     fn module_proposal(
@@ -200,11 +203,6 @@ impl PlanningContext<'_> {
         };
         let short = edits::branch_label(&name).unwrap_or_else(|| environment.clone());
         write::available_name(&self.root, short.as_str(), is_protected)
-            .ok_or_else(|| name_too_long(&name))
+            .ok_or_else(|| write::name_too_long(&name))
     }
-}
-
-fn name_too_long(name: &str) -> WorkflowError {
-    WorkflowError::new(Code::Error, format!("{name} is too long for the name of a plan"))
-        .hint("choose a shorter one with --name")
 }

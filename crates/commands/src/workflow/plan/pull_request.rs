@@ -6,6 +6,7 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::plan::PlanDocument;
 use countersign_plan::Plan;
 
+use super::edits::EditsToPlan;
 use super::{
     PlanOutcome, PlanRequest, PlanningContext, edits, existing, modules, stray_files_message,
 };
@@ -15,7 +16,7 @@ use crate::observe;
 use crate::request::{TargetEdits, TargetName, changes_nothing};
 use crate::review::Detail;
 use crate::workflow::connect::{self, ConnectOptions};
-use crate::workflow::{Session, WorkflowError, keys, module_changes};
+use crate::workflow::{Session, WorkflowError, keys};
 
 /// The options for planning a pull request.
 #[derive(Clone, Copy, Debug)]
@@ -37,6 +38,8 @@ pub struct PullRequestOptions<'r> {
 pub struct PullRequestOutcome {
     /// Names of the plans.
     pub names: Vec<String>,
+    /// Names of the plans that were deleted, because they no longer fit.
+    pub withdrawn: Vec<String>,
     /// The first error from planning an allowed module.
     pub error: Option<WorkflowError>,
 }
@@ -65,7 +68,7 @@ pub fn plan_pull_request(
     let mut planning =
         PlanningContext { args, project, root, trusted, planner, earlier: Vec::new() };
     let found = edits::find(&planning, session)?.with_branch(asked.branch);
-    if let Some(strays) = stray_files_message(&found.strays) {
+    if let Some(strays) = stray_files_message(&found.changes.strays(&planning.trusted.config)) {
         session.note(&strays);
     }
     let valid = existing::valid_plans(&found.taken, &planning, session);
@@ -81,7 +84,7 @@ pub fn plan_pull_request(
         if asked.covered.contains(&(target.environment.clone(), target.target.clone())) {
             continue;
         }
-        if let Some(kept) = planning.plans_of_edits(target, &valid, session) {
+        if let Some(kept) = planning.plans_of_edits(target, &found, &valid, session) {
             names.extend(kept);
             continue;
         }
@@ -90,38 +93,42 @@ pub fn plan_pull_request(
         };
         if !plan.is_empty() || planning.covers_edits(&plan, target) {
             planning.validate_edits(&plan)?;
-            names.push(planning.write_unless_present(plan, &notes, input, &valid, session)?);
+            names
+                .push(planning.write_unless_present(plan, &notes, input, &found, &valid, session)?);
         }
     }
     let mut texts = planning.unbuilt_texts(&found)?;
-    texts.extend(planning.module_texts(
-        &mut modules::targets(args, config),
-        Some(asked.branch),
-        session,
-    )?);
+    texts.extend(planning.module_texts(&mut modules::targets(args, config), &found, session)?);
     if names.is_empty() && texts.is_empty() && asked.plans_rules {
-        texts = planning.rule_texts(Some(asked.branch), session)?;
+        texts = planning.rule_texts(&found, session)?;
     }
     texts.retain(|(name, text)| {
         let kept = valid.iter().find(|(_, plan)| text.matches(plan.document()));
         names.push(kept.map_or_else(|| name.to_string(), |(name, _)| name.clone()));
         kept.is_none()
     });
+    let mut other_files = Vec::new();
+    for text in &found.other_files {
+        match found.plans_of_other_files(text, &valid) {
+            Some(kept) => names.extend(kept),
+            None => other_files.push(text.clone()),
+        }
+    }
+    let other_files = planning.name_other_files(&found, other_files, true)?;
+    names.extend(other_files.iter().map(|(name, _)| name.to_string()));
+    texts.extend(other_files);
+    let withdrawn =
+        planning.delete_superseded(&found, &names.iter().cloned().collect(), session)?;
     planning.plan_texts(texts, &mut PlanOutcome::default(), session)?;
     let mut fault = None;
     if asked.may_run {
         session.enable_sandbox();
-        let mut proposals =
-            planning.edited_module_proposals(asked.branch, &found.taken, session)?;
-        proposals.retain(|proposal| {
-            !config
-                .target(&proposal.environment, &proposal.target)
-                .is_ok_and(|one| module_changes::is_deleted(one, &planning.project))
-        });
+        let mut proposals = planning.edited_module_proposals(asked.branch, &found, session)?;
+        planning.add_module_sources(&mut proposals, &found)?;
         for planned in planning.plan_in_parallel(proposals, session)? {
             // One failure must not block the other plans.
             let made = planned.and_then(|(plan, notes, input)| {
-                planning.write_unless_present(plan, &notes, input, &valid, session)
+                planning.write_unless_present(plan, &notes, input, &found, &valid, session)
             });
             match made {
                 Ok(name) => names.push(name),
@@ -129,7 +136,7 @@ pub fn plan_pull_request(
             }
         }
     }
-    Ok(PullRequestOutcome { names, error: fault })
+    Ok(PullRequestOutcome { names, withdrawn, error: fault })
 }
 
 impl PlanningContext<'_> {
@@ -138,12 +145,13 @@ impl PlanningContext<'_> {
     fn plans_of_edits(
         &self,
         edits: &TargetEdits,
+        found: &EditsToPlan,
         valid: &[(String, Plan)],
         session: &mut Session<'_>,
     ) -> Option<Vec<String>> {
         let mut open: BTreeMap<&String, _> =
             edits.files.iter().map(|file| (&file.path, file)).collect();
-        let mut names = Vec::new();
+        let (mut names, mut kept) = (Vec::new(), Vec::new());
         for (name, plan) in valid {
             let PlanDocument { proposal, effect, .. } = plan.document();
             if (&proposal.environment, &proposal.target) != (&edits.environment, &edits.target)
@@ -160,9 +168,11 @@ impl PlanningContext<'_> {
             {
                 effect.files().iter().for_each(|file| _ = open.remove(&file.path));
                 names.push(name.clone());
+                kept.push(plan.document());
             }
         }
-        (open.is_empty() && !names.is_empty()).then_some(names)
+        let has_sources = found.changes.have_same_sources(&kept, &edits.sources);
+        (open.is_empty() && !names.is_empty() && has_sources).then_some(names)
     }
 
     /// Writes a plan unless one of the `valid` ones does the same. Returns the name of the one that counts.
@@ -171,6 +181,7 @@ impl PlanningContext<'_> {
         plan: Plan,
         notes: &[String],
         input: Digest,
+        found: &EditsToPlan,
         valid: &[(String, Plan)],
         session: &mut Session<'_>,
     ) -> Result<String, WorkflowError> {
@@ -181,6 +192,7 @@ impl PlanningContext<'_> {
                 && (&old.environment, &old.target, &old.operations)
                     == (&new.environment, &new.target, &new.operations)
                 && old.tracking.forgets == new.tracking.forgets
+                && found.changes.have_same_sources(&[other], &new.sources)
                 && observe::differences(other, plan.document()).is_empty()
         };
         if let Some((name, _)) = valid.iter().find(|(_, other)| does_the_same(other.document())) {

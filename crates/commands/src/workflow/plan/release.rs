@@ -22,7 +22,7 @@ use crate::observe::Capabilities;
 use crate::render::{Chart, annotation};
 use crate::request::{ProposalMetadata, release_proposal};
 use crate::workflow::release::ChartSource;
-use crate::workflow::{Session, WorkflowError, checkout, history, rendered};
+use crate::workflow::{Session, WorkflowError, checkout, history};
 
 /// Whether Helm leaves an object in the cluster when it leaves its release.
 pub(super) fn is_kept(object: &Value) -> bool {
@@ -41,7 +41,7 @@ impl PlanningContext<'_> {
     ) -> Result<Option<(Plan, Vec<String>)>, WorkflowError> {
         let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
         let base = tree.base(self.args.base.as_deref())?;
-        let (header, files) = (names.proposal(Vec::new()), rendered::work_tree(&tree, session)?);
+        let (header, files) = (names.proposal(Vec::new()), checkout::snapshot(&tree, session)?);
         let Some(source) =
             ChartSource::open(&header, &base, &files, &self.trusted.config, session)?
         else {

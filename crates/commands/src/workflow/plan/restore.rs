@@ -87,6 +87,7 @@ impl Restorer<'_> {
             })?,
             planner: self.context.planner.principal.clone(),
             requested_by: self.context.args.requested_by.clone(),
+            sources: Vec::new(),
             ..ProposalMetadata::from_proposal(self.compared)
         })
     }

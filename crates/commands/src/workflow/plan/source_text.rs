@@ -11,58 +11,37 @@ use super::modules::NamedTarget;
 use super::{PlanOutcome, PlanningContext, check_size, existing, write};
 use crate::custody::masked::Masker;
 use crate::gate::Trusted;
-use crate::git::{Difference, ObjectId};
-use crate::modules::ChangedInputs;
 use crate::request::{
-    RULES_TARGET, TargetEdits, TextChange, WorkTree, config_at, edit_proposal, taken_names,
+    ChangeSet, ProposalMetadata, RULES_TARGET, TargetEdits, TextChange, config_at, edit_proposal,
 };
-use crate::workflow::{Session, WorkflowError, checkout, module_changes, rendered};
+use crate::workflow::{Session, WorkflowError, checkout, module_files};
 
 /// A change of source text, and the name of its plan.
 pub(super) type NamedText = (Label, TextChange);
 
-/// The work tree as it would be committed, and how it differs from `base`.
-fn compare(
-    tree: &WorkTree,
-    base: &ObjectId,
-    session: &Session<'_>,
-) -> Result<(ObjectId, Vec<Difference>), WorkflowError> {
-    let files = rendered::work_tree(tree, session)?;
-    let found = tree.repository().differences(base, &files)?;
-    Ok((files, found))
-}
-
 impl PlanningContext<'_> {
-    /// The changed rules, if those of the base want them approved. The plans are named after `branch`,
-    /// by default the one that is checked out.
+    /// The changed rules, if those of the base want them approved.
     pub(super) fn rule_texts(
         &self,
-        branch: Option<&str>,
+        found: &EditsToPlan,
         session: &mut Session<'_>,
     ) -> Result<Vec<NamedText>, WorkflowError> {
-        let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else {
-            return Ok(Vec::new());
-        };
-        let base = match tree.base(self.args.base.as_deref()) {
-            Err(_) if self.args.base.is_none() => return Ok(Vec::new()),
-            base => base?,
-        };
-        let Some(config) = config_at(&tree, &base)?.filter(|config| config.approve_rule_changes)
+        let EditsToPlan { tree, changes, .. } = found;
+        let ChangeSet { before, after, differences, .. } = changes;
+        let Some(config) = config_at(tree, before)?.filter(|config| config.approve_rule_changes)
         else {
             return Ok(Vec::new());
         };
-        let touched = tree.repository().work_tree_changes(&base, None)?;
-        if !touched.iter().any(|one| tree.is_rule(&one.path, &config)) {
+        let rules = tree.changed_rules(differences, after, &config)?;
+        if rules.is_empty() {
             return Ok(Vec::new());
         }
-        let (files, differences) = compare(&tree, &base, session)?;
-        let rules = tree.changed_rules(&differences, &files, &config)?;
-        let folder = checkout::extract_rules(&tree, &base, session)?;
-        let previous = Trusted::load(folder.path())?;
-        let mut texts = tree.rule_changes(&rules, &previous)?;
+        // The work tree has the new rules, and the previous ones say who approves them.
+        let folder = checkout::extract_rules(tree, before, session)?;
+        let mut texts = tree.rule_changes(&rules, &Trusted::load(folder.path())?)?;
         texts
             .retain(|text| self.args.env.as_ref().is_none_or(|wanted| *wanted == text.environment));
-        self.name_texts(texts, &tree, branch)
+        self.name_texts(texts, found)
     }
 
     /// Takes the modules that are deleted out of `targets`, or all of them with `--source-only`, and
@@ -70,44 +49,25 @@ impl PlanningContext<'_> {
     pub(super) fn module_texts(
         &self,
         targets: &mut Vec<NamedTarget<'_>>,
-        branch: Option<&str>,
+        found: &EditsToPlan,
         session: &mut Session<'_>,
     ) -> Result<Vec<NamedText>, WorkflowError> {
-        let config = &self.trusted.config;
-        let as_text = |named: &NamedTarget<'_>| {
-            self.args.source_only.is_some() || module_changes::is_deleted(named.2, &self.project)
-        };
-        if !targets.iter().any(as_text) {
-            return Ok(Vec::new());
-        }
-        let tree = match checkout::open(checkout::LOCAL_TIMEOUT, session) {
-            Err(_) if self.args.source_only.is_none() => return Ok(Vec::new()),
-            tree => tree?,
-        };
-        let base = tree.base(self.args.base.as_deref())?;
-        let (files, differences) = compare(&tree, &base, session)?;
+        let is_deleted = |target| module_files::is_deleted(target, &self.project);
+        let as_text =
+            targets.extract_if(.., |named| self.args.source_only.is_some() || is_deleted(named.2));
         let mut texts = Vec::new();
-        for named in targets.extract_if(.., |named| as_text(named)) {
-            let ChangedInputs { mut read, obstacle, .. } = module_changes::changed_inputs(
-                named.2,
-                &tree,
-                &base,
-                &files,
-                &differences,
-                config,
-            )?;
-            read.retain(|one| !tree.is_exempt(&one.path, config));
-            if read.is_empty() {
-                if let Some(obstacle) = obstacle {
-                    session.note(&format!("{}/{} is not planned: {obstacle}", named.0, named.1));
-                }
-                continue;
+        for (environment, name, target) in as_text {
+            if let Some(module) = found.module(environment, name) {
+                let reason = self.args.source_only.clone().or_else(|| module.obstacle.clone());
+                let mut text = module.text.clone();
+                text.reason = reason.unwrap_or_default();
+                texts.push(text);
+            } else if is_deleted(target) {
+                session
+                    .note(&format!("{environment}/{name} is not planned: its module is deleted"));
             }
-            let mut text = module_changes::text_change(named, &tree, &base, &read, config)?;
-            text.reason = self.args.source_only.clone().or(obstacle).unwrap_or_default();
-            texts.push(text);
         }
-        self.name_texts(texts, &tree, branch)
+        self.name_texts(texts, found)
     }
 
     /// The rendered targets that cannot be built. Their plans get the usual names, so that the plan of
@@ -117,11 +77,7 @@ impl PlanningContext<'_> {
         found: &EditsToPlan,
     ) -> Result<Vec<NamedText>, WorkflowError> {
         let name = |text: &TextChange| {
-            let edits = TargetEdits {
-                environment: text.environment.clone(),
-                target: text.target.clone(),
-                files: Vec::new(),
-            };
+            let edits = TargetEdits::none(text.name());
             let usual = found.plan_name(&edits, self)?;
             let is_used = found
                 .targets
@@ -141,19 +97,10 @@ impl PlanningContext<'_> {
     fn name_texts(
         &self,
         texts: Vec<TextChange>,
-        tree: &WorkTree,
-        branch: Option<&str>,
+        found: &EditsToPlan,
     ) -> Result<Vec<NamedText>, WorkflowError> {
-        let mut taken = taken_names(tree, self.args.base.as_deref())?;
-        let current = tree.branch()?;
-        let start = self
-            .args
-            .name
-            .as_ref()
-            .map(Label::as_str)
-            .or(branch)
-            .or(current.as_deref())
-            .unwrap_or("change");
+        let mut taken = found.taken.clone();
+        let start = self.args.name.as_ref().or(found.name.as_ref()).map_or("change", Label::as_str);
         let (mut named, is_only) = (Vec::new(), texts.len() == 1);
         for text in texts {
             let stays = |name: &Label| {
@@ -163,7 +110,9 @@ impl PlanningContext<'_> {
             let name = match (&self.args.name, text.scope) {
                 (Some(name), _) if is_only => name.clone(),
                 (_, SourceScope::Rules) => self.free_name(start, RULES_TARGET, stays)?,
-                (_, SourceScope::Unbuilt) => self.free_name(start, "source", stays)?,
+                (_, SourceScope::Unbuilt | SourceScope::Edits) => {
+                    self.free_name(start, "source", stays)?
+                }
             };
             taken.insert(name.to_string());
             named.push((name, text));
@@ -192,21 +141,29 @@ impl PlanningContext<'_> {
         done: &mut PlanOutcome,
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
-        for (name, mut text) in texts {
-            text.reason = Masker::with_secrets([]).mask_message(&text.reason).as_str().to_owned();
-            let names = self.metadata(name, &text.environment, &text.target);
-            let proposal = edit_proposal(names, &text.files, Consent::Allowed)
-                .map_err(WorkflowError::general)?;
-            let proposal = match text.scope {
-                SourceScope::Rules => proposal,
-                SourceScope::Unbuilt => self.trusted.bundle.with_risk_rules(proposal),
-            };
-            let plan = Plan::make(text.observe(proposal)).map_err(WorkflowError::general)?;
-            check_size(&plan, &self.trusted)?;
-            let input: String =
-                text.files.iter().filter_map(|file| file.after.as_deref()).collect();
-            self.finish(plan, &[], Digest::of(input.as_bytes()), done, session)?;
+        for named in texts {
+            let (plan, input) = self.plan_text(named)?;
+            self.finish(plan, &[], input, done, session)?;
         }
         Ok(())
+    }
+
+    /// The plan of a text, and the digest of its input.
+    pub fn plan_text(&self, (name, mut text): NamedText) -> Result<(Plan, Digest), WorkflowError> {
+        text.reason = Masker::with_secrets([]).mask_message(&text.reason).as_str().to_owned();
+        let names = self.metadata(name, &text.environment, &text.target);
+        let names = ProposalMetadata { sources: text.sources.clone(), ..names };
+        let mut proposal =
+            edit_proposal(names, &text.files, Consent::Allowed).map_err(WorkflowError::general)?;
+        if text.scope == SourceScope::Edits {
+            proposal.intent = self.args.intent.clone();
+        }
+        if text.scope != SourceScope::Rules {
+            proposal = self.trusted.bundle.with_risk_rules(proposal);
+        }
+        let plan = Plan::make(text.observe(proposal)).map_err(WorkflowError::general)?;
+        check_size(&plan, &self.trusted)?;
+        let input: String = text.files.iter().filter_map(|file| file.after.as_deref()).collect();
+        Ok((plan, Digest::of(input.as_bytes())))
     }
 }

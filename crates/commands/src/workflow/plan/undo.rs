@@ -45,6 +45,7 @@ pub(super) fn plan(
         name: name.unwrap_or_else(|| document.proposal.name.clone()),
         planner: context.planner.principal.clone(),
         requested_by: args.requested_by.clone(),
+        sources: Vec::new(),
         ..ProposalMetadata::from_proposal(&document.proposal)
     };
     let target = &document.effect.target;
@@ -115,5 +116,5 @@ pub(super) fn plan_file_edits(
             .because_all(changed)
             .hint("edit them by hand, then run `countersign plan`"));
     }
-    context.observe_edits(asked, edits, &*target)
+    super::edits::plan_folder_edits(asked, edits, None, &context.trusted, session)
 }

@@ -175,6 +175,22 @@ pub fn available_name(root: &Folder, name: &str, stays: impl Fn(&Label) -> bool)
         .find(free)
 }
 
+/// The error for a name that is no label.
+pub(super) fn name_too_long(name: &str) -> WorkflowError {
+    WorkflowError::new(Code::Error, format!("{name} is too long for the name of a plan"))
+        .hint("choose a shorter one with --name")
+}
+
+/// Deletes a plan's folder, and returns whether it has. One with a receipt stays.
+pub(super) fn delete_unless_applied(root: &Folder, name: &str) -> Result<bool, WorkflowError> {
+    let plans = root.folder("plans")?;
+    if was_applied(&plans.folder(name)?)? {
+        return Ok(false);
+    }
+    plans.remove_folder(name)?;
+    Ok(true)
+}
+
 fn is_decided(root: &Folder, name: &str) -> bool {
     root.folder(&format!("plans/{name}"))
         .is_ok_and(|folder| has_entries(&folder, "approvals").unwrap_or(true))

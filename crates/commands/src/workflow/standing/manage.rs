@@ -54,6 +54,9 @@ pub fn describe(Standing { terms, digest, .. }: &Standing) -> String {
         };
         text.push_str(&format!("  field     {}: {how}\n", Untrusted::prose(path.as_str())));
     }
+    for chart in &terms.charts {
+        text.push_str(&format!("  chart     {}: another version\n", Untrusted::prose(chart)));
+    }
     let flags: Vec<String> = terms.flags.iter().map(ToString::to_string).collect();
     let flags = if flags.is_empty() { "none".to_owned() } else { flags.join(", ") };
     text.push_str(&format!("  class     up to {class}\n  flags     {flags}\n"));

@@ -2,6 +2,8 @@
 //! everything that it does must be known: updates of named fields of named objects, and no more.
 //! Each error says why people are needed, and may quote the plan.
 
+use std::collections::BTreeMap;
+
 use countersign_core::document::edited_file;
 use countersign_core::document::effect::{Certainty, Change, FileChange, PreviewState, Step};
 use countersign_core::document::ids::{Label, ResourceId};
@@ -42,7 +44,11 @@ impl Terms {
             return Err("the plan is too large for the ledger".to_owned());
         }
         for change in &effect.changes {
-            self.cover_update(&change.id, &change.before, &change.after)?;
+            if is_download_record(&change.id) && (config.sign_sources || !self.charts.is_empty()) {
+                self.cover_downloads(&change.before, &change.after)?;
+            } else {
+                self.cover_update(&change.id, &change.before, &change.after)?;
+            }
         }
         if let Some(file) = effect.unread.first() {
             let path = &file.path;
@@ -106,6 +112,21 @@ impl Terms {
         Ok(())
     }
 
+    /// Another version of a chart can do what our build does not show, such as under a condition that
+    /// only the cluster meets. So equal fields are not enough: the signers must have named the chart.
+    fn cover_downloads(&self, before: &Value, after: &Value) -> Result<(), String> {
+        let (old, new) = (downloads(before), downloads(after));
+        if !old.keys().eq(new.keys()) {
+            return Err("it downloads from other addresses than before".to_owned());
+        }
+        let mut changed =
+            new.iter().filter(|(address, versions)| old.get(*address) != Some(versions));
+        match changed.find(|(address, _)| !self.names_chart(address)) {
+            Some((address, _)) => Err(format!("it does not name the chart {address}")),
+            None => Ok(()),
+        }
+    }
+
     fn cover_risk(&self, change: &Change) -> Result<(), String> {
         let is_previewed =
             matches!(change.preview.state, PreviewState::Server | PreviewState::Local);
@@ -126,6 +147,22 @@ impl Terms {
             Ok(())
         }
     }
+}
+
+/// Whether an object is the record of what an application downloads.
+pub(in crate::gate) fn is_download_record(id: &ResourceId) -> bool {
+    id.group == "countersign.invalid" && id.kind == "RemoteSources"
+}
+
+/// The versions and digests in such a record, by address. Its keys are `URL [CHART] [VERSION]`.
+fn downloads(record: &Value) -> BTreeMap<String, Vec<(&str, &Value)>> {
+    let mut by_address: BTreeMap<String, Vec<_>> = BTreeMap::new();
+    for (key, download) in record.get("sources").and_then(Value::as_object).into_iter().flatten() {
+        let (source, version) = key.rsplit_once(' ').unwrap_or((key, ""));
+        let parts: Vec<&str> = source.split(' ').map(|part| part.trim_end_matches('/')).collect();
+        by_address.entry(parts.join("/")).or_default().push((version, download));
+    }
+    by_address
 }
 
 /// The objects that one file updates. A plan has no change for an object that moves to another file,

@@ -21,6 +21,7 @@ use super::approval::{self, ApprovalError};
 use super::trusted::Trusted;
 use super::verify::Exception;
 
+pub(super) use changes::is_download_record;
 pub use countersign_project::standing::{FOLDER, StandingFolder, TERMS_FILE};
 pub use terms::{Field, FieldChange, StandingKind, Terms, TermsError};
 

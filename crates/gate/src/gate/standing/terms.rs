@@ -56,6 +56,9 @@ pub struct Terms {
     pub objects: Vec<ResourceId>,
     /// The fields that may change.
     pub fields: Vec<Field>,
+    /// The downloaded charts whose version may change, by name or address. `*` stands for any text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub charts: Vec<String>,
     /// The highest class of a change.
     pub class: Class,
     /// The flags that a change may have.
@@ -108,6 +111,7 @@ impl Terms {
         {
             "unknown effects and rule changes always need people"
         } else if !terms.objects.iter().all(|id| is_plain(&id.to_string()))
+            || !terms.charts.iter().all(|chart| is_plain(chart))
             || !paths().all(|path| is_plain(path.as_str()))
         {
             "patterns are ASCII, without spaces; `*` stands for anything else"
@@ -119,6 +123,12 @@ impl Terms {
             return Ok(terms);
         };
         Err(TermsError::Invalid(problem))
+    }
+
+    /// Whether another version may be downloaded from an address, which ends with the chart's name.
+    pub(super) fn names_chart(&self, address: &str) -> bool {
+        let name = address.rsplit('/').next().unwrap_or(address);
+        self.charts.iter().any(|pattern| glob(pattern, address) || glob(pattern, name))
     }
 
     /// Whether an object may be updated.

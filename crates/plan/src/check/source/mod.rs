@@ -9,7 +9,7 @@ use std::sync::Arc;
 use countersign_core::document::content::Content;
 use countersign_core::document::edited_file;
 use countersign_core::document::effect::{
-    Certainty, Class, Facts, FileChange, Flag, TargetIdentity,
+    Certainty, Class, Facts, FileChange, Flag, SourceScope, TargetIdentity,
 };
 use countersign_core::document::ids::{Digest, Pointer};
 use countersign_core::document::root_module::MODULE_GROUP;
@@ -85,6 +85,8 @@ impl super::Check for Check {
                 }
                 Some(_) => *found = effect_unknown(),
                 None if case.id.group == MODULE_GROUP => *found = resource_deletion(&case.id.kind),
+                // Nothing failed to build here, so the object is assessed like any other.
+                None if input.target.is_edits() => {}
                 None => _ = found.flags.insert(Flag::EffectUnknown),
             }
         }
@@ -102,9 +104,12 @@ impl super::Check for Check {
     }
 
     fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {
-        vec![DescriptionPart::text(match target.is_rules() {
-            true => "who approves and what is checked; the previous quorum decides",
-            false => "source text, effect unknown",
+        vec![DescriptionPart::text(match target.source_scope() {
+            Some(SourceScope::Rules) => {
+                "who approves and what is checked; the previous quorum decides"
+            }
+            Some(SourceScope::Edits) => "edited files whose effect no build shows",
+            Some(SourceScope::Unbuilt) | None => "source text, effect unknown",
         })]
     }
 

@@ -2,21 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::request::{
+    ChangedFile, ProposalMetadata, has_operations, object_proposal, owners,
+};
 use countersign_core::document::edited_file::{self, GROUP};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::Plan;
-use countersign_plan::check::directory::edited_objects;
-use countersign_plan::manifest::{kustomization, object, secret_values};
+use countersign_plan::manifest::{kustomization, object};
 use serde::Serialize;
 
-use super::account::{OfferedPlan, PathState};
-use super::changes::ChangedFile;
-use super::objects::{has_operations, object_proposal};
-use super::owner::owners;
-use super::proposal::ProposalMetadata;
+use super::account::PathState;
+use super::judge::OfferedPlan;
 use crate::config::Config;
 use crate::secrets::manifest_files;
 
@@ -76,7 +75,7 @@ struct Candidate<'p> {
 impl Coverage {
     /// `built` is the target that these files were rendered for, if they are not project files.
     pub(super) fn of_files(
-        files: &[ChangedFile],
+        files: &[&ChangedFile],
         built: Option<&(Label, Label)>,
         config: &Config,
         plans: &[&OfferedPlan<'_>],
@@ -89,10 +88,10 @@ impl Coverage {
             }
         };
         let changed: BTreeMap<&str, &ChangedFile> =
-            files.iter().map(|file| (file.path.as_str(), file)).collect();
+            files.iter().map(|file| (file.path.as_str(), *file)).collect();
         let candidates: Vec<Candidate<'_>> = plans
             .iter()
-            .filter_map(|OfferedPlan { name, plan, approved }| {
+            .filter_map(|OfferedPlan { name, plan, approved, .. }| {
                 candidate(name, plan, *approved, &changed, config)
             })
             .collect();
@@ -154,10 +153,12 @@ fn candidate<'p>(
     };
     if declared.as_directory().is_none() {
         // The plan's operations must equal those derived from the pull request's edits.
-        let edited: Vec<&&ChangedFile> =
-            changed.values().filter(|one| of_target(&one.path)).collect();
+        let edited: Vec<&&ChangedFile> = changed
+            .values()
+            .filter(|one| of_target(&one.path) && !is_listed(one, built, config))
+            .collect();
         let files: BTreeSet<String> = edited.iter().map(|one| one.path.clone()).collect();
-        let edits: Option<Vec<FileChange>> = edited.iter().map(|one| mask_file(one)).collect();
+        let edits: Option<Vec<FileChange>> = edited.iter().map(|one| one.masked().ok()).collect();
         let names = ProposalMetadata::from_proposal(&document.proposal);
         let namespace = declared.as_cluster().and_then(|cluster| cluster.default_namespace());
         let Proposal { operations, tracking, .. } = &document.proposal;
@@ -252,18 +253,7 @@ fn matches_plan(file: &ChangedFile, planned: &FileChange) -> bool {
         };
         return is(&planned.before, &file.before) && is(&planned.after, &file.after);
     }
-    let masked = mask_file(file);
-    masked.is_some_and(|edit| (&edit.before, &edit.after) == (&planned.before, &planned.after))
-}
-
-/// A file's old and new text, masked as in a plan; `None` if a plan could not hold them.
-pub(super) fn mask_file(file: &ChangedFile) -> Option<FileChange> {
-    fn text(bytes: &Option<Vec<u8>>) -> Result<Option<&str>, std::str::Utf8Error> {
-        bytes.as_deref().map(std::str::from_utf8).transpose()
-    }
-    let (before, after) = (text(&file.before).ok()?, text(&file.after).ok()?);
-    let (before, after) = secret_values::mask_edit(before, after).ok()?;
-    Some(FileChange { path: file.path.clone(), before, after })
+    file.masked().is_ok_and(|edit| (&edit.before, &edit.after) == (&planned.before, &planned.after))
 }
 
 /// Describes the object in a rendered file.
@@ -275,23 +265,11 @@ fn describe_object(file: &ChangedFile) -> String {
 }
 
 /// Whether the trusted configuration lets this file pass without a plan.
-pub(super) fn is_exempt(file: &ChangedFile, is_built: bool, config: &Config) -> bool {
-    let requests = &config.requests;
-    if !is_built && requests.exempt.matches(&file.path, false) {
-        return true;
-    }
-    if !requests.exempt_class_none || file.unplannable_reason.is_some() {
-        return false;
-    }
-    mask_file(file).is_some_and(|edit| changes_nothing(&edit))
+fn is_exempt(file: &ChangedFile, is_built: bool, config: &Config) -> bool {
+    is_listed(file, is_built, config) || file.is_exempt_by_class(config)
 }
 
-/// Whether an edit has class `none`, that is, changes only comments and whitespace.
-pub fn changes_nothing(edit: &FileChange) -> bool {
-    // Helm evaluates templates even inside comments.
-    let runs = |text: &Option<String>| text.as_ref().is_some_and(|text| text.contains("{{"));
-    !runs(&edit.before)
-        && !runs(&edit.after)
-        && edited_objects(std::slice::from_ref(edit), &Clone::clone)
-            .is_ok_and(|changed| changed.is_empty())
+/// Whether `requests.exempt` lists a file of the project.
+fn is_listed(file: &ChangedFile, is_built: bool, config: &Config) -> bool {
+    !is_built && config.requests.exempt.matches(&file.path, false)
 }

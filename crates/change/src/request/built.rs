@@ -1,0 +1,166 @@
+//! How a change affects a target whose manifests are built.
+
+use std::collections::BTreeSet;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use countersign_core::document::effect::{FileChange, SourceScope};
+use countersign_core::document::exit_code::Code;
+use countersign_plan::manifest::{Limits, read};
+use countersign_project::workflow_error::WorkflowError;
+use serde_json::Value;
+
+use super::text_change::read_contents;
+use super::{ChangeSet, ChangedFile, RequestError, TargetName, TextChange, WorkTree};
+use crate::config::Config;
+use crate::git::Difference;
+use crate::render::{BuildDiff, BuildFailure, Builds, Reads};
+
+/// How the manifests of a built target change.
+#[derive(Clone, Debug, Default)]
+pub struct BuiltChange {
+    /// The built files that differ, under the target's folder.
+    pub files: Vec<ChangedFile>,
+    /// The changed paths that they are built from.
+    pub sources: BTreeSet<String>,
+    /// All that either side reads; `None` if none of it has changed.
+    pub reads: Option<Reads>,
+    /// What programs and servers said about applications that cannot be built. Untrusted text.
+    pub notes: Vec<String>,
+    /// The values of the built Secrets. A generator takes them from files that do not look secret.
+    pub(super) secret_values: BTreeSet<String>,
+}
+
+impl BuiltChange {
+    /// The changed files as a plan records them: below `folder`, and without secret values.
+    pub(super) fn edits(&self, folder: &str) -> Result<Vec<FileChange>, RequestError> {
+        let below = |file: &ChangedFile| {
+            let path = file.path.strip_prefix(folder).unwrap_or(&file.path).to_owned();
+            ChangedFile { path, ..file.clone() }.masked()
+        };
+        self.files.iter().map(below).collect()
+    }
+
+    /// The old and new objects that stand for what could not be built.
+    pub(super) fn unknown_effects(&self) -> Vec<Value> {
+        let texts = self.files.iter().flat_map(|file| file.before.iter().chain(&file.after));
+        let texts = texts.filter_map(|bytes| std::str::from_utf8(bytes).ok());
+        objects_of_kind(texts, "UnknownEffect").collect()
+    }
+}
+
+impl ChangeSet {
+    /// The edits that built objects come from, if plans do not bind them. Leaves out what cannot be shown.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn unsigned_source_texts(
+        &self,
+        tree: &WorkTree,
+        config: &Config,
+    ) -> Result<Vec<FileChange>, RequestError> {
+        let is_wanted = |path: &String| {
+            let mut built = self.built.iter().filter(|(name, _)| !self.is_unbuilt(name));
+            !config.sign_sources && built.any(|(_, built)| built.sources.contains(path))
+        };
+        let mut wanted = self.differences.clone();
+        wanted.retain(|difference| is_wanted(&difference.path));
+        let contents = read_contents(tree, &wanted, config)?;
+        let files = wanted.into_iter().zip(contents).map(|(difference, [before, after])| {
+            ChangedFile { path: difference.path, before, after, unplannable_reason: None }
+        });
+        let texts = files.filter_map(|file| file.masked().ok());
+        Ok(texts.filter(|text| text.before != text.after).collect())
+    }
+
+    pub(super) fn build_target(
+        &mut self,
+        name: TargetName,
+        tree: &WorkTree,
+        builds: &Builds,
+        config: &Config,
+    ) -> Result<(), WorkflowError> {
+        let target = config.target(&name.0, &name.1).map_err(WorkflowError::general)?;
+        let compared = builds.compare(config, &name.0, &name.1, &self.before, &self.after);
+        let diff = compared.map_err(|error| error.of_target(&name.1))?;
+        let Some((diff, settings)) = diff.zip(target.render_settings()) else {
+            self.built.insert(name, BuiltChange::default());
+            return Ok(());
+        };
+        let folder = settings.folder.prefix();
+        let mut read: Vec<Difference> = self.source_differences(tree, config).cloned().collect();
+        read.retain(|difference| diff.reads(&difference.path));
+        let mut built = BuiltChange {
+            files: changed_files(&diff, &folder),
+            sources: read.iter().map(|difference| difference.path.clone()).collect(),
+            secret_values: if config.sign_sources { secret_values(&diff) } else { BTreeSet::new() },
+            reads: Some(diff.reads),
+            notes: diff.notes,
+        };
+        if let Some(BuildFailure { reason, before_builds, after_builds }) = diff.failure {
+            if !before_builds && !after_builds {
+                read.retain(|difference| !tree.is_exempt(&difference.path, config));
+                if read.is_empty() {
+                    self.built.insert(name, BuiltChange::default());
+                    return Ok(());
+                }
+            }
+            let mut text =
+                TextChange::new(tree, name.clone(), SourceScope::Unbuilt, &read, config)?;
+            text.reason = reason;
+            // A cluster still gets what builds now, through a plan of its own.
+            if target.as_directory().is_some() || !after_builds {
+                let added = text.add_objects(&built.edits(&folder)?, settings.namespace);
+                added.map_err(|message| WorkflowError::new(Code::Error, message))?;
+                built.files.clear();
+            }
+            text.add_source_objects(settings.namespace);
+            self.texts.push(text);
+        }
+        self.built.insert(name, built);
+        Ok(())
+    }
+}
+
+/// The built files that differ, with paths under `folder`.
+pub fn changed_files(diff: &BuildDiff, folder: &str) -> Vec<ChangedFile> {
+    let bytes = |text: Option<&String>| text.map(|text| text.clone().into_bytes());
+    let files = diff.differences().map(|(path, before, after)| ChangedFile {
+        path: format!("{folder}{path}"),
+        before: bytes(before),
+        after: bytes(after),
+        unplannable_reason: None,
+    });
+    files.collect()
+}
+
+fn secret_values(diff: &BuildDiff) -> BTreeSet<String> {
+    let texts = diff.before.files.values().chain(diff.after.files.values());
+    let mut values = BTreeSet::new();
+    for secret in objects_of_kind(texts.map(String::as_str), "Secret") {
+        let strings = |member: &str| {
+            let entries = secret.get(member).and_then(Value::as_object).into_iter().flatten();
+            entries.filter_map(|(_, value)| value.as_str())
+        };
+        for encoded in strings("data") {
+            // Kustomize wraps long values.
+            let decoded = STANDARD.decode(encoded.replace('\n', "")).unwrap_or_default();
+            values.extend([encoded.to_owned(), String::from_utf8_lossy(&decoded).into_owned()]);
+        }
+        values.extend(strings("stringData").map(str::to_owned));
+    }
+    values
+}
+
+fn objects_of_kind<'t>(
+    texts: impl Iterator<Item = &'t str>,
+    kind: &'static str,
+) -> impl Iterator<Item = Value> {
+    // Most files need not be parsed.
+    let line = format!("kind: {kind}\n");
+    let candidates = texts.filter(move |text| text.contains(&line));
+    let documents =
+        candidates.flat_map(|text| read::documents(text, &Limits::default()).unwrap_or_default());
+    let objects = documents.map(|document| document.value);
+    objects.filter(move |object| object.get("kind").is_some_and(|found| found == kind))
+}

@@ -1,0 +1,159 @@
+//! What a change in Git affects. Planning, the check of a pull request and the audit all ask here,
+//! so they cannot disagree about it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::ids::Label;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::built::BuiltChange;
+use super::error::RequestError;
+use super::module_change::ModuleChange;
+use super::plain_files::{self, ChangedFile};
+use super::plan_records::split_plan_path;
+use super::sources::ChangedSource;
+use super::{TextChange, WorkTree};
+use crate::config::Config;
+use crate::git::{Difference, ObjectId};
+use crate::render::Builds;
+
+/// An environment and one of its targets.
+pub type TargetName = (Label, Label);
+
+/// The difference between two trees, as it concerns each target and the rules.
+#[derive(Clone, Debug)]
+pub struct ChangeSet {
+    /// The commit or tree before the change.
+    pub before: ObjectId,
+    /// The commit or tree after it.
+    pub after: ObjectId,
+    /// The project's path in the repository.
+    pub prefix: String,
+    /// Every changed path, from the repository root.
+    pub differences: Vec<Difference>,
+    /// Files of targets that are not built, sorted by path.
+    pub files: Vec<ChangedFile>,
+    /// What changes in each target that has been built.
+    pub built: BTreeMap<TargetName, BuiltChange>,
+    /// The targets that only a build can tell about, and that have not been built.
+    pub not_built: BTreeSet<TargetName>,
+    /// Root modules whose inputs change.
+    pub modules: Vec<ModuleChange>,
+    /// Rules that need approval, and targets that cannot be built.
+    pub texts: Vec<TextChange>,
+    /// With `sign-sources`, the paths whose diffs plans must have.
+    pub sources: BTreeMap<String, ChangedSource>,
+    /// Paths outside plain targets that would need a plan, if the configuration did not exempt them.
+    pub exempt: BTreeSet<String>,
+    /// Changed files of the trusted side, and changed CI workflows.
+    pub rules: Vec<String>,
+    /// Plans whose `plan.json` is new or changed, by the names of their folders.
+    pub plans: BTreeSet<String>,
+    /// Plans with new approvals.
+    pub signed: BTreeSet<String>,
+}
+
+impl ChangeSet {
+    /// Compares two commits or trees under `rules`. Reads nothing but Git, and runs no other
+    /// program: see [`ChangeSet::build`].
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn between(
+        tree: &WorkTree,
+        before: &ObjectId,
+        after: &ObjectId,
+        rules: &Trusted,
+    ) -> Result<Self, RequestError> {
+        let differences = tree.repository().differences(before, after)?;
+        Self::of_differences(tree, before, after, differences, rules)
+    }
+
+    /// Like [`ChangeSet::between`], for a caller that has read the differences already.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn of_differences(
+        tree: &WorkTree,
+        before: &ObjectId,
+        after: &ObjectId,
+        differences: Vec<Difference>,
+        rules: &Trusted,
+    ) -> Result<Self, RequestError> {
+        let config = &rules.config;
+        let changed_rules = tree.changed_rules(&differences, after, config)?;
+        let mut changes = Self {
+            before: before.clone(),
+            after: after.clone(),
+            prefix: tree.prefix().to_owned(),
+            files: plain_files::read(tree, &differences, config)?,
+            differences,
+            built: BTreeMap::new(),
+            not_built: config
+                .all_targets()
+                .filter(|(.., target)| target.render_settings().is_some())
+                .map(|(environment, name, _)| (environment.clone(), name.clone()))
+                .collect(),
+            modules: Vec::new(),
+            texts: Vec::new(),
+            sources: BTreeMap::new(),
+            exempt: BTreeSet::new(),
+            rules: changed_rules.iter().map(|rule| rule.path.clone()).collect(),
+            plans: BTreeSet::new(),
+            signed: BTreeSet::new(),
+        };
+        if config.approve_rule_changes {
+            changes.texts = tree.rule_changes(&changed_rules, rules)?;
+        }
+        changes.find_plans();
+        changes.find_modules(tree, config)?;
+        changes.find_sources(tree, rules)?;
+        Ok(changes)
+    }
+
+    /// Builds both sides of the `wanted` targets. Built files stay in memory.
+    ///
+    /// # Errors
+    /// A fault of this machine. A side that cannot be built is a change of source text instead.
+    pub fn build(
+        &mut self,
+        tree: &WorkTree,
+        builds: &Builds,
+        rules: &Trusted,
+        wanted: &dyn Fn(&TargetName) -> bool,
+    ) -> Result<(), WorkflowError> {
+        let names: Vec<TargetName> = self.not_built.extract_if(.., |name| wanted(name)).collect();
+        for name in names {
+            self.build_target(name, tree, builds, &rules.config)?;
+        }
+        // Now more is known about who reads what.
+        Ok(self.find_sources(tree, rules)?)
+    }
+
+    /// All changes that a plan of whole texts may be about.
+    pub fn all_texts(&self) -> impl Iterator<Item = &TextChange> {
+        self.texts.iter().chain(self.modules.iter().map(|module| &module.text))
+    }
+
+    /// The changed paths that are neither rules nor files of plans.
+    pub fn source_differences(
+        &self,
+        tree: &WorkTree,
+        config: &Config,
+    ) -> impl Iterator<Item = &Difference> {
+        self.differences.iter().filter(|difference| tree.is_source(&difference.path, config))
+    }
+
+    fn find_plans(&mut self) {
+        let written = self.differences.iter().filter(|difference| difference.after.is_some());
+        let paths = written.filter_map(|difference| difference.path.strip_prefix(&self.prefix));
+        for (plan, file) in paths.filter_map(split_plan_path) {
+            if file == "plan.json" {
+                self.plans.insert(plan.to_owned());
+            } else if file.starts_with("approvals/") {
+                self.signed.insert(plan.to_owned());
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! How a change affects root modules. Runs none of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::edited_file;
+use countersign_core::document::effect::SourceScope;
+use countersign_core::document::ids::Digest;
+use countersign_core::document::root_module::{self, RootModule};
+use countersign_plan::check::source::file_digest;
+use countersign_plan::manifest::kustomization::{resolve, split};
+use regex::bytes::Regex;
+
+use super::{ChangeSet, RequestError, TextChange, WorkTree};
+use crate::config::{Config, Target, TargetPath};
+use crate::git::{Difference, ObjectId};
+use crate::modules::{self, ChangedInputs, is_code};
+
+/// The changed inputs of a root module.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ModuleChange {
+    /// The same change as source text, for a module that cannot be planned.
+    pub text: TextChange,
+    /// Why no plan of the module itself can be compared with the change, if so.
+    pub obstacle: Option<String>,
+    /// The changed paths whose digests every plan of the module has.
+    bound: BTreeSet<String>,
+}
+
+impl ModuleChange {
+    /// Whether a plan of the module was made from the changed inputs as they are afterwards.
+    pub fn is_bound_by(&self, planned: &RootModule) -> bool {
+        let digests: BTreeMap<String, Option<Digest>> = (self.text.changes.iter())
+            .filter_map(|(id, (_, _, after))| Some((edited_file::path_of(id)?, file_digest(after))))
+            .collect();
+        digests.iter().all(|(path, digest)| match planned.files.get(path) {
+            Some(planned) => Some(planned) == digest.as_ref(),
+            None => !self.bound.contains(path),
+        })
+    }
+}
+
+impl ChangeSet {
+    pub(super) fn find_modules(
+        &mut self,
+        tree: &WorkTree,
+        config: &Config,
+    ) -> Result<(), RequestError> {
+        let sources: Vec<Difference> = self.source_differences(tree, config).cloned().collect();
+        for (environment, name, target) in config.all_targets() {
+            let ChangedInputs { mut read, bound, obstacle } =
+                inputs_among(&sources, target, tree, &self.before, &self.after, config)?;
+            let exempt = read.extract_if(.., |input| tree.is_exempt(&input.path, config));
+            self.exempt.extend(exempt.map(|input| input.path));
+            if read.is_empty() {
+                continue;
+            }
+            let name = (environment.clone(), name.clone());
+            let mut text = TextChange::new(tree, name, SourceScope::Unbuilt, &read, config)?;
+            add_resources_as_deleted(&mut text, target, tree, &self.before, config)?;
+            self.modules.push(ModuleChange { text, obstacle, bound });
+        }
+        Ok(())
+    }
+
+    /// The check compares plans of modules with the checkout, which has ignored files too. That is
+    /// evidence only for modules that the tree `checkout` has as they are after the change.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn require_modules_as_in(
+        &mut self,
+        checkout: &ObjectId,
+        tree: &WorkTree,
+        config: &Config,
+    ) -> Result<(), RequestError> {
+        let changed: BTreeSet<&String> = self.differences.iter().map(|one| &one.path).collect();
+        let mut outdated = tree.repository().differences(checkout, &self.after)?;
+        // A file that only the checkout has is untracked, unless the change deletes it.
+        outdated.retain(|one| one.after.is_some() || changed.contains(&one.path));
+        outdated.retain(|one| tree.is_source(&one.path, config));
+        for module in &mut self.modules {
+            let TextChange { environment, target, .. } = &module.text;
+            let Ok(target) = config.target(environment, target) else { continue };
+            let inputs = inputs_among(&outdated, target, tree, checkout, &self.after, config)?;
+            if !inputs.read.is_empty() {
+                module.obstacle = Some(
+                    "its files differ between this checkout and the merge: merge the base branch first"
+                        .to_owned(),
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+fn inputs_among(
+    changed: &[Difference],
+    target: &Target,
+    tree: &WorkTree,
+    before: &ObjectId,
+    after: &ObjectId,
+    config: &Config,
+) -> Result<ChangedInputs, RequestError> {
+    if changed.is_empty() {
+        return Ok(ChangedInputs::default());
+    }
+    let (repository, prefix, limits) = (tree.repository(), tree.prefix(), &config.limits);
+    Ok(modules::changed_inputs(repository, prefix, target, limits, before, after, changed)?)
+}
+
+/// In source text, nothing shows that the resources of the base survive the change, so they count as
+/// deleted. A called module stands for all that it contains.
+fn add_resources_as_deleted(
+    text: &mut TextChange,
+    target: &Target,
+    tree: &WorkTree,
+    base: &ObjectId,
+    config: &Config,
+) -> Result<(), RequestError> {
+    let folder = target.source_folder().map_or(".", TargetPath::as_str);
+    let root = resolve(tree.prefix(), folder).unwrap_or_default();
+    let mut files =
+        tree.repository().tree(base, Some(root.as_str()).filter(|root| !root.is_empty()))?;
+    files.retain(|file| split(&file.path).0 == root && is_code(&file.path));
+    let ids: Vec<ObjectId> = files.iter().map(|file| file.id.clone()).collect();
+    let limit = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);
+    let blobs = tree.repository().blobs(&ids, limit)?;
+    // A pattern also reads a base that does not parse.
+    let block = Regex::new(r#"(?m-u)^\s*(?:resource\s*"?([\w-]+)"?|module)\s*"?([\w-]+)"?\s*\{"#);
+    for (file, bytes) in files.iter().zip(blobs) {
+        let (Ok(block), Some(bytes), true) =
+            (&block, bytes, file.path.ends_with(".tf") || file.path.ends_with(".tofu"))
+        else {
+            text.add_deletion(root_module::resource("module", &format!("module.{}", text.target)));
+            continue;
+        };
+        for found in block.captures_iter(&bytes) {
+            let part = |at| {
+                found
+                    .get(at)
+                    .map_or("module".into(), |part| String::from_utf8_lossy(part.as_bytes()))
+            };
+            text.add_deletion(root_module::resource(&part(1), &format!("{}.{}", part(1), part(2))));
+        }
+    }
+    Ok(())
+}

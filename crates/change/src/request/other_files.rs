@@ -1,0 +1,138 @@
+//! The edits that an environment must sign although none of its targets has a plan for them: no target
+//! is known to read them, or the builds are equal.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::edited_file;
+use countersign_core::document::effect::{FileChange, SourceScope};
+use countersign_core::document::ids::Label;
+use countersign_core::document::operation::ResourceRef;
+use countersign_core::document::source_edit::SourceKind;
+use countersign_plan::check::directory::{EditedObject, edited_objects};
+use countersign_plan::manifest::kustomization::first_document;
+use countersign_plan::manifest::secret_values;
+
+use super::sources::ChangedSource;
+use super::target_edits::is_plain_cluster;
+use super::{ChangeSet, TargetName, TextChange};
+use crate::config::Config;
+
+/// The name that the plans of these edits have in place of a target.
+pub const OTHER_FILES_TARGET: &str = "other-files";
+
+impl ChangeSet {
+    /// For each environment that needs one, what its plan of other files must contain.
+    pub fn other_files(&self, config: &Config) -> Vec<TextChange> {
+        let environments: BTreeSet<&Label> =
+            self.sources.values().flat_map(|source| &source.environments).collect();
+        let planned = self.targets_with_effect(config);
+        let of_environment = |environment| self.other_files_of(environment, &planned);
+        environments.into_iter().filter_map(of_environment).collect()
+    }
+
+    fn other_files_of(
+        &self,
+        environment: &Label,
+        planned: &BTreeSet<TargetName>,
+    ) -> Option<TextChange> {
+        let (mut unbound, mut of_unknown_effect) = (Vec::new(), Vec::new());
+        for source in self.sources.values().filter(|one| one.environments.contains(environment)) {
+            let is_bound = source.folders.contains(environment)
+                || source
+                    .readers
+                    .iter()
+                    .any(|name| name.0 == *environment && planned.contains(name));
+            if !is_bound {
+                unbound.push(source);
+            } else if source.has_unknown_effect {
+                of_unknown_effect.push(source);
+            }
+        }
+        let mut objects = readable_objects(&unbound);
+        // Equal builds show that the object stays: what goes is a patch, or a copy that nothing uses.
+        objects.retain(|object| !object.after.is_null() || !self.is_explained_by_build(object));
+
+        // The plan of the target has the diff of what it cannot build, and no objects for policies.
+        let built = self.built_object_names(environment);
+        let mut unbuilt = readable_objects(&of_unknown_effect);
+        unbuilt
+            .retain(|one| !built.contains(&(one.resource.kind.clone(), one.resource.name.clone())));
+        let with_objects: BTreeSet<&String> = unbuilt.iter().flat_map(|one| &one.paths).collect();
+        of_unknown_effect.retain(|source| with_objects.contains(&source.change.path));
+
+        let mut sources: Vec<_> =
+            unbound.into_iter().chain(of_unknown_effect).map(ChangedSource::edit).collect();
+        sources.sort_by(|a, b| a.path.cmp(&b.path));
+        let mut changes = BTreeMap::new();
+        for EditedObject { resource, before, after, .. } in objects.into_iter().chain(unbuilt) {
+            changes.entry(resource.id()).or_insert((resource, before, after));
+        }
+        let text = TextChange {
+            environment: environment.clone(),
+            target: OTHER_FILES_TARGET.parse().ok()?,
+            scope: SourceScope::Edits,
+            reason: String::new(),
+            paths: sources.iter().map(|edit| edit.path.clone()).collect(),
+            files: Vec::new(),
+            sources,
+            changes,
+        };
+        (!text.sources.is_empty()).then_some(text)
+    }
+
+    /// The built targets, modules and clusters that need a plan, which then binds what they read.
+    fn targets_with_effect(&self, config: &Config) -> BTreeSet<TargetName> {
+        let built = self.built.iter().filter(|(_, built)| !built.files.is_empty());
+        let mut names: BTreeSet<TargetName> = built.map(|(name, _)| name.clone()).collect();
+        names.extend(self.all_texts().map(TextChange::name));
+        for (environment, name, target) in config.all_targets() {
+            let name = (environment.clone(), name.clone());
+            if is_plain_cluster(target) && !self.has_only_layout_edits(&name, config) {
+                names.insert(name);
+            }
+        }
+        names
+    }
+
+    fn is_explained_by_build(&self, object: &EditedObject) -> bool {
+        let mut sources = object.paths.iter().filter_map(|path| self.sources.get(path));
+        sources.all(|source| !source.readers.is_empty())
+    }
+
+    /// The kinds and names of the built objects that change in an environment. A build may give
+    /// them another namespace than their source has.
+    fn built_object_names(&self, environment: &Label) -> BTreeSet<(String, String)> {
+        let own = self.built.iter().filter(|(name, _)| name.0 == *environment);
+        let files = own.flat_map(|(_, built)| &built.files);
+        let texts = files.filter_map(|file| file.after.as_deref().or(file.before.as_deref()));
+        let resources =
+            texts.filter_map(|text| ResourceRef::from_object(&first_document(text).ok()??));
+        resources.map(|resource| (resource.kind, resource.name)).collect()
+    }
+}
+
+/// The objects that the sources change, if they are read as plain manifests.
+fn readable_objects(sources: &[&ChangedSource]) -> Vec<EditedObject> {
+    let mut files: Vec<FileChange> = sources.iter().filter_map(|one| as_manifest(one)).collect();
+    // One file that does not parse must not hide the objects of the others.
+    files.retain(|file| edited_objects(std::slice::from_ref(file), &Clone::clone).is_ok());
+    // Read together, an object that moves to another file does not change.
+    let mut objects = edited_objects(&files, &Clone::clone).unwrap_or_default();
+    objects.retain(|object| object.resource.group() != edited_file::GROUP);
+    objects
+}
+
+/// Both texts of a regular file, without the values of Secrets.
+fn as_manifest(source: &ChangedSource) -> Option<FileChange> {
+    let change = &source.change;
+    let [before, after] = change.texts()?;
+    let is_file = |kind| matches!(kind, SourceKind::File | SourceKind::Executable);
+    let before = change.before.as_ref().filter(|version| is_file(version.kind)).map(|_| before);
+    let after = change.after.as_ref().filter(|version| is_file(version.kind)).map(|_| after);
+    let (before, after) = secret_values::mask_edit(before, after).ok().or_else(|| {
+        // A new value of a Secret must not hide the other objects of its file.
+        let masked = |text| secret_values::mask_edit(text, None).ok().map(|(masked, _)| masked);
+        masked(before).zip(masked(after))
+    })?;
+    Some(FileChange { path: change.path.clone(), before, after })
+}

@@ -1,0 +1,247 @@
+//! Reads the changed files of targets that are not built, and finds others that could be deployed
+//! with them.
+
+use countersign_core::document::edited_file;
+use countersign_core::document::effect::FileChange;
+use countersign_plan::check::directory::edited_objects;
+use countersign_plan::manifest::read::{self, Document};
+use countersign_plan::manifest::{Limits, object, secret_values};
+
+use super::WorkTree;
+use super::error::RequestError;
+use super::owner::owners;
+use super::plan_records::is_plan_record;
+use super::rules::is_only_rule;
+use crate::config::{Config, TargetPath};
+use crate::git::{Difference, Entry, EntryKind, ObjectId, Repository};
+
+/// A changed file of a target.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangedFile {
+    /// Relative to the project.
+    pub path: String,
+    /// Its old bytes; `None` if it is new, or was not read because it is exempt or cannot be planned.
+    pub before: Option<Vec<u8>>,
+    /// Its new bytes, likewise.
+    pub after: Option<Vec<u8>>,
+    /// Why no plan can cover this change, if it is more than a text edit of a regular file.
+    pub unplannable_reason: Option<String>,
+}
+
+impl ChangedFile {
+    /// Its old and new text as a plan records them, with placeholders for secret values.
+    ///
+    /// # Errors
+    /// A plan cannot hold them.
+    pub fn masked(&self) -> Result<FileChange, RequestError> {
+        let path = self.path.clone();
+        let [before, after] = [&self.before, &self.after].map(|side| {
+            let text = side.as_deref().map(std::str::from_utf8).transpose();
+            text.map_err(|_| RequestError::NotUtf8(path.clone()))
+        });
+        match secret_values::mask_edit(before?, after?) {
+            Ok((before, after)) => Ok(FileChange { path, before, after }),
+            Err(source) => Err(RequestError::Secrets { path, source }),
+        }
+    }
+
+    /// Whether `exempt-class-none` lets it pass without a plan.
+    pub fn is_exempt_by_class(&self, config: &Config) -> bool {
+        config.requests.exempt_class_none
+            && self.unplannable_reason.is_none()
+            && self.masked().is_ok_and(|edit| changes_nothing(&edit))
+    }
+}
+
+/// Whether an edit has class `none`, that is, changes only comments and whitespace.
+pub fn changes_nothing(edit: &FileChange) -> bool {
+    // Helm evaluates templates even inside comments.
+    let runs = |text: &Option<String>| text.as_ref().is_some_and(|text| text.contains("{{"));
+    !runs(&edit.before) && !runs(&edit.after) && changes_no_object(std::slice::from_ref(edit))
+}
+
+/// Whether edits leave all that can be parsed in them as it is.
+pub(super) fn changes_no_object(edits: &[FileChange]) -> bool {
+    edited_objects(edits, &Clone::clone).is_ok_and(|changed| changed.is_empty())
+}
+
+/// The changed files of plain targets, sorted by path.
+pub(super) fn read(
+    tree: &WorkTree,
+    differences: &[Difference],
+    config: &Config,
+) -> Result<Vec<ChangedFile>, RequestError> {
+    let (mut owned, mut others) = (Vec::new(), Vec::new());
+    for difference in differences {
+        let Some(path) = difference.path.strip_prefix(tree.prefix()) else { continue };
+        let owners = owners(config, path);
+        let only_rule = is_only_rule(&difference.path, &owners)
+            && ensure_content_change(path, difference).is_ok();
+        if !only_rule && !owners.is_empty() {
+            owned.push((path.to_owned(), difference.clone()));
+        } else if let Some(entry) = &difference.after {
+            others.push((path.to_owned(), entry.clone()));
+        }
+    }
+    let mut files = read_changed_files(tree.repository(), owned, config)?;
+    for (path, because) in deployable_outside_targets(others, tree.repository(), config)? {
+        let unplannable_reason = Some(because);
+        files.push(ChangedFile { path, before: None, after: None, unplannable_reason });
+    }
+    files.sort_by(|a, b| a.path.cmp(&b.path));
+    Ok(files)
+}
+
+fn read_changed_files(
+    repository: &Repository,
+    changed: Vec<(String, Difference)>,
+    config: &Config,
+) -> Result<Vec<ChangedFile>, RequestError> {
+    let id = |side: &Option<Entry>| side.as_ref().and_then(|entry| entry.id.clone());
+    let is_read = |file: &ChangedFile| {
+        file.unplannable_reason.is_none() && !config.requests.exempt.matches(&file.path, false)
+    };
+    let mut found: Vec<ChangedFile> = Vec::new();
+    let mut ids: Vec<ObjectId> = Vec::new();
+    for (path, difference) in &changed {
+        let unplannable_reason =
+            ensure_content_change(path, difference).err().map(|error| error.to_string());
+        let file =
+            ChangedFile { path: path.clone(), before: None, after: None, unplannable_reason };
+        if is_read(&file) {
+            ids.extend(id(&difference.before).into_iter().chain(id(&difference.after)));
+        }
+        found.push(file);
+    }
+    let most = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);
+    let mut blobs = repository.blobs(&ids, most)?.into_iter();
+    let mut blob = |side: &Option<Entry>| -> Result<Option<Vec<u8>>, RequestError> {
+        let Some(id) = id(side) else { return Ok(None) };
+        let bytes = blobs.next().flatten();
+        bytes.map(Some).ok_or_else(|| RequestError::NoBase(id.to_string()))
+    };
+    for (file, (_, difference)) in found.iter_mut().zip(&changed) {
+        if is_read(file) {
+            file.before = blob(&difference.before)?;
+            file.after = blob(&difference.after)?;
+        }
+    }
+    Ok(found)
+}
+
+/// Files outside every target that could still be deployed, each with the reason: they replace a
+/// target's folder, are manifests in a project that is deployed as a whole, or pass unsigned only
+/// because they are named like the files of a plan.
+fn deployable_outside_targets(
+    others: Vec<(String, Entry)>,
+    repository: &Repository,
+    config: &Config,
+) -> Result<Vec<(String, String)>, RequestError> {
+    let folders: Vec<&TargetPath> =
+        config.all_targets().filter_map(|(.., one)| one.folder()).collect();
+    let whole = folders.iter().any(|folder| folder.is_project());
+    let (mut found, mut plain, mut records) = (Vec::new(), Vec::new(), Vec::new());
+    for (path, entry) in others {
+        let taken = folders.iter().find(|folder| {
+            let (folder, path) = (folder.as_str().to_lowercase(), path.to_lowercase());
+            folder == path || folder.starts_with(&format!("{path}/"))
+        });
+        let kind = entry.kind.description();
+        if let Some(folder) = taken {
+            let because = format!("{folder} is the folder of a target, and {path} is {kind}");
+            found.push((path, because));
+        } else if whole && matches!(entry.kind, EntryKind::Symlink | EntryKind::Submodule) {
+            let because = format!("it is {kind}, and a target is the whole project");
+            found.push((path, because));
+        } else if whole {
+            plain.push((path, entry));
+        } else if config.sign_sources && is_plan_record("", &path) {
+            if entry.kind.is_file() {
+                records.push((path, entry));
+            } else {
+                found.push((path, format!("it is {kind}, and no file of a plan")));
+            }
+        }
+    }
+    let most = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);
+    let because =
+        "it is a manifest, and a target is the whole project: a deployment tool may read it";
+    let manifests = find_manifests(plain, repository, most)?;
+    found.extend(manifests.into_iter().map(|path| (path, because.to_owned())));
+    let because = "it is a manifest, and no file of a plan: a deployment tool may read it";
+    let manifests = find_manifests(records, repository, most)?;
+    found.extend(manifests.into_iter().map(|path| (path, because.to_owned())));
+    Ok(found)
+}
+
+/// The files that a deployment tool could treat as manifests.
+pub(super) fn find_manifests(
+    files: Vec<(String, Entry)>,
+    repository: &Repository,
+    limit: u64,
+) -> Result<Vec<String>, RequestError> {
+    let named = files.into_iter().filter(|(path, _)| object::is_manifest_name(path));
+    let (paths, ids): (Vec<String>, Vec<ObjectId>) =
+        named.filter_map(|(path, entry)| Some((path, entry.id?))).unzip();
+    let texts = repository.blobs(&ids, limit)?;
+    let found = paths.into_iter().zip(texts);
+    let found = found.filter(|(_, text)| text.as_deref().is_none_or(may_contain_objects));
+    Ok(found.map(|(path, _)| path).collect())
+}
+
+/// The fields by which `kubectl` recognizes an object.
+#[derive(serde::Deserialize)]
+struct ManifestHeader {
+    #[serde(rename = "apiVersion")]
+    version: Option<String>,
+    kind: Option<String>,
+    items: Option<serde::de::IgnoredAny>,
+}
+
+impl ManifestHeader {
+    /// A plan has a version and a kind, too, but no items.
+    fn is_object(&self) -> bool {
+        let version = self.version.as_deref().unwrap_or_default();
+        let own = version.split('/').next() == Some(edited_file::GROUP) && self.items.is_none();
+        self.kind.is_some() && !version.is_empty() && !own
+    }
+}
+
+/// Whether a text contains objects. True if it cannot be parsed.
+fn may_contain_objects(text: &[u8]) -> bool {
+    // Fast path for large plans.
+    if let Ok(head) = serde_json::from_slice::<ManifestHeader>(text) {
+        return head.is_object();
+    }
+    let documents =
+        std::str::from_utf8(text).ok().map(|text| read::documents(text, &Limits::default()));
+    let Some(Ok(documents)) = documents else { return true };
+    documents.into_iter().any(|Document { value, .. }| {
+        value.is_object()
+            && serde_json::from_value(value).map_or(true, |head: ManifestHeader| head.is_object())
+    })
+}
+
+/// Refuses changes that involve symlinks, submodules or file modes.
+pub(super) fn ensure_content_change(
+    path: &str,
+    difference: &Difference,
+) -> Result<(), RequestError> {
+    let refuse = |what: String| Err(RequestError::NotRegularFile { path: path.to_owned(), what });
+    let kind = |side: &Option<Entry>| side.as_ref().map(|entry| entry.kind);
+    match (kind(&difference.before), kind(&difference.after)) {
+        (_, Some(kind @ (EntryKind::Symlink | EntryKind::Submodule))) => {
+            refuse(format!("becomes {}, or changes as one", kind.description()))
+        }
+        (Some(kind @ (EntryKind::Symlink | EntryKind::Submodule)), _) => {
+            refuse(format!("was {}", kind.description()))
+        }
+        (Some(EntryKind::File) | None, Some(EntryKind::Executable)) => {
+            refuse("becomes executable".to_owned())
+        }
+        (Some(EntryKind::Executable), Some(EntryKind::File)) => {
+            refuse("is no longer executable".to_owned())
+        }
+        (Some(EntryKind::File | EntryKind::Executable) | None, _) => Ok(()),
+    }
+}

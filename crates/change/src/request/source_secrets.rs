@@ -1,0 +1,69 @@
+//! Finds what the diff of a source must not copy into a plan.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use countersign_plan::manifest::{Limits, read, secret_values};
+use serde_json::Value;
+
+use crate::config::Config;
+use crate::secrets::{Detector, Field, Genre, text, values};
+
+/// What counts as a secret in the sources of one change.
+#[derive(Default)]
+pub(super) struct Secrecy {
+    /// The lines of the built Secrets' values that are unusual enough to be searched for.
+    known: BTreeSet<String>,
+    not_secret: BTreeSet<String>,
+}
+
+impl std::fmt::Debug for Secrecy {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Secrecy").finish_non_exhaustive()
+    }
+}
+
+impl Secrecy {
+    pub(super) fn new<'v>(
+        secret_values: impl Iterator<Item = &'v String>,
+        config: &Config,
+    ) -> Self {
+        let lines = secret_values.flat_map(|value| value.lines()).map(str::trim);
+        let known = lines.filter(|line| values::is_distinctive(line)).map(str::to_owned).collect();
+        Self { known, not_secret: config.not_secret() }
+    }
+
+    /// The byte ranges of the secrets in a text, sorted and disjoint.
+    pub(super) fn ranges_in(&self, source: &str) -> Vec<Range<usize>> {
+        let mut parsed = BTreeSet::new();
+        for document in read::documents(source, &Limits::default()).unwrap_or_default() {
+            Detector::new(&self.not_secret).for_each_secret(
+                &Field::ROOT,
+                &document.value,
+                |_, secret| parsed.extend(secret.lines().map(str::to_owned)),
+            );
+            parsed.extend(generator_literals(&document.value).map(str::to_owned));
+        }
+        let mut ranges = text::find(source, Genre::Data, &self.not_secret);
+        for secret in self.known.iter().chain(&parsed).filter(|secret| !secret.trim().is_empty()) {
+            let starts = source.match_indices(secret.as_str()).map(|(start, _)| start);
+            ranges.extend(starts.map(|start| start..start + secret.len()));
+        }
+        text::merge(source, ranges)
+    }
+}
+
+/// Whether a file has values of a Secret, or ciphertext, which nobody can read in a diff.
+pub(super) fn is_secret_as_a_whole(source: &str) -> bool {
+    source.contains("ENC[AES256_GCM,")
+        || (source.contains("Secret") && secret_values::mask_edit(None, Some(source)).is_err())
+}
+
+/// The `NAME=value` entries from which a kustomization makes Secrets.
+fn generator_literals(kustomization: &Value) -> impl Iterator<Item = &str> {
+    fn list<'v>(value: &'v Value, member: &str) -> impl Iterator<Item = &'v Value> {
+        value.get(member).and_then(Value::as_array).into_iter().flatten()
+    }
+    let literals = list(kustomization, "secretGenerator").flat_map(|one| list(one, "literals"));
+    literals.filter_map(Value::as_str).flat_map(str::lines)
+}

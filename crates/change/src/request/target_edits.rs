@@ -1,0 +1,159 @@
+//! Turns a change into the edits that the plan of each folder or cluster is made from.
+
+use std::collections::BTreeMap;
+
+use countersign_core::document::effect::FileChange;
+use countersign_core::document::ids::Label;
+use countersign_core::document::source_edit::SourceEdit;
+use countersign_plan::manifest::object;
+
+use super::owner::{owners, retain_in_scope};
+use super::plain_files::{changes_no_object, ensure_content_change};
+use super::{ChangeSet, ChangedFile, RequestError, TargetName};
+use crate::config::{Config, Target};
+
+/// The edits to one target.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TargetEdits {
+    /// The environment whose quorum decides.
+    pub environment: Label,
+    /// The target's name.
+    pub target: Label,
+    /// The plain or built files, sorted by their path below the target's folder. As in a plan, they
+    /// have placeholders for secret values.
+    pub files: Vec<FileChange>,
+    /// The diffs that the plan binds beside them.
+    pub sources: Vec<SourceEdit>,
+}
+
+impl TargetEdits {
+    /// No edits, for a target that is planned as a whole.
+    pub fn none((environment, target): TargetName) -> Self {
+        Self { environment, target, files: Vec::new(), sources: Vec::new() }
+    }
+
+    /// The environment and the target.
+    pub fn name(&self) -> TargetName {
+        (self.environment.clone(), self.target.clone())
+    }
+}
+
+impl ChangeSet {
+    /// The edits of each `wanted` target that needs a plan. If several targets share a folder, a file
+    /// goes to the first wanted one that has its objects in scope.
+    ///
+    /// # Errors
+    /// No plan can hold one of the edits.
+    pub fn edits(
+        &self,
+        config: &Config,
+        wanted: &dyn Fn(&TargetName) -> bool,
+    ) -> Result<Vec<TargetEdits>, RequestError> {
+        let mut by_target = Vec::from_iter(self.plain_edits(config, wanted)?);
+        by_target.retain(|(name, _)| !self.has_only_layout_edits(name, config));
+        for (name, built) in self.built.iter().filter(|(name, _)| wanted(name)) {
+            let Ok(target) = config.target(&name.0, &name.1) else { continue };
+            // What a chart gives also depends on its cluster, so equal builds do not settle it.
+            let is_touched_release =
+                target.is_release() && built.reads.is_some() && !self.is_unbuilt(name);
+            if !built.files.is_empty() || is_touched_release {
+                let folder = target.source_folder().map(|folder| folder.prefix());
+                by_target.push((name.clone(), built.edits(&folder.unwrap_or_default())?));
+            }
+        }
+        let edits = by_target.into_iter().map(|(name, mut files)| {
+            files.sort_by(|a, b| a.path.cmp(&b.path));
+            TargetEdits { files, sources: self.source_edits_of(&name), ..TargetEdits::none(name) }
+        });
+        Ok(edits.collect())
+    }
+
+    fn plain_edits(
+        &self,
+        config: &Config,
+        wanted: &dyn Fn(&TargetName) -> bool,
+    ) -> Result<BTreeMap<TargetName, Vec<FileChange>>, RequestError> {
+        let mut by_target: BTreeMap<TargetName, Vec<FileChange>> = BTreeMap::new();
+        for file in
+            self.files.iter().filter(|one| !config.requests.exempt.matches(&one.path, false))
+        {
+            let mut owners = owners(config, &file.path);
+            if !owners.iter().any(|owner| wanted(&owner.target())) {
+                continue;
+            }
+            self.ensure_plannable(file)?;
+            let edit = file.masked()?;
+            retain_in_scope(&mut owners, config, &edit);
+            let Some(owner) = owners.into_iter().find(|owner| wanted(&owner.target())) else {
+                continue;
+            };
+            // A file that only stops being executable has no edit.
+            if edit.before != edit.after {
+                let edits = by_target.entry(owner.target()).or_default();
+                edits.push(FileChange { path: owner.path, ..edit });
+            }
+        }
+        Ok(by_target)
+    }
+
+    fn ensure_plannable(&self, file: &ChangedFile) -> Result<(), RequestError> {
+        if file.unplannable_reason.is_none() {
+            return Ok(());
+        }
+        let path = format!("{}{}", self.prefix, file.path);
+        let difference = self.differences.iter().find(|difference| difference.path == path);
+        difference.map_or(Ok(()), |difference| ensure_content_change(&file.path, difference))
+    }
+
+    /// Whether a side of a built target cannot be built.
+    pub fn is_unbuilt(&self, name: &TargetName) -> bool {
+        self.texts.iter().any(|text| text.name() == *name)
+    }
+
+    /// Whether the manifests of a cluster are edited, and no object changes. The cluster has no plan
+    /// for that, so such edits are signed as sources alone.
+    pub fn has_only_layout_edits(&self, name: &TargetName, config: &Config) -> bool {
+        let is_cluster = config.target(&name.0, &name.1).is_ok_and(is_plain_cluster);
+        if !config.sign_sources || !is_cluster {
+            return false;
+        }
+        let own = self.files.iter().filter(|file| {
+            owners(config, &file.path).iter().any(|owner| owner.target() == *name)
+                && !config.requests.exempt.matches(&file.path, false)
+        });
+        let edits: Option<Vec<FileChange>> = own
+            .map(|file| file.masked().ok().filter(|_| file.unplannable_reason.is_none()))
+            .collect();
+        edits.is_some_and(|edits| changes_no_object(&edits))
+    }
+
+    /// Edited manifests that no target reads and that no plan will have, relative to the project.
+    pub fn strays(&self, config: &Config) -> Vec<String> {
+        let is_read = |path: &str| {
+            let mut reads = self.built.values().filter_map(|built| built.reads.as_ref());
+            reads.any(|reads| reads.reads(path))
+        };
+        let unread = self.differences.iter().map(|one| &one.path).filter(|path| !is_read(path));
+        let paths = unread.filter_map(|path| path.strip_prefix(&self.prefix));
+        let strays = paths.filter(|path| {
+            looks_like_manifest(path)
+                && owners(config, path).is_empty()
+                && !config.requests.exempt.matches(path, false)
+        });
+        strays.filter(|_| !config.sign_sources).map(str::to_owned).collect()
+    }
+}
+
+/// Whether a target is a cluster whose objects are in plain manifests.
+pub(super) fn is_plain_cluster(target: &Target) -> bool {
+    target.as_cluster().is_some() && target.folder().is_some()
+}
+
+/// Whether a file looks like a manifest that was meant to be in a target.
+fn looks_like_manifest(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    let own = ["plans/", "policies/", "standing-approvals/", "."]
+        .iter()
+        .any(|start| path.starts_with(start));
+    object::is_manifest_name(name) && !own && path != "trust.json"
+}

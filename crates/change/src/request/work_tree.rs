@@ -1,0 +1,83 @@
+//! The Git checkout that a project is in.
+
+use std::path::{Path, PathBuf};
+
+use super::error::RequestError;
+use crate::config::Config;
+use crate::git::{GitEnvironment, ObjectId, Repository, WorkTreeLocation};
+
+/// The Git checkout that contains a project.
+#[derive(Clone, Debug)]
+pub struct WorkTree {
+    repository: Repository,
+    top: PathBuf,
+    /// The project's path relative to the root of the checkout.
+    prefix: String,
+}
+
+impl WorkTree {
+    /// Finds the checkout that contains a project.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn discover(project: &Path, environment: &GitEnvironment) -> Result<Self, RequestError> {
+        let within = WorkTreeLocation::discover(project, environment)?;
+        let WorkTreeLocation { top, prefix } =
+            within.ok_or_else(|| RequestError::NoCheckout(project.to_owned()))?;
+        let repository = Repository::open(&top, environment.clone())?;
+        Ok(Self { repository, top, prefix })
+    }
+
+    /// The same checkout, with another time limit for each run of Git.
+    #[must_use]
+    pub fn with_timeout(self, timeout: std::time::Duration) -> Self {
+        Self { repository: self.repository.with_timeout(timeout), ..self }
+    }
+
+    /// Its repository.
+    pub fn repository(&self) -> &Repository {
+        &self.repository
+    }
+
+    /// The root of the checkout.
+    pub fn top(&self) -> &Path {
+        &self.top
+    }
+
+    /// The project's path relative to the root of the checkout, each segment followed by `/`.
+    pub fn prefix(&self) -> &str {
+        &self.prefix
+    }
+
+    /// Whether a path, from the repository root, is neither a rule nor a plan or one of its statements.
+    pub fn is_source(&self, path: &str, config: &Config) -> bool {
+        !self.is_rule(path, config) && !super::is_plan_record(&self.prefix, path)
+    }
+
+    /// Whether the configuration exempts a path, given from the repository root.
+    pub fn is_exempt(&self, path: &str, config: &Config) -> bool {
+        path.strip_prefix(&self.prefix)
+            .is_some_and(|path| config.requests.exempt.matches(path, false))
+    }
+
+    /// The short name of the checked-out branch.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn branch(&self) -> Result<Option<String>, RequestError> {
+        Ok(self.repository.head_branch()?.map(|branch| branch.short().to_owned()))
+    }
+
+    /// The commit that edits are compared with: HEAD, or its merge base with `base`.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn base(&self, base: Option<&str>) -> Result<ObjectId, RequestError> {
+        let head = self.repository.head()?.ok_or(RequestError::Unborn)?;
+        let Some(base) = base else { return Ok(head) };
+        let there = self.repository.resolve_revision(base)?;
+        let there = there.ok_or_else(|| RequestError::UnknownRevision(base.to_owned()))?;
+        let common = self.repository.merge_base(&head, &there)?;
+        common.ok_or_else(|| RequestError::Unrelated(base.to_owned()))
+    }
+}

@@ -1,0 +1,156 @@
+//! Says why the gate does not let a pull request be merged, and what to do about it.
+
+use countersign_core::document::exit_code::Code;
+
+use super::WorkflowError;
+use super::request_check::PullRequestCheck;
+use super::standing::manage;
+use crate::gate::Refusal;
+use crate::gate::request::{
+    AuthorDoubt, ExaminedPlan, Mergeable, Objection, PlanObjection, UncoveredFile,
+};
+use crate::review::{Untrusted, shell_quote};
+
+impl PullRequestCheck {
+    /// The gate's verdict.
+    ///
+    /// # Errors
+    /// Why the pull request may not be merged.
+    pub fn verdict(&self) -> Result<Mergeable<'_>, WorkflowError> {
+        self.found.judgement.mergeable().map_err(|objection| self.explain(objection))
+    }
+
+    /// The reasons to refuse one plan, most important first.
+    pub fn errors_of(&self, plan: &ExaminedPlan) -> Vec<WorkflowError> {
+        let shown = shell_quote(&self.plans_folder.join(plan.name()).display().to_string());
+        let has_uncounted = plan.checks().is_some_and(|checks| {
+            checks.quorum().is_some_and(|quorum| quorum.counted.len() < checks.approvals().len())
+        });
+        let explain = |objection| {
+            match objection {
+            PlanObjection::Refused(refusal @ Refusal::BelowQuorum(_)) if has_uncounted => {
+                refusal.to_error(&shown).hint("approvals by the authors of the request or of its edits do not count: ask somebody else")
+            }
+            PlanObjection::Refused(refusal) => refusal.to_error(&shown),
+            PlanObjection::Doubt(doubt) => explain_doubt(doubt),
+        }
+        };
+        plan.objections().into_iter().map(explain).collect()
+    }
+
+    fn explain(&self, objection: &Objection) -> WorkflowError {
+        match objection {
+            Objection::BrokenRules(broken) => {
+                let message =
+                    "the pull request has invalid rules that would break all later checks";
+                let error = WorkflowError::new(broken.code(), message)
+                    .because(broken.message())
+                    .because_all(broken.causes());
+                broken.hints().iter().cloned().fold(error, WorkflowError::hint)
+            }
+            Objection::RulesAndTargets => {
+                let message = "the pull request changes both the rules and a target";
+                let rules = self.found.changes.rules.iter();
+                WorkflowError::new(Code::NotApplyable, message)
+                    .because_all(rules.map(|path| format!("it changes {path}")))
+                    .hint("make it two requests: new rules take effect only after they are merged")
+            }
+            Objection::Uncovered => self.explain_uncovered(),
+            Objection::RefusedPlan => self.explain_refused_plans(),
+            Objection::IdleStanding { name, error } => {
+                let name = shell_quote(name);
+                let message = format!("standing approval {name} is not in force: {error}");
+                WorkflowError::new(Code::ApprovalRequired, message)
+                    .because(
+                        "the rules of the protected branch count, so merge a change of them first",
+                    )
+                    .hint(manage::hint(error, &name))
+            }
+            Objection::Undecided => unfinished(),
+        }
+    }
+
+    /// Each reason to refuse a plan, with that plan.
+    fn plan_errors(&self) -> Vec<(&ExaminedPlan, WorkflowError)> {
+        let with_plan = |plan| self.errors_of(plan).into_iter().map(move |error| (plan, error));
+        self.found.plans.iter().flat_map(with_plan).collect()
+    }
+
+    /// The first refusal of a plan, with the others as its causes.
+    fn explain_refused_plans(&self) -> WorkflowError {
+        let mut errors = self.plan_errors().into_iter();
+        let Some((_, first)) = errors.next() else { return unfinished() };
+        first.because_all(errors.map(|(plan, other)| format!("also {}", summary(plan, &other))))
+    }
+
+    fn explain_uncovered(&self) -> WorkflowError {
+        let (coverage, plan_errors) = (self.found.judgement.coverage(), self.plan_errors());
+        let files = match coverage.uncovered.len() {
+            1 => "1 file of the request is".to_owned(),
+            count => format!("{count} files of the request are"),
+        };
+        let unplanned = coverage.uncovered.iter().find(|file| !file.planned);
+        let code = match unplanned {
+            Some(UncoveredFile { plan: Some(_), .. }) => Code::PlanStale,
+            Some(_) => Code::ApprovalRequired,
+            None => plan_errors.first().map_or(Code::ApprovalRequired, |(_, error)| error.code()),
+        };
+        let causes =
+            coverage.uncovered.iter().map(|file| format!("{}: {}", file.path, file.because));
+        let mut error =
+            WorkflowError::new(code, format!("{files} not covered by an approved plan"))
+                .because_all(causes)
+                .because_all(&self.found.not_standing);
+        if unplanned.is_some() {
+            error = error.hint(
+                "plan the request's edits, and commit the plan: `countersign plan --base BRANCH`",
+            );
+        }
+        if !coverage.unplanned.is_empty() {
+            error = error
+                .hint("planning a root module runs its code: a maintainer allows that with `countersign ci request --allow COMMIT`")
+                .hint("if it cannot be planned, bind its text: `countersign plan --base BRANCH --source-only REASON`");
+        }
+        for (plan, refusal) in &plan_errors {
+            // The files of a folder have their own lines above.
+            let has_files = plan.plan().is_some_and(|plan| {
+                plan.document().effect.target.folder().is_some() && plan.understated().is_empty()
+            });
+            let causes =
+                refusal.causes().iter().filter(|_| !has_files || refusal.code() != Code::PlanStale);
+            error = error
+                .because(summary(plan, refusal))
+                .because_all(causes.take(5).map(|cause| format!("  {cause}")));
+            error = refusal.hints().iter().cloned().fold(error, WorkflowError::hint);
+        }
+        error
+    }
+}
+
+fn summary(plan: &ExaminedPlan, error: &WorkflowError) -> String {
+    format!("plans/{}: {} [{}]", plan.name(), error.message(), error.code().name())
+}
+
+fn unfinished() -> WorkflowError {
+    WorkflowError::new(Code::Error, "the check did not finish").hint("run it again")
+}
+
+fn explain_doubt(doubt: &AuthorDoubt) -> WorkflowError {
+    match doubt {
+        AuthorDoubt::UnknownLogin { person, login } => {
+            let login = Untrusted::value(login);
+            let message = format!("{person} approved it, and may be {login}, the author");
+            WorkflowError::new(Code::ApprovalRequired, message).hint(format!(
+                "say which login {person} has, on the protected branch: `logins.{person} = \"LOGIN\"` under `[requests]` in countersign.toml; or, if the author is a bot, list it in `bots` there"
+            ))
+        }
+        AuthorDoubt::BesideEmergency { person, file } => {
+            let message =
+                format!("{person} approved it beside an emergency, and may be the author");
+            WorkflowError::new(Code::ApprovalRequired, message).hint(format!(
+                "delete {} from the plan's approvals: the emergency approval is enough",
+                Untrusted::value(file)
+            ))
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Checks the pull request or push that is checked out. All rules come from before it; its own
+//! checkout is only inspected.
+
+use std::collections::BTreeSet;
+
+use countersign_change::request::{
+    ChangeSet, RequestError, WorkTree, editors, export_trusted_side, merge_result,
+};
+use countersign_core::document::ids::Label;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::account::PathState;
+use super::base::trust_rollback_error;
+use super::examine::{ExaminedPlan, examine_in_request};
+use super::judge::{Findings, Judgement, Occasion, judge};
+use super::standing;
+use super::surroundings::Surroundings;
+use crate::gate::{Author, Submission, Trusted};
+use crate::git::ObjectId;
+use crate::policy::check::check_changed_policies;
+
+/// Where a request is on its way to the protected branch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    /// It is open. HEAD is merged into the base, and the result is checked.
+    Open,
+    /// It is in a merge queue, perhaps with others. Each has passed a check of its own.
+    Queued,
+    /// HEAD has been pushed to the protected branch, which was at the base before.
+    Merged,
+}
+
+/// What is checked.
+#[derive(Clone, Copy, Debug)]
+pub struct CheckInputs<'a> {
+    /// The checkout.
+    pub tree: &'a WorkTree,
+    /// The commit of the protected branch.
+    pub base: &'a ObjectId,
+    /// The rules of that commit.
+    pub trusted: &'a Trusted,
+    /// How HEAD relates to it.
+    pub stage: Stage,
+    /// Who opened the request, if that is known.
+    pub author: Option<&'a Author>,
+    /// Plans that this job has pushed to the request, and that only the checkout may have.
+    pub planned: &'a [String],
+    /// Plans that this job has deleted from the request, and that HEAD may still have.
+    pub withdrawn: &'a [String],
+}
+
+/// The result of checking a request.
+#[derive(Debug)]
+pub struct RequestCheck {
+    /// What it changes.
+    pub changes: ChangeSet,
+    /// Its plans, and those that were made for its standing approvals.
+    pub plans: Vec<ExaminedPlan>,
+    /// The verdict.
+    pub judgement: Judgement,
+    /// Why the standing approvals do not cover its edits.
+    pub not_standing: Vec<String>,
+    /// Whether the rules change, and those before want no approval for that.
+    pub unguarded_rules: bool,
+    /// Whether files pass only because no effect of theirs is known, which `sign-sources` would end.
+    pub unsigned_sources: bool,
+}
+
+impl CheckInputs<'_> {
+    pub(super) fn submission(&self, editors: BTreeSet<Label>) -> Submission {
+        match (self.stage, self.author) {
+            (Stage::Queued | Stage::Merged, None) => Submission::Merged { editors },
+            (Stage::Open, _) | (_, Some(_)) => {
+                Submission::Request { author: self.author.cloned(), editors }
+            }
+        }
+    }
+}
+
+/// Checks the request that is checked out.
+///
+/// # Errors
+/// It cannot be compared with its base, or a ledger is unreadable so that spent approvals are unknown.
+pub fn check(
+    inputs: CheckInputs<'_>,
+    surroundings: &mut dyn Surroundings,
+) -> Result<RequestCheck, WorkflowError> {
+    let CheckInputs { tree, base, trusted, stage, .. } = inputs;
+    surroundings.progress("comparing the request with its base");
+    let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    let changes = find_changes(inputs, &head, surroundings)?;
+
+    let commits = tree.repository().authored_commits(base, &head)?;
+    let mut plans = Vec::new();
+    for name in &changes.plans {
+        let files = surroundings.plan_files(name)?;
+        let paths = changes.paths_of_plan(&files.bytes, &trusted.config);
+        let editors = editors(&commits, |path| paths.contains(path), trusted);
+        plans.extend(examine_in_request(name, &files, editors, &changes, inputs, surroundings)?);
+    }
+    let not_standing = standing::cover(&changes, &mut plans, inputs, surroundings)?;
+
+    let unguarded_rules = !changes.rules.is_empty() && !trusted.config.approve_rule_changes;
+    let findings = Findings {
+        may_mix: stage == Stage::Merged && !unguarded_rules,
+        has_refused_plan: plans.iter().any(|plan| !plan.passes()),
+        broken_rules: check_new_rules(&changes, inputs, surroundings)?,
+        idle_standing: match stage {
+            Stage::Open | Stage::Queued => standing::find_idle(&changes, inputs, surroundings)?,
+            Stage::Merged => None,
+        },
+    };
+    let offered: Vec<_> = plans.iter().filter_map(ExaminedPlan::offer).collect();
+    let judgement = judge(&changes, &offered, trusted, Occasion::Decision(findings));
+    let unsigned_sources = !trusted.config.sign_sources
+        && judgement.coverage().states.iter().any(|(path, state)| {
+            *state <= PathState::NoEffect && tree.is_source(path, &trusted.config)
+        });
+    Ok(RequestCheck { changes, plans, judgement, not_standing, unguarded_rules, unsigned_sources })
+}
+
+fn find_changes(
+    inputs: CheckInputs<'_>,
+    head: &ObjectId,
+    surroundings: &mut dyn Surroundings,
+) -> Result<ChangeSet, WorkflowError> {
+    let CheckInputs { tree, base, trusted, stage, planned, withdrawn, .. } = inputs;
+    let repository = tree.repository();
+    if !repository.contains(base)? {
+        return Err(RequestError::NoBase(base.to_string()).into());
+    }
+    let merged = match stage {
+        Stage::Open | Stage::Queued => merge_result(repository, base, head.clone())?,
+        Stage::Merged => head.clone(),
+    };
+    let mut changes = ChangeSet::between(tree, base, &merged, trusted)?;
+    changes.plans.retain(|name| !withdrawn.contains(name));
+    changes.plans.extend(planned.iter().cloned());
+    if !changes.not_built.is_empty() {
+        changes.build(tree, &*surroundings.builds()?, trusted, &|_| true)?;
+    }
+    if !changes.modules.is_empty() {
+        let checkout = repository.snapshot_work_tree(&surroundings.scratch()?)?;
+        changes.require_modules_as_in(&checkout, tree, &trusted.config)?;
+    }
+    Ok(changes)
+}
+
+/// Why the rules after the change would break later checks, if they would.
+fn check_new_rules(
+    changes: &ChangeSet,
+    CheckInputs { tree, trusted, .. }: CheckInputs<'_>,
+    surroundings: &dyn Surroundings,
+) -> Result<Option<WorkflowError>, WorkflowError> {
+    if changes.rules.is_empty() {
+        return Ok(None);
+    }
+    let folder = surroundings.scratch()?;
+    export_trusted_side(tree, &changes.after, &folder)?;
+    let brought = match Trusted::load(folder.path()) {
+        Ok(brought) => brought,
+        Err(error) => return Ok(Some(error.into())),
+    };
+    let rollback =
+        trust_rollback_error(&brought.root, (trusted.root.version(), trusted.root.digest()));
+    Ok(rollback.or_else(|| {
+        let checked =
+            check_changed_policies(surroundings.worker(), &trusted.bundle, &brought.bundle);
+        checked.err().map(WorkflowError::from)
+    }))
+}

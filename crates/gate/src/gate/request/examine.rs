@@ -1,0 +1,245 @@
+//! Examines one plan of a pull request: its signatures, who must not have given them, and whether it
+//! has been used.
+
+use std::collections::BTreeSet;
+
+use countersign_change::request::{ChangeSet, WorkTree, editors, target_of_plan};
+use countersign_core::document::basis::{Basis, StandingUse};
+use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::statement::Outcome;
+use countersign_plan::Plan;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::authors::{AuthorDoubt, find_doubt};
+use super::check::{CheckInputs, Stage};
+use super::judge::OfferedPlan;
+use super::surroundings::{PlanFiles, Surroundings};
+use crate::files::line_endings::crlf_to_lf;
+use crate::gate::{OfflineChecks, Refusal, Trusted, VerifyInputs, verify_offline};
+use crate::git::{GitError, ObjectId};
+
+/// A plan of a pull request, and what stands against it.
+#[derive(Debug)]
+pub struct ExaminedPlan {
+    name: String,
+    /// The refusal is that of bytes which are no plan.
+    checks: Result<OfflineChecks, Refusal>,
+    doubt: Option<AuthorDoubt>,
+    drift: Option<Refusal>,
+    /// Whether an earlier run for the same push has applied it, and so spent its approvals.
+    is_applied: bool,
+    is_current: bool,
+    has_ledger: bool,
+    editors: BTreeSet<Label>,
+}
+
+/// A reason to refuse a plan.
+#[derive(Clone, Copy, Debug)]
+pub enum PlanObjection<'p> {
+    /// It would be refused outside a pull request too.
+    Refused(&'p Refusal),
+    /// One of its approvers may be the author.
+    Doubt(&'p AuthorDoubt),
+}
+
+impl ExaminedPlan {
+    /// A plan that this program has made under a standing approval.
+    pub(super) fn made(checks: OfflineChecks, is_applied: bool) -> Self {
+        Self {
+            name: checks.plan().document().proposal.name.to_string(),
+            checks: Ok(checks),
+            doubt: None,
+            drift: None,
+            is_applied,
+            is_current: true,
+            has_ledger: true,
+            editors: BTreeSet::new(),
+        }
+    }
+
+    /// The name of its folder.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// `None` if its bytes are not a valid plan.
+    pub fn checks(&self) -> Option<&OfflineChecks> {
+        self.checks.as_ref().ok()
+    }
+
+    /// The plan; `None` if it is not valid.
+    pub fn plan(&self) -> Option<&Plan> {
+        self.checks().map(OfflineChecks::plan)
+    }
+
+    /// The reasons to refuse it, most important first.
+    pub fn objections(&self) -> Vec<PlanObjection<'_>> {
+        let checks = match &self.checks {
+            Err(refusal) => return vec![PlanObjection::Refused(refusal)],
+            Ok(_) if self.is_applied => return Vec::new(),
+            Ok(checks) => checks,
+        };
+        let refusals = checks.refusals().iter().map(PlanObjection::Refused);
+        let doubt = self.doubt.iter().map(PlanObjection::Doubt);
+        refusals.chain(doubt).chain(self.drift.iter().map(PlanObjection::Refused)).collect()
+    }
+
+    /// Whether nothing stands against it.
+    pub fn passes(&self) -> bool {
+        self.objections().is_empty()
+    }
+
+    /// Whether an earlier run for the same push has applied it.
+    pub fn is_applied(&self) -> bool {
+        self.is_applied
+    }
+
+    /// Whether its ledger is there. Only a rule change can do without.
+    pub fn has_ledger(&self) -> bool {
+        self.has_ledger
+    }
+
+    /// The people who made its edits.
+    pub fn editors(&self) -> &BTreeSet<Label> {
+        &self.editors
+    }
+
+    /// The standing approval that covers it. The request has no folder of such a plan.
+    pub fn standing(&self) -> Option<&StandingUse> {
+        match self.checks()?.basis()? {
+            Basis::Standing(used) => Some(used),
+            Basis::Emergency(_) => None,
+        }
+    }
+
+    pub(super) fn offer(&self) -> Option<OfferedPlan<'_>> {
+        let (name, is_current) = (self.name.as_str(), self.is_current);
+        Some(OfferedPlan { name, plan: self.plan()?, approved: self.passes(), is_current })
+    }
+}
+
+/// Examines a plan that a request brings; `None` if it says nothing about the request's changes.
+pub(super) fn examine_in_request(
+    name: &str,
+    files: &PlanFiles,
+    editors: BTreeSet<Label>,
+    changes: &ChangeSet,
+    inputs: CheckInputs<'_>,
+    surroundings: &mut dyn Surroundings,
+) -> Result<Option<ExaminedPlan>, WorkflowError> {
+    let (mut examined, outcome) = examine(name, files, editors, inputs, surroundings)?;
+    let Some(plan) = examined.plan() else { return Ok(Some(examined)) };
+    // It approves rules that are merged already. `ci merged` checks that under the earlier ones.
+    if changes.rules.is_empty() && plan.document().effect.target.is_rules() {
+        return Ok(None);
+    }
+    // It is here for the review of its emergency, and covers nothing.
+    if outcome.is_some() && is_about_nothing(plan, changes, inputs.trusted) {
+        let emergencies = surroundings.ledger(target_of_plan(plan.bytes()))?.emergencies()?;
+        if emergencies.iter().any(|(stored, _)| stored.plan == plan.digest()) {
+            return Ok(None);
+        }
+    }
+    let is_applied = inputs.stage == Stage::Merged
+        && outcome == Some(Outcome::Applied)
+        && is_first_merge(name, plan, inputs.tree, inputs.base)?;
+    // The plan of a root module was compared with the checkout.
+    let proposal = &plan.document().proposal;
+    let is_current = proposal.tracking.release.is_none()
+        || surroundings.is_current_release(proposal, changes)?;
+    (examined.is_applied, examined.is_current) = (is_applied, is_current);
+    Ok(Some(examined))
+}
+
+/// Examines a plan of an earlier push that has new approvals. The authors of that push still do not
+/// count. Returns `None` if the branch never had it, or if it is about rules.
+///
+/// # Errors
+/// Its folder, its ledger or the history cannot be read.
+pub fn examine_signed_again(
+    name: &str,
+    inputs: CheckInputs<'_>,
+    surroundings: &mut dyn Surroundings,
+) -> Result<Option<ExaminedPlan>, WorkflowError> {
+    let CheckInputs { tree, base, trusted, .. } = inputs;
+    let repository = tree.repository();
+    let path = format!("{}plans/{name}/plan.json", tree.prefix());
+    let Some(merge) = repository.commits_changing(base, &[path])?.pop() else {
+        return Ok(None);
+    };
+    let before = repository.resolve_revision(&format!("{merge}^"))?;
+    let commits = repository.authored_commits(before.as_ref().unwrap_or(&merge), &merge)?;
+    let editors = editors(&commits, |path| tree.is_source(path, &trusted.config), trusted);
+    let files = surroundings.plan_files(name)?;
+    let (examined, outcome) = examine(name, &files, editors, inputs, surroundings)?;
+    if examined.plan().is_some_and(|plan| plan.document().effect.target.is_rules()) {
+        return Ok(None);
+    }
+    Ok(Some(ExaminedPlan { is_applied: outcome == Some(Outcome::Applied), ..examined }))
+}
+
+/// Also returns how the plan's latest apply ended, if it has.
+fn examine(
+    name: &str,
+    files: &PlanFiles,
+    editors: BTreeSet<Label>,
+    inputs: CheckInputs<'_>,
+    surroundings: &mut dyn Surroundings,
+) -> Result<(ExaminedPlan, Option<Outcome>), WorkflowError> {
+    let is_rule_change = || {
+        Plan::open(files.bytes.clone()).is_ok_and(|plan| plan.document().effect.target.is_rules())
+    };
+    let ledger = match surroundings.ledger(target_of_plan(&files.bytes)) {
+        // The change may be the one that names a usable ledger.
+        Err(_) if is_rule_change() => None,
+        ledger => Some(ledger?),
+    };
+    let outcome = ledger.as_ref().and_then(|ledger| ledger.outcome(Digest::of(&files.bytes)));
+    let submission = inputs.submission(editors.clone());
+    surroundings.progress("examining the plan");
+    let checks = verify_offline(VerifyInputs {
+        plan: &files.bytes,
+        attestations: &files.attestations,
+        trusted: inputs.trusted,
+        submission: &submission,
+        ledger: ledger.as_deref(),
+        worker: surroundings.worker(),
+        now: surroundings.now(),
+    });
+    let valid = checks.as_ref().ok();
+    let examined = ExaminedPlan {
+        name: name.to_owned(),
+        doubt: valid.and_then(|checks| find_doubt(checks, inputs.author?, inputs.trusted)),
+        drift: valid.and_then(|checks| surroundings.drift(checks)),
+        checks,
+        is_applied: false,
+        is_current: false,
+        has_ledger: ledger.is_some(),
+        editors,
+    };
+    Ok((examined, outcome))
+}
+
+/// Whether the request changes none of the paths that a plan is about.
+fn is_about_nothing(plan: &Plan, changes: &ChangeSet, trusted: &Trusted) -> bool {
+    let paths = changes.paths_of_plan(plan.bytes(), &trusted.config);
+    !changes.differences.iter().any(|difference| paths.contains(&difference.path))
+}
+
+/// Whether the branch never had this plan up to `base`. An old one must not cover its edit twice.
+fn is_first_merge(
+    name: &str,
+    plan: &Plan,
+    tree: &WorkTree,
+    base: &ObjectId,
+) -> Result<bool, GitError> {
+    let path = format!("{}plans/{name}/plan.json", tree.prefix());
+    for commit in tree.repository().commits_changing(base, std::slice::from_ref(&path))? {
+        if tree.repository().file(&commit, &path, 1 << 30)?.map(crlf_to_lf).as_deref()
+            == Some(plan.bytes())
+        {
+            return Ok(false);
+        }
+    }
+    Ok(plan.document().proposal.name.as_str() == name)
+}

@@ -1,0 +1,25 @@
+//! Decides whether a change in Git may be merged, or was rightly merged.
+//!
+//! [`check`] examines a pull request or a push that is at hand. It ends in [`judge`], which the audit
+//! and `approve --request` call too. Only that makes a [`Mergeable`].
+
+mod account;
+mod authors;
+mod base;
+mod check;
+mod cover;
+mod examine;
+mod judge;
+mod replacements;
+mod signed_sources;
+mod standing;
+mod surroundings;
+
+pub use account::PathState;
+pub use authors::AuthorDoubt;
+pub use base::{NamedBase, choose_base, ensure_repair_keeps_trust, trust_rollback_error};
+pub use check::{CheckInputs, RequestCheck, Stage, check};
+pub use cover::{Coverage, CoveredFile, UncoveredFile};
+pub use examine::{ExaminedPlan, PlanObjection, examine_signed_again};
+pub use judge::{Judgement, Mergeable, Objection, Occasion, OfferedPlan, judge};
+pub use surroundings::{PlanFiles, Surroundings};

@@ -1,0 +1,108 @@
+//! Shows the edits of source files that a plan binds beside its objects.
+
+use countersign_core::document::effect::FileChange;
+use countersign_core::document::ids::Digest;
+use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceKind, SourceLine};
+
+use super::Detail;
+use super::masking::PageMasker;
+use super::span::Span;
+use super::text_diff::{self, DiffLine, FileDiff};
+
+/// The diff of one edit. Its lines have no numbers, because the plan has none.
+pub(super) fn diff(edit: &SourceEdit, detail: Detail, masker: Option<&PageMasker>) -> FileDiff {
+    let word = match (edit.before, edit.after) {
+        (None, _) => "New source: ",
+        (Some(_), None) => "Deleted source: ",
+        (Some(_), Some(_)) => "Changed source: ",
+    };
+    let title = vec![Span::text(word), Span::name(&edit.path)];
+    let mut shown = FileDiff { title, of: None, lines: Vec::new(), cut: false };
+    shown.lines.extend(kind_note(edit).map(note));
+    match &edit.content {
+        SourceContent::Digests { before, after } => {
+            shown.lines.push(note("Binary, large, encrypted or secret: read it in Git."));
+            let digest = |side: &str, digest: &Option<Digest>| {
+                digest.map(|digest| note(format!("{side} sha256 {digest}")))
+            };
+            shown.lines.extend(digest("Old", before).into_iter().chain(digest("New", after)));
+        }
+        SourceContent::Hunks(hunks) => {
+            for hunk in hunks {
+                add_hunk(edit, hunk, detail, masker, &mut shown);
+            }
+            if hunks.iter().flatten().any(is_hidden_change) {
+                shown.lines.push(note("What looks like a secret is hidden: read it in Git."));
+            }
+        }
+    }
+    if shown.lines.is_empty() {
+        shown.lines.push(note("It is empty."));
+    }
+    shown
+}
+
+fn add_hunk(
+    edit: &SourceEdit,
+    hunk: &[SourceLine],
+    detail: Detail,
+    masker: Option<&PageMasker>,
+    shown: &mut FileDiff,
+) {
+    let side = |has: fn(&SourceLine) -> bool| {
+        Some(hunk.iter().filter(|line| has(line)).map(readable).collect::<String>())
+    };
+    let mut part = FileChange {
+        path: edit.path.clone(),
+        before: edit.before.and(side(SourceLine::is_old)),
+        after: edit.after.and(side(SourceLine::is_new)),
+    };
+    if let Some(masker) = masker {
+        part = masker.file(&part);
+    }
+    let diff = text_diff::diff_file(&part, Span::name(&edit.path), detail);
+    shown.cut |= diff.cut;
+    shown.lines.extend(diff.lines.into_iter().map(|line| match line {
+        DiffLine::Meta(header) if header.starts_with("@@") => DiffLine::Meta("@@".to_owned()),
+        DiffLine::Meta(_) => line,
+        DiffLine::Text(side, _, text) => DiffLine::Text(side, 0, text),
+    }));
+}
+
+/// A digest of one line would let readers of a comment guess its secret, so none is shown.
+fn readable(line: &SourceLine) -> String {
+    let visible = line.visible().unwrap_or_default();
+    match line {
+        SourceLine::Shown(_) => visible.to_owned(),
+        SourceLine::Hidden { .. } if !line.is_new() => format!("{visible}(hidden, old)\n"),
+        SourceLine::Hidden { .. } if !line.is_old() => format!("{visible}(hidden, new)\n"),
+        SourceLine::Hidden { .. } => format!("{visible}(hidden)\n"),
+    }
+}
+
+fn is_hidden_change(line: &SourceLine) -> bool {
+    matches!(line, SourceLine::Hidden { .. }) && line.is_old() != line.is_new()
+}
+
+/// Says what the path is, unless it is an ordinary file throughout.
+fn kind_note(edit: &SourceEdit) -> Option<String> {
+    let name = |kind| match kind {
+        SourceKind::File => "an ordinary file",
+        SourceKind::Executable => "an executable file",
+        SourceKind::Symlink => "a symlink",
+        SourceKind::Submodule => "a submodule",
+    };
+    match (edit.before, edit.after) {
+        (Some(old), Some(new)) if old != new => {
+            Some(format!("It was {}, and becomes {}.", name(old), name(new)))
+        }
+        (old, new) => {
+            let kind = new.or(old).filter(|kind| *kind != SourceKind::File)?;
+            Some(format!("It is {}.", name(kind)))
+        }
+    }
+}
+
+fn note(text: impl AsRef<str>) -> DiffLine {
+    DiffLine::Meta(format!("\\ {}", text.as_ref()))
+}

@@ -1,0 +1,273 @@
+//! Every changed path is in an approved plan, whatever a build says about it.
+
+use serde_json::json;
+
+use super::team::{MODULE, OVERLAY, Team, config_map};
+
+const STAGING: &str = "[environments.staging.targets.staging]\nkind = \"directory\"\npath = \"staging\"\nrender = \"kustomize\"\n";
+pub(crate) const ADMIN: &str = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRoleBinding\nmetadata: {name: helper}\nroleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}\nsubjects: [{kind: ServiceAccount, name: default, namespace: shop}]\n";
+
+const REWRITE_RULES: &str = "git switch -q main; $EDIT; git add -A; git commit -q --amend -m Start; git push -qf origin main; branch one";
+
+pub(crate) fn deployment(name: &str) -> String {
+    format!(
+        "apiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: {name}, namespace: shop}}\nspec:\n  replicas: 2\n  selector: {{matchLabels: {{app: {name}}}}}\n  template:\n    metadata: {{labels: {{app: {name}}}}}\n    spec:\n      containers:\n      - name: main\n        image: {name}:1.0\n"
+    )
+}
+
+/// An overlay that sets the tags of two Deployments, two lines apart.
+pub(crate) fn shop(more_targets: &str) -> Team {
+    let overlay =
+        "resources: [../base]\nimages:\n- name: api\n  newTag: a1\n- name: web\n  newTag: w1\n";
+    let files = [
+        ("base/api.yaml", deployment("api")),
+        ("base/web.yaml", deployment("web")),
+        ("base/kustomization.yaml", "resources: [api.yaml, web.yaml]\n".to_owned()),
+        ("overlay/kustomization.yaml", overlay.to_owned()),
+        ("staging/kustomization.yaml", "namespace: test\nresources: [../base]\n".to_owned()),
+    ];
+    let files: Vec<_> = files.iter().map(|(path, text)| (*path, text.as_str())).collect();
+    Team::new(&format!("{OVERLAY}{more_targets}"), &files)
+}
+
+/// Changes the rules as if they had been so from the start.
+pub(crate) fn rewrite_rules(team: &Team, edit: &str) {
+    team.ok(&REWRITE_RULES.replace("$EDIT", edit));
+}
+
+fn with_staging() -> Team {
+    let team = shop(STAGING);
+    rewrite_rules(&team, "cs trust quorum staging --require approver=1");
+    team
+}
+
+#[test]
+fn a_file_that_no_target_reads_needs_the_ordinary_quorum_and_no_acknowledgement() {
+    let team = Team::new("", &[]);
+    rewrite_rules(&team, "cs trust quorum prod --from data-loss --require approver=2");
+    team.says(
+        "mkdir hooks; echo 'rm -r /data' > hooks/sync; check",
+        11,
+        "hooks/sync: plan one-other-files is not approved",
+    );
+    team.says("cs review plans/one-other-files", 0, "EDIT: Edits hooks/sync");
+    team.says("cs review plans/one-other-files", 0, "+rm -r /data");
+    team.says("approve bob outage; check", 0, "hooks/sync as approved in plans/one-other-files");
+    team.says("land; cs audit", 0, "one-other-files");
+
+    team.says(
+        "branch two; echo more >> hooks/sync; merge; cs audit",
+        11,
+        "hooks/sync: it is not listed",
+    );
+}
+
+#[test]
+fn what_is_listed_as_not_deployed_passes_only_while_no_target_reads_it() {
+    let team = shop("");
+    team.says("echo text > NOTES.md; check", 0, "NOTES.md is outside all targets");
+    rewrite_rules(
+        &team,
+        "echo 'configMapGenerator: [{name: page, namespace: shop, files: [page.md]}]' >> overlay/kustomization.yaml; echo one > overlay/page.md",
+    );
+    team.says("echo two > overlay/page.md; check", 11, "built for prod/overlay");
+}
+
+#[test]
+fn an_edit_after_the_approval_is_refused_although_the_objects_are_the_same() {
+    let team = shop("");
+    team.ok("sed -i s/w1/w2/ overlay/kustomization.yaml; check || true; approve bob; check");
+    team.ok("git worktree add -q --detach ../trusted main; git branch approved");
+    for (edit, code, reason) in [
+        (
+            "echo '# {\"$imagepolicy\": \"x\"}' >> overlay/kustomization.yaml",
+            13,
+            "overlay/kustomization.yaml: it differs from plan one-overlay",
+        ),
+        (
+            "echo 'kustomize: {images: [web=evil:1]}' > overlay/.argocd-source.yaml",
+            11,
+            "overlay/.argocd-source.yaml: ",
+        ),
+        ("chmod +x overlay/kustomization.yaml", 13, "it differs from plan one-overlay"),
+        ("ln -s /etc link", 11, "link: it is not listed"),
+        (
+            "echo '{\"apiVersion\": \"v1\", \"kind\": \"Pod\"}' > plans/one-overlay/approvals/x.json",
+            11,
+            "it is a manifest",
+        ),
+    ] {
+        let script = format!(
+            "git reset -q --hard approved; {edit}; save; cs verify --request --trusted ../trusted"
+        );
+        team.says(&script, code, reason);
+    }
+}
+
+#[test]
+fn a_plan_covers_nothing_if_one_of_its_edits_is_left_out() {
+    let team = Team::new("", &[]);
+    team.ok("git worktree add -q --detach ../trusted main; echo on > guard; echo open > door; cs plan; approve bob");
+    team.says(
+        "rm guard; save; cs verify --request --trusted ../trusted",
+        13,
+        "its diff of guard is not that of the request",
+    );
+}
+
+#[test]
+fn other_peoples_edits_of_the_same_file_keep_approvals_in_any_order() {
+    let team = shop("");
+    team.ok("sed -i s/w1/w2/ overlay/kustomization.yaml; check || true; approve bob");
+    team.ok("branch two; sed -i s/a1/a2/ overlay/kustomization.yaml; check || true; approve bob");
+    // A merge queue.
+    team.ok(
+        "git worktree add -q --detach ../trusted main; branch queue; git merge -q -m Both one two
+        cs verify --request --trusted ../trusted",
+    );
+    team.ok(
+        "git switch -q two; land; git add -A; git commit -q -m Receipts; git push -q origin main",
+    );
+    team.says("git switch -q one; check", 0, "may be merged");
+    team.says("git rebase -q main; cs plan --base main", 0, "its approvals still count");
+    team.says("check; land; cs audit --rebuild", 0, "one-overlay");
+}
+
+#[test]
+fn every_environment_that_reads_a_file_signs_even_if_its_build_is_equal() {
+    let team = with_staging();
+    // Production's overlay overrides the tag.
+    team.says(
+        "sed -i s/web:1.0/web:2.0/ base/web.yaml; check",
+        11,
+        "base/web.yaml: plan one-other-files-prod is not approved",
+    );
+    team.ok("cs approve plans/one-staging --key ../bob --digest $(sha256sum plans/one-staging/plan.json | cut -c 1-64)");
+    team.says("check", 11, "plan one-other-files-prod is not approved");
+    team.says("approve bob; check", 0, "may be merged");
+
+    team.says(
+        "branch two; echo '# note' >> staging/kustomization.yaml; check || ls plans",
+        0,
+        "two-other-files-staging",
+    );
+    assert!(!team.path("plans/two-other-files-prod").exists());
+}
+
+#[test]
+fn one_approve_signs_a_file_for_all_environments() {
+    let team = with_staging();
+    team.says("echo '*.yaml' > notes.ignore; check", 11, "one-other-files-staging");
+    team.ok("digests=$(for plan in plans/*/plan.json; do echo --digest $(sha256sum $plan | cut -c 1-64); done)
+        cs approve --request one --key ../bob $digests; git pull -q origin one");
+    team.says("check; land; cs audit", 0, "one-other-files-prod");
+}
+
+#[test]
+fn policies_see_the_objects_of_a_file_that_no_target_reads() {
+    let team = Team::new("", &[]);
+    team.write("elsewhere/rights.yaml", ADMIN);
+    team.write("elsewhere/broken.yaml", "a: [\n");
+    team.says("check", 10, "ClusterRoleBinding helper");
+    let review = team.json("cs review plans/one-other-files");
+    assert_eq!(review[0]["changes"][0]["flags"], json!(["escalation", "privilege"]));
+}
+
+#[test]
+fn a_plan_without_its_sources_covers_nothing() {
+    let team = shop("");
+    team.ok(
+        "git worktree add -q --detach ../trusted main; git worktree add -q --detach ../older main
+        sed -i /^sign-sources/d ../older/countersign.toml
+        sed -i s/w1/w2/ overlay/kustomization.yaml; cs plan --trusted ../older; approve bob",
+    );
+    assert!(team.read("plans/one-overlay/plan.json").contains("\"rules\":2"));
+    team.says(
+        "cs verify --request --trusted ../trusted",
+        11,
+        "it lacks the diff of the edited files",
+    );
+    team.says("check || approve bob; check", 0, "may be merged");
+    assert!(team.read("plans/one-overlay/plan.json").contains("\"rules\":3"));
+}
+
+#[test]
+fn the_pipeline_deletes_a_plan_of_other_files_that_no_longer_fits() {
+    let team = shop("");
+    team.says("echo '# why' >> overlay/kustomization.yaml; check", 11, "one-other-files");
+    team.says(
+        "sed -i s/w1/w2/ overlay/kustomization.yaml; check",
+        11,
+        "Deleted plans/one-other-files",
+    );
+    team.says("approve bob; check", 0, "may be merged");
+}
+
+#[test]
+fn comments_pass_unsigned_only_if_the_configuration_says_so() {
+    let team = shop("");
+    team.says("echo '# why' >> base/web.yaml; check", 11, "base/web.yaml");
+    rewrite_rules(
+        &team,
+        "printf '[requests]\\nexempt-class-none = true\\nexempt = [\"/notes/\"]\\n' >> countersign.toml",
+    );
+    team.says(
+        "echo '# why' >> base/web.yaml; mkdir notes; echo x > notes/x; check",
+        0,
+        "may be merged",
+    );
+    team.says("echo '# {{ fail 1 }}' >> base/web.yaml; check", 11, "base/web.yaml");
+}
+
+#[test]
+fn secrets_of_sources_stay_out_of_the_plan_and_are_still_bound() {
+    let generator = "secretGenerator:\n- {name: db, namespace: shop, envs: [db.env], literals: [GREETING=quiet-otter]}\n";
+    let team = shop("");
+    team.write("../db.env", "A=calm-heron-42\n");
+    team.write("../generator", generator);
+    rewrite_rules(&team, "cp ../db.env overlay; cat ../generator >> overlay/kustomization.yaml");
+    team.write("elsewhere/secret.yaml", "apiVersion: v1\nkind: Secret\nmetadata: {name: a, namespace: shop}\nstringData: {a: brave-walrus}\n");
+    team.write("elsewhere/settings.ini", "host = db\npassword = Tr0ub4dor-3x9\n");
+    team.write("elsewhere/logo.bin", "\0\u{1}");
+    team.ok("echo '# a' | tee -a overlay/db.env >> overlay/kustomization.yaml; git worktree add -q --detach ../trusted main; cs plan; approve bob");
+    let plan = team.read("plans/one-other-files/plan.json");
+    for secret in ["quiet-otter", "calm-heron", "brave-walrus", "Tr0ub4dor"] {
+        assert!(!plan.contains(secret), "{secret} is in {plan}");
+    }
+    team.says("cs review --full plans/one-other-files", 0, "+password = (hidden, new)");
+    team.ok("cs verify --request --trusted ../trusted; git branch approved");
+    for file in ["settings.ini", "secret.yaml", "logo.bin"] {
+        let edit = format!("git reset -q --hard approved; sed -i '$s/$/ /' elsewhere/{file}; save");
+        team.says(&format!("{edit}; cs verify --request --trusted ../trusted"), 13, file);
+    }
+}
+
+#[test]
+fn rules_and_files_of_no_target_can_change_together() {
+    let team = Team::new("", &[]);
+    team.write("new/b.yaml", &config_map("b"));
+    team.says("printf '[environments.prod.targets.new]\\nkind = \"directory\"\\npath = \"new\"\\n' >> countersign.toml; check", 11, "new/b.yaml");
+    team.says("approve bob; check; land; cs audit", 0, "one-other-files");
+}
+
+#[test]
+fn the_plan_of_a_module_shows_the_edits_of_the_whole_branch() {
+    let team = Team::new(
+        MODULE,
+        &[("infra/main.tf", "resource \"terraform_data\" \"a\" {\n  input = 1\n}\n")],
+    );
+    team.ok("sed -i s/1/2/ infra/main.tf; save");
+    team.says("echo '# later' >> infra/main.tf; cs plan --target infra", 0, "+ input = 2");
+    team.says("approve bob; check; land; cs audit", 0, "prod/infra");
+}
+
+#[test]
+fn a_project_without_the_setting_is_told_what_passes_unsigned() {
+    let team = shop("");
+    rewrite_rules(&team, "sed -i /^sign-sources/d countersign.toml");
+    team.says("echo '# why' >> base/web.yaml; check", 0, "set `sign-sources = true`");
+    assert!(
+        team.read("../comment").contains("sign-sources")
+            && !team.path("plans/one-other-files").exists()
+    );
+}

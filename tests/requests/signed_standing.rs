@@ -1,0 +1,73 @@
+//! With signed sources, a standing approval covers only values that are replaced, and whose whole
+//! effect is a covered change.
+
+use super::signed_sources::{rewrite_rules, shop};
+use super::team::Team;
+
+fn shop_with_standing_approval() -> Team {
+    let team = shop("");
+    rewrite_rules(&team, "echo '  # tag: w1' >> overlay/kustomization.yaml
+        cs standing create images --env prod --until $(date -u -d '9 days' +%F) --object 'apps/Deployment/*/*' --image-tags --class disruptive --flag unpinned-image
+        cs standing sign images --key ../bob --digest $(sha256sum standing-approvals/images/standing.json | cut -c 1-64)");
+    team
+}
+
+const NEW_TAG: &str = "sed -i 's/newTag: w1/newTag: w2/' overlay/kustomization.yaml";
+
+#[test]
+fn a_replaced_tag_of_an_overlay_needs_nobody() {
+    let team = shop_with_standing_approval();
+    team.says(
+        &format!("{NEW_TAG}; sed -i s/a1/a2/ overlay/kustomization.yaml; check"),
+        0,
+        "under standing approval images",
+    );
+    team.says("land; cs audit --rebuild", 0, "standing approval images");
+}
+
+#[test]
+fn nothing_can_be_added_to_a_covered_edit() {
+    let team = shop_with_standing_approval();
+    for (edit, reason) in [
+        (
+            "sed -i 's/# tag: w1/# tag: w2/' overlay/kustomization.yaml",
+            "the edit in line 7 of overlay/kustomization.yaml is not that of a covered field",
+        ),
+        (
+            "echo '# more' >> base/web.yaml",
+            "base/web.yaml has more edits than values that are replaced",
+        ),
+        (
+            "sed -i s/web:1.0/web:w2/ base/web.yaml",
+            "line 12 of base/web.yaml is not that of a covered field",
+        ),
+        ("chmod +x base/web.yaml", "base/web.yaml has more edits"),
+        ("echo x > overlay/.argocd-source.yaml", "overlay/.argocd-source.yaml"),
+        ("echo x > hook", "hook: plan one-other-files is not approved"),
+    ] {
+        team.says(&format!("branch one; {NEW_TAG}; {edit}; check"), 11, reason);
+    }
+}
+
+#[test]
+fn a_comment_cannot_be_added_to_a_covered_edit_of_a_plain_folder() {
+    let team = shop_with_standing_approval();
+    rewrite_rules(&team, "sed s/web/plain/ base/web.yaml > manifests/plain.yaml");
+    team.says("sed -i s/:1.0/:1.1/ manifests/plain.yaml; check", 0, "under standing approval");
+    team.says(
+        "sed -i 's/:1.1/:1.1 # {\"$imagepolicy\": \"any\"}/' manifests/plain.yaml; check",
+        11,
+        "has more edits",
+    );
+}
+
+#[test]
+fn a_queue_can_have_a_bots_edit_and_an_approved_one_in_one_file() {
+    let team = shop_with_standing_approval();
+    team.ok(
+        "sed -i 's/newTag: a1/newName: other/' overlay/kustomization.yaml; check || approve bob",
+    );
+    team.ok(&format!("git worktree add -q --detach ../trusted main; branch bot; {NEW_TAG}; save; git merge -q -m Both one"));
+    team.says("cs verify --request --trusted ../trusted", 0, "under standing approval images");
+    team.says("land; cs audit --rebuild", 0, "one-overlay");
+}
