@@ -70,6 +70,7 @@ impl Fixture {
             settings: self.settings.clone(),
             cache: state.join("cache"),
             max_bytes: 1 << 30,
+            signs_sources: false,
             progress: Arc::new(|_| {}),
         };
         let engine = Engine::new(setup, scratch).unwrap();

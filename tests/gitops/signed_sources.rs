@@ -67,3 +67,18 @@ fn a_charts_version_has_a_standing_approval_only_if_the_terms_name_the_chart() {
     rewrite_rules(&team, &sign("--chart echo"));
     team.says(update, 0, "under standing approval charts");
 }
+
+#[test]
+fn the_value_of_a_built_secret_can_change_and_stays_out_of_the_diff_of_its_source() {
+    let generator = "secretGenerator: [{name: db, namespace: shop, envs: [db.env]}]\n";
+    let files =
+        [("cluster/kustomization.yaml", generator), ("cluster/db.env", "A=calm-heron-42\n")];
+    for renderer in ["flux", "kustomize"] {
+        let team = team(renderer, "", &files);
+        team.says("sed -i s/calm-heron/bold-stoat/ cluster/db.env; check", 11, "one-apps");
+        let plan = team.read("plans/one-apps/plan.json");
+        assert!(plan.contains("cluster/db.env"), "{plan}");
+        assert!(!plan.contains("calm-heron") && !plan.contains("bold-stoat"), "{plan}");
+        team.says("approve bob; check", 0, "may be merged");
+    }
+}

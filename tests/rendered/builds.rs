@@ -163,6 +163,42 @@ fn the_values_of_another_environment_are_read_only_by_a_chart_that_uses_files() 
     }
 }
 
+/// Turns `sign-sources` on, in a commit of its own.
+fn sign_sources(shop: &Shop) {
+    let config = shop.read("countersign.toml");
+    let others = config.lines().filter(|line| !line.starts_with("sign-sources"));
+    let others: String = others.map(|line| format!("{line}\n")).collect();
+    shop.write("countersign.toml", &format!("sign-sources = true\n{others}"));
+    shop.git(&["commit", "--quiet", "--all", "--allow-empty", "--message", "Sign sources"]);
+}
+
+#[test]
+fn with_signed_sources_no_digest_binds_the_values_of_another_environment() {
+    let conditional = format!("{SETTINGS}# {{{{ .Capabilities.KubeVersion }}}}\n");
+    for target in [HELM, FLUX] {
+        let shop = chart(target, &conditional);
+        sign_sources(&shop);
+        assert!(edit(&shop, "chart/values-test.yaml", "size: tiny\n").is_none(), "{target}");
+        assert_read(&shop, "chart/values-prod.yaml", "size: '{{ .Files.Get \"a\" | len }}'\n");
+    }
+}
+
+#[test]
+fn with_signed_sources_a_secret_shows_a_digest_under_helm_as_under_flux() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\n\
+        stringData: {size: {{ .Values.size }} }\n";
+    for target in [HELM, FLUX] {
+        let shop = chart(target, secret);
+        sign_sources(&shop);
+        let diff = edit(&shop, "chart/values-prod.yaml", "size: huge\n").unwrap();
+        let [(_, Some(before), Some(after))] = diff.differences().collect::<Vec<_>>()[..] else {
+            panic!("{diff:?}")
+        };
+        assert!(!before.contains("large") && !after.contains("huge"), "{after}");
+        assert!(after.contains("countersign.invalid/digest"), "{after}");
+    }
+}
+
 #[test]
 fn a_random_value_is_a_placeholder_under_helm_as_under_flux() {
     let random = SETTINGS.replace("name: web", "name: web, annotations: {at: a{{ randAlpha 9 }} }");

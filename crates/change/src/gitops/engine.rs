@@ -43,6 +43,9 @@ pub struct Setup {
     pub cache: PathBuf,
     /// The limit on the input and the output of one build.
     pub max_bytes: u64,
+    /// Whether plans hold the diff of their sources. Digests of a chart then leave out the files
+    /// that it does not use; without that, they stay as in the plans that exist.
+    pub signs_sources: bool,
     /// Shows progress.
     pub progress: Arc<dyn Fn(&str) + Send + Sync>,
 }
@@ -100,9 +103,11 @@ impl Engine {
         })
     }
 
-    /// Whether it was started with these settings and this limit.
-    pub(crate) fn has_settings(&self, settings: &Gitops, max_bytes: u64) -> bool {
-        self.setup.settings == *settings && self.setup.max_bytes == max_bytes
+    /// Whether it was started with these settings.
+    pub(crate) fn has_settings(&self, other: &Setup) -> bool {
+        let Setup { settings, max_bytes, signs_sources, .. } = &self.setup;
+        (settings, max_bytes, signs_sources)
+            == (&other.settings, &other.max_bytes, &other.signs_sources)
     }
 
     /// The names and versions of a renderer's programs, for display.

@@ -16,6 +16,7 @@ use super::placement::{Placed, path_of, unique_name};
 use super::prune::why_left_behind;
 use super::reads::Reads;
 use super::reinstall::uninstalled;
+use super::tree::ancestors;
 use super::value::{Fields, digest, merge, parse};
 use crate::config::{Config, DirectoryTarget};
 
@@ -24,6 +25,8 @@ use crate::config::{Config, DirectoryTarget};
 pub struct Manifests {
     /// The text of each object by file path, one object per file.
     pub files: BTreeMap<String, String>,
+    /// The values that were taken out of its Secrets, which the diff of a source must not show either.
+    pub hidden_values: BTreeSet<String>,
 }
 
 /// The clusters of an entry point that belong to a target, by name or server.
@@ -83,6 +86,21 @@ impl Deployment {
             above.for_each(|one| _ = ids.remove(&one.application.id()));
         }
         ids
+    }
+
+    /// The values of the Secrets that may come from these paths: those of the applications that read
+    /// one, and of the applications below them.
+    pub fn secret_values_from(&self, paths: &[String]) -> BTreeSet<String> {
+        let above: BTreeSet<&str> = paths.iter().flat_map(|path| ancestors(path)).collect();
+        // Parents come before their children.
+        let mut is_affected: Vec<bool> = Vec::with_capacity(self.nodes.len());
+        for Node { application, inputs, .. } in &self.nodes {
+            let parent = application.parent.and_then(|position| is_affected.get(position));
+            let reads_one = inputs.paths.iter().any(|path| above.contains(path.as_str()));
+            is_affected.push(reads_one || parent == Some(&true));
+        }
+        let affected = self.nodes.iter().zip(is_affected).filter(|(_, is_affected)| *is_affected);
+        secret_values_of(&affected.map(|(node, _)| node).collect::<Vec<_>>())
     }
 
     /// The paths that any application reads, whichever cluster it deploys to.
@@ -199,6 +217,11 @@ fn scopes(nodes: &[&Node]) -> Scopes {
         .collect()
 }
 
+fn secret_values_of(nodes: &[&Node]) -> BTreeSet<String> {
+    let outputs = nodes.iter().filter_map(|node| node.output.as_ref());
+    outputs.flat_map(|output| &output.secret_values).cloned().collect()
+}
+
 fn texts(layout: Layout<'_>) -> BTreeMap<String, String> {
     layout.into_iter().map(|(path, (placed, _))| (path, placed.text)).collect()
 }
@@ -215,7 +238,7 @@ impl Engine {
     ) -> Result<Manifests, RenderError> {
         let nodes = deployment.select(wanted);
         let layout = self.conclude(self.lay_out(&nodes, &scopes(&nodes)))?;
-        Ok(Manifests { files: texts(layout) })
+        Ok(Manifests { files: texts(layout), hidden_values: secret_values_of(&nodes) })
     }
 
     /// Compares what a target deploys at two commits.

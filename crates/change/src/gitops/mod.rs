@@ -40,6 +40,6 @@ pub use error::RenderError;
 pub use folder::BUILD_INPUTS_FILE;
 pub(crate) use folder::{FolderJob, FolderSources, has_varying_value};
 pub use manifests::{Comparison, Destinations, Manifests};
-pub(crate) use output::parse_output;
+pub(crate) use output::{parse_output, secret_values};
 pub use program::missing_program;
 pub use reads::Reads;

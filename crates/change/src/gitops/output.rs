@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::{Limits, object, read, text};
 use serde::{Deserialize, Serialize};
@@ -40,6 +42,8 @@ pub(super) struct Output {
     pub(super) controls: Vec<Value>,
     /// The kind, namespace and name of each ConfigMap and Secret.
     pub(super) settings: Vec<[String; 3]>,
+    /// The values of its Secrets.
+    pub(super) secret_values: BTreeSet<String>,
     /// The custom kinds that it defines.
     pub(super) scopes: Scopes,
     /// The custom kinds that it uses.
@@ -56,12 +60,28 @@ pub(super) fn is_cluster_secret(object: &Value) -> bool {
     object.text("kind") == "Secret" && object.label("argocd.argoproj.io/secret-type") == "cluster"
 }
 
+/// The values of a Secret, encoded and decoded; none for any other object.
+pub(crate) fn secret_values(object: &Value) -> Vec<String> {
+    if object.text("kind") != "Secret" {
+        return Vec::new();
+    }
+    let strings = |field| object.members(field).into_iter().filter_map(|(_, value)| value.as_str());
+    let mut values: Vec<String> = strings("stringData").map(str::to_owned).collect();
+    for encoded in strings("data") {
+        // Kustomize wraps long values.
+        let decoded = STANDARD.decode(encoded.replace('\n', "")).unwrap_or_default();
+        values.extend([encoded.to_owned(), String::from_utf8_lossy(&decoded).into_owned()]);
+    }
+    values
+}
+
 impl Output {
     fn summarize(key: &str, objects: &[Object]) -> Self {
         let values: Vec<&Value> = objects.iter().map(|one| &one.value).collect();
         let mut found = Self { key: key.to_owned(), digest: digest(&values), ..Self::default() };
         for value in values {
             let (group, kind) = value.group_kind();
+            found.secret_values.extend(secret_values(value));
             found.controls.extend(generated::artifacts(value));
             let is_source = group == "source.toolkit.fluxcd.io";
             if is_source || Kind::of(value).is_some() || is_cluster_secret(value) {

@@ -58,10 +58,6 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn max_bytes(limits: &Limits) -> u64 {
-    u64::try_from(limits.max_tree_bytes).unwrap_or(u64::MAX)
-}
-
 impl Builds {
     /// Starts without any results.
     pub fn new(setup: BuildSetup) -> Self {
@@ -85,7 +81,7 @@ impl Builds {
         target: &Label,
         tree: &ObjectId,
     ) -> Result<Arc<Manifests>, RenderError> {
-        let engine = self.engine(&config.gitops, &config.limits)?;
+        let engine = self.engine(config)?;
         let manifests = match self.recipe(config, environment, target)? {
             Recipe::Folder(folder) => {
                 self.build_folder(&engine, &folder, &engine.collect(&folder.job, tree)?)?
@@ -115,7 +111,7 @@ impl Builds {
         tree: &ObjectId,
         release: &Release,
     ) -> Result<Chart, RenderError> {
-        let engine = self.engine(&config.gitops, &config.limits)?;
+        let engine = self.engine(config)?;
         self.announce(target);
         let folder = FolderTarget::new(config, environment, target, &self.setup.prefix)?;
         let chart = folder.build_release(&engine, tree, release)?;
@@ -135,7 +131,7 @@ impl Builds {
         tree: &ObjectId,
     ) -> Result<bool, RenderError> {
         let folder = FolderTarget::new(config, environment, target, &self.setup.prefix)?;
-        Ok(self.engine(&config.gitops, &config.limits)?.collect(&folder.job, tree)?.exists())
+        Ok(self.engine(config)?.collect(&folder.job, tree)?.exists())
     }
 
     /// Finds the entry points of Flux and Argo CD in a commit or tree.
@@ -144,7 +140,7 @@ impl Builds {
     /// [`RenderError`].
     pub fn survey(&self, settings: &Gitops, tree: &ObjectId) -> Result<Survey, RenderError> {
         // The survey changes the settings of its engine, so no other build can share it.
-        self.start_engine(settings, max_bytes(&Limits::default()), "survey")?.survey(tree)
+        self.start_engine(self.engine_setup(settings, &Limits::default()), "survey")?.survey(tree)
     }
 
     /// The programs that have built a target, with their versions; `None` if it was not built.
@@ -173,39 +169,33 @@ impl Builds {
         FolderTarget::new(config, environment, target, &self.setup.prefix).map(Recipe::Folder)
     }
 
-    pub(super) fn engine(
-        &self,
-        settings: &Gitops,
-        limits: &Limits,
-    ) -> Result<Arc<Engine>, RenderError> {
-        let max_bytes = max_bytes(limits);
+    pub(super) fn engine(&self, config: &Config) -> Result<Arc<Engine>, RenderError> {
+        let setup = self.engine_setup(&config.gitops, &config.limits);
+        let setup = Setup { signs_sources: config.sign_sources, ..setup };
         let mut engines = lock(&self.engines);
-        if let Some(engine) = engines.iter().find(|engine| engine.has_settings(settings, max_bytes))
-        {
+        if let Some(engine) = engines.iter().find(|engine| engine.has_settings(&setup)) {
             return Ok(Arc::clone(engine));
         }
-        let engine =
-            Arc::new(self.start_engine(settings, max_bytes, &engines.len().to_string())?);
+        let engine = Arc::new(self.start_engine(setup, &engines.len().to_string())?);
         engines.push(Arc::clone(&engine));
         Ok(engine)
     }
 
-    /// `name` tells its temporary folder from those of the other engines.
-    fn start_engine(
-        &self,
-        settings: &Gitops,
-        max_bytes: u64,
-        name: &str,
-    ) -> Result<Engine, RenderError> {
-        let BuildSetup { repository, prefix, cache, scratch, unique_name, progress } = &self.setup;
-        let setup = Setup {
-            repository: repository.clone(),
-            prefix: prefix.clone(),
+    fn engine_setup(&self, settings: &Gitops, limits: &Limits) -> Setup {
+        Setup {
+            repository: self.setup.repository.clone(),
+            prefix: self.setup.prefix.clone(),
             settings: settings.clone(),
-            cache: cache.clone(),
-            max_bytes,
-            progress: Arc::clone(progress),
-        };
+            cache: self.setup.cache.clone(),
+            max_bytes: u64::try_from(limits.max_tree_bytes).unwrap_or(u64::MAX),
+            signs_sources: false,
+            progress: Arc::clone(&self.setup.progress),
+        }
+    }
+
+    /// `name` tells its temporary folder from those of the other engines.
+    fn start_engine(&self, setup: Setup, name: &str) -> Result<Engine, RenderError> {
+        let BuildSetup { scratch, unique_name, .. } = &self.setup;
         Engine::new(setup, Scratch::create(scratch, &format!("{unique_name}-{name}"))?)
     }
 

@@ -88,7 +88,7 @@ impl Builds {
         if paths.is_empty() {
             return Ok(None);
         }
-        let engine = self.engine(&config.gitops, &config.limits)?;
+        let engine = self.engine(config)?;
         let change = Change { before, after, paths: &paths };
         let diff = match recipe {
             Recipe::Folder(folder) => self.compare_folder(&engine, &folder, &change)?,
@@ -177,7 +177,9 @@ fn compare_applications(
 ) -> Result<Option<BuildDiff>, RenderError> {
     let old = engine.discover(entry, change.before)?;
     let new = engine.discover(entry, change.after)?;
-    let Comparison { before, after, notes } = engine.compare(&old, &new, destinations)?;
+    let Comparison { mut before, mut after, notes } = engine.compare(&old, &new, destinations)?;
+    before.hidden_values = old.secret_values_from(change.paths);
+    after.hidden_values = new.secret_values_from(change.paths);
     let mut reads = old.reads(destinations);
     reads.extend(new.reads(destinations).paths().cloned());
     let mut diff = BuildDiff { before, after, reads, failure: None, notes: Vec::from_iter(notes) };

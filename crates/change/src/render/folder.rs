@@ -40,6 +40,7 @@ impl FolderTarget {
             helm: helm.clone(),
             is_upgrade: false,
             has_deployer: target.as_directory().is_some(),
+            hides_secrets: config.sign_sources,
         };
         let release_secrets = target.is_release().then(|| secret_places(config, name));
         Ok(Self { name: name.clone(), job, release_secrets })
@@ -50,26 +51,27 @@ impl FolderTarget {
         engine: &Engine,
         sources: &FolderSources,
     ) -> Result<Manifests, RenderError> {
-        let files = if self.job.has_deployer {
-            self.build_for_deployer(engine, sources)?
-        } else if self.release_secrets.is_some() {
+        if self.job.has_deployer {
+            return self.build_for_deployer(engine, sources);
+        }
+        let files = if self.release_secrets.is_some() {
             self.build_whole_release(engine, sources)?
         } else {
             build_for_cluster(engine, sources)?
         };
-        Ok(Manifests { files })
+        Ok(Manifests { files, ..Manifests::default() })
     }
 
     fn build_for_deployer(
         &self,
         engine: &Engine,
         sources: &FolderSources,
-    ) -> Result<BTreeMap<String, String>, RenderError> {
+    ) -> Result<Manifests, RenderError> {
         let printed = engine.print_for_deployer(&self.job, sources)?;
         let mut files = objects::split(printed.text.as_bytes())?;
         files.retain(|_, text| !(self.job.helm.skip_tests && objects::is_helm_test(text)));
         files.extend(printed.build_inputs);
-        Ok(files)
+        Ok(Manifests { files, hidden_values: printed.hidden_values })
     }
 
     /// The objects of a release, with the hooks of every action that a plan can take.

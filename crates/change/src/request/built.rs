@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use countersign_core::document::effect::{FileChange, SourceScope};
 use countersign_core::document::exit_code::Code;
 use countersign_plan::manifest::{Limits, read};
@@ -14,6 +12,7 @@ use super::text_change::read_contents;
 use super::{ChangeSet, ChangedFile, RequestError, TargetName, TextChange, WorkTree};
 use crate::config::Config;
 use crate::git::Difference;
+use crate::gitops;
 use crate::render::{BuildDiff, BuildFailure, Builds, Reads};
 
 /// How the manifests of a built target change.
@@ -136,20 +135,9 @@ pub fn changed_files(diff: &BuildDiff, folder: &str) -> Vec<ChangedFile> {
 
 fn secret_values(diff: &BuildDiff) -> BTreeSet<String> {
     let texts = diff.before.files.values().chain(diff.after.files.values());
-    let mut values = BTreeSet::new();
-    for secret in objects_of_kind(texts.map(String::as_str), "Secret") {
-        let strings = |member: &str| {
-            let entries = secret.get(member).and_then(Value::as_object).into_iter().flatten();
-            entries.filter_map(|(_, value)| value.as_str())
-        };
-        for encoded in strings("data") {
-            // Kustomize wraps long values.
-            let decoded = STANDARD.decode(encoded.replace('\n', "")).unwrap_or_default();
-            values.extend([encoded.to_owned(), String::from_utf8_lossy(&decoded).into_owned()]);
-        }
-        values.extend(strings("stringData").map(str::to_owned));
-    }
-    values
+    let secrets = objects_of_kind(texts.map(String::as_str), "Secret");
+    let hidden = diff.before.hidden_values.union(&diff.after.hidden_values).cloned();
+    secrets.flat_map(|secret| gitops::secret_values(&secret)).chain(hidden).collect()
 }
 
 fn objects_of_kind<'t>(

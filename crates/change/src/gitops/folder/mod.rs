@@ -6,6 +6,7 @@
 mod plannable;
 mod values;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_core::document::effect::Renderer;
@@ -24,6 +25,7 @@ use super::value::digest;
 use crate::config::HelmOptions;
 use crate::git::ObjectId;
 use crate::schema::plan::VARYING_VALUE;
+use plannable::Rewriter;
 
 /// The built file that binds the inputs of a chart whose output depends on the cluster.
 pub const BUILD_INPUTS_FILE: &str = "_cluster/buildinputs.countersign.invalid-chart.yaml";
@@ -44,6 +46,9 @@ pub(crate) struct FolderJob {
     pub(crate) is_upgrade: bool,
     /// Whether Argo CD or Flux deploys the folder. If not, a plan sends the objects to a cluster.
     pub(crate) has_deployer: bool,
+    /// Whether a deployer's Secrets have a digest in place of their values, so that a plan can
+    /// change them.
+    pub(crate) hides_secrets: bool,
 }
 
 /// All that a job needs from one tree.
@@ -65,6 +70,8 @@ enum Content {
 pub(crate) struct Printed {
     /// A stream of YAML documents.
     pub(crate) text: String,
+    /// The values that were taken out of its Secrets.
+    pub(crate) hidden_values: BTreeSet<String>,
     /// The path and text of an object that binds the inputs, if the deployer may build more from
     /// them than `text` has.
     pub(crate) build_inputs: Option<(String, String)>,
@@ -162,15 +169,9 @@ impl Engine {
             inputs.tolerate(added);
         }
         let chart = self.chart(place, inputs)?;
-        // With `tpl`, a value is a template too.
-        if self.mention_files(release.values.iter())? {
-            inputs.charts_without_files.clear();
-        }
+        let chart = self.without_unused_files(&chart, &release, inputs)?.unwrap_or(chart);
         self.load(chart.files.iter().filter(|(path, _)| is_schema(path)).map(|(_, blob)| blob))?;
-        if inputs.charts_without_files.is_empty() {
-            return Ok(Content::Chart(chart, release));
-        }
-        Ok(Content::Chart(chart.without_unused_files(), release))
+        Ok(Content::Chart(chart, release))
     }
 
     /// Runs the program once, and returns what it prints.
@@ -219,7 +220,9 @@ impl Engine {
             }
             Content::Absent | Content::Kustomization(_) => (self.print(sources)?, None),
         };
-        let output = plannable::rewrite(&first, second.as_deref(), &placeholder(&key))?;
+        let rewriter =
+            Rewriter { placeholder: placeholder(&key), hides_secrets: job.hides_secrets };
+        let output = rewriter.rewrite(&first, second.as_deref())?;
         if output.lacks_tests && !job.helm.skip_tests {
             conditional.insert(key);
         }
@@ -227,7 +230,7 @@ impl Engine {
             let fields = json!({"digest": format!("sha256:{}", digest(&conditional))});
             (BUILD_INPUTS_FILE.to_owned(), record("BuildInputs", "chart", &fields).text)
         });
-        Ok(Printed { text: output.text, build_inputs })
+        Ok(Printed { text: output.text, hidden_values: output.hidden_values, build_inputs })
     }
 
     /// The output of one run, and of a second one if it may differ.

@@ -8,6 +8,7 @@ use ignore::gitignore::GitignoreBuilder;
 use regex::bytes::Regex;
 use serde_json::Value;
 
+use super::Release;
 use crate::gitops::download::{archive, version};
 use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Built, Failure};
@@ -49,13 +50,6 @@ impl Chart {
 
     pub(in crate::gitops) fn digest(&self) -> &str {
         &self.digest
-    }
-
-    /// The same chart without the files that only `.Files` could read.
-    pub(in crate::gitops) fn without_unused_files(&self) -> Arc<Self> {
-        let mut files = self.files.clone();
-        files.retain(|path, _| is_read_by_helm(path));
-        Self::new(files)
     }
 
     /// The same chart with other content in one file.
@@ -104,6 +98,32 @@ impl Engine {
         traced.0.clone()
     }
 
+    /// A chart of this repository without the files that only `.Files` could read; `None` if the
+    /// release may use them.
+    pub(in crate::gitops) fn without_unused_files(
+        &self,
+        chart: &Chart,
+        release: &Release,
+        inputs: &mut Inputs,
+    ) -> Built<Option<Arc<Chart>>> {
+        if inputs.charts_without_files.is_empty() || self.uses_files(chart)? {
+            return Ok(None);
+        }
+        // With `tpl`, a value is a template too.
+        let entry = self.entry(&digest(release), "reads-files");
+        let values =
+            release.values.iter().chain(release.file_parameters.iter().map(|(_, file)| file));
+        if release.parameters.iter().any(|(_, assignment)| assignment.contains(".Files"))
+            || self.cached(&entry, || self.mention_files(values))?
+        {
+            inputs.charts_without_files.clear();
+            return Ok(None);
+        }
+        let mut files = chart.files.clone();
+        files.retain(|path, _| is_read_by_helm(path));
+        Ok(Some(Chart::new(files)))
+    }
+
     /// A subchart counts too, because a library's templates get the files of its parent.
     fn uses_files(&self, chart: &Chart) -> Built<bool> {
         self.cached(&self.entry(&chart.digest, "reads-files"), || {
@@ -114,10 +134,7 @@ impl Engine {
     }
 
     /// Whether any of these texts has `.Files`.
-    pub(in crate::gitops) fn mention_files<'b>(
-        &self,
-        texts: impl Iterator<Item = &'b Blob> + Clone,
-    ) -> Built<bool> {
+    fn mention_files<'b>(&self, texts: impl Iterator<Item = &'b Blob> + Clone) -> Built<bool> {
         self.load(texts.clone())?;
         let Some(pattern) = FILES.as_ref() else { return Ok(true) };
         Ok(texts.map(Blob::loaded).any(|text| text.is_none_or(|text| pattern.is_match(text))))

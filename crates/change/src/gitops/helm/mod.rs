@@ -128,6 +128,8 @@ impl Engine {
         release: &Release,
         inputs: &mut Inputs,
     ) -> Built<Arc<Output>> {
+        let used = self.without_unused_files(chart, release, inputs)?;
+        let chart = used.as_deref().filter(|_| self.setup.signs_sources).unwrap_or(chart);
         let output = self.template(chart, release)?;
         if self.asks_cluster(chart)? {
             inputs.conditional.insert(output.key.clone());
