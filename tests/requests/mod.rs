@@ -14,6 +14,7 @@ mod untrusted_endpoints;
 pub(crate) mod pipeline;
 mod planned;
 mod planner_owner;
+mod pushers;
 mod model;
 mod rule_changes;
 mod second_person;

@@ -63,3 +63,34 @@ fn a_second_person_can_sign_after_the_author_and_an_editor_can_reject() {
     team.ok(&format!("{EDIT}; cs plan; approve alice; approve bob; check --requested-by alice"));
     team.says("cs reject plans/one --key ../carol --reason no; check", 12, "carol rejected");
 }
+
+/// A bot's edit, dated an hour after the protected branch's last commit.
+const BOT_COMMIT: &str = "sed -i 's/one/one1/' manifests/a.yaml
+    git -c user.name=Bot -c user.email=bot@example.com commit -qam Edit --date \"$(date -d '1 hour' -R)\"";
+
+#[test]
+fn whoever_amends_a_commit_or_edits_in_a_merge_is_an_author() {
+    let amend = "sed -i s/one1/two/ manifests/a.yaml; git commit -qa --amend --no-edit";
+    let merge =
+        "git switch -q main; touch README.md; save; git push -q origin main; git switch -q one
+        git merge -q --no-commit main; sed -i s/one1/two/ manifests/a.yaml; git commit -qam Merge";
+    for edit in [amend, merge] {
+        let team = Team::new("", &[]);
+        team.ok(&format!("{BOT_COMMIT}; {edit}; cs plan --base main; approve carol"));
+        team.says("check --requested-by alice", 11, "do not count");
+        team.says("land", 11, "do not count");
+        team.says("cs audit", 11, "uncovered");
+    }
+}
+
+#[test]
+fn whoever_only_merges_or_rebases_is_no_author() {
+    for update in ["git merge -q --no-edit main", "git rebase -q main"] {
+        let team = Team::new("", &[]);
+        team.ok(&format!(
+            "{BOT_COMMIT}; git switch -q main; touch README.md
+            GIT_COMMITTER_DATE=$(date -d '2 hours' -R) save; git push -q origin main; git switch -q one
+            {update}; cs plan --base main; approve carol; check --requested-by alice"
+        ));
+    }
+}

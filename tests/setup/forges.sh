@@ -61,6 +61,8 @@ a_team_works_on_a_real_gitea() {
   (as carol && push)
   exits 1 gitea work request
   says "Pushed the plans"
+  git fetch -q origin refs/countersign-pushes/1
+  same "$(git log -1 --format=%b FETCH_HEAD | jq -r '.payload | @base64d | fromjson | .pushes[].pusher')" carol
   # Gitea moves the request's ref in the background.
   for _ in {1..600}; do
     [ "$(git ls-remote origin refs/pull/1/head | cut -f 1)" != "$(tip one)" ] || break

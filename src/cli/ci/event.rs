@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::cli::session::Session;
 use crate::files;
+use crate::request::Trigger;
 use crate::workflow::WorkflowError;
 
 /// The size limit for an event file.
@@ -20,6 +21,8 @@ pub(super) struct CiEvent {
     pub(super) base: Option<String>,
     /// The name of the protected branch, if its commit is not provided.
     pub(super) target: Option<String>,
+    /// The pull request's number.
+    pub(super) number: Option<u64>,
     /// The pull request's branch.
     pub(super) branch: Option<String>,
     /// The commit that this branch is at.
@@ -28,6 +31,8 @@ pub(super) struct CiEvent {
     pub(super) author: Option<String>,
     /// The login of whoever started the pull request's pipeline, if the author is not provided.
     pub(super) pusher: Option<String>,
+    /// The login of whoever caused the pull request's event, and what they did.
+    pub(super) sender: Option<(String, Trigger)>,
     /// The pull request's target project, if the job runs in a different one.
     pub(super) upstream_project: Option<String>,
     /// Whether this is a merge queue group, whose branch belongs to the CI service.
@@ -37,7 +42,7 @@ pub(super) struct CiEvent {
     /// File that the service shows as the summary of the job.
     pub(super) summary: Option<PathBuf>,
     /// What the comment has to say besides the result of the check.
-    pub(super) warning: Option<String>,
+    pub(super) warnings: Vec<String>,
     /// Whether lines like `::error file=…::` become annotations.
     pub(super) annotates: bool,
 }
@@ -71,7 +76,16 @@ impl CiEvent {
         let repositories = ["/pull_request/head/repo/full_name", "/repository/full_name"].map(text);
         // The `base_sha` of a group is the entry ahead in the queue, which may not be approved.
         let target = text("/merge_group/base_ref");
+        // Gitea and Forgejo say `synchronized`, and do not say where the branch was.
+        let trigger = match event.get("action").and_then(Value::as_str) {
+            Some("opened" | "synchronize" | "synchronized") => {
+                Trigger::Push { before: text("/before").and_then(|id| id.parse().ok()) }
+            }
+            Some(_) | None => Trigger::Other,
+        };
         Self {
+            number: event.get("number").and_then(Value::as_u64),
+            sender: text("/sender/login").filter(|_| of_request).map(|login| (login, trigger)),
             base: text("/pull_request/base/sha")
                 .or_else(|| text("/merge_group/base_sha"))
                 .or_else(|| text("/before")),
@@ -103,12 +117,16 @@ impl CiEvent {
             false => first(&["CI_COMMIT_BEFORE_SHA"]),
         };
         let target = variable("CI_MERGE_REQUEST_TARGET_BRANCH_NAME").filter(|_| base.is_none());
+        let pusher = variable("GITLAB_USER_LOGIN").filter(|_| of_request);
         Self {
+            number: variable("CI_MERGE_REQUEST_IID").and_then(|number| number.parse().ok()),
+            // `CI_COMMIT_BEFORE_SHA` is always zero in the pipeline of a merge request.
+            sender: pusher.clone().map(|login| (login, Trigger::Push { before: None })),
             base,
             target,
             branch: variable("CI_MERGE_REQUEST_SOURCE_BRANCH_NAME"),
             head: first(&["CI_MERGE_REQUEST_SOURCE_BRANCH_SHA", "CI_COMMIT_SHA"]),
-            pusher: variable("GITLAB_USER_LOGIN").filter(|_| of_request),
+            pusher,
             upstream_project: variable("CI_MERGE_REQUEST_PROJECT_PATH")
                 .filter(|project| Some(project) != variable("CI_PROJECT_PATH").as_ref()),
             is_fork: of_request && source != variable("CI_PROJECT_PATH"),

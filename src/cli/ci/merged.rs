@@ -19,7 +19,9 @@ use crate::review::shell_quote;
 use crate::targets::directory::preview::drifted_files;
 use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::request_check::{PullRequestCheck, check, examine_signed_again};
-use crate::workflow::{ApplyRequest, PlanOrigin, WorkflowError, checkout, rule_history, unapplied};
+use crate::workflow::{
+    ApplyRequest, PlanOrigin, WorkflowError, authors, checkout, rule_history, unapplied,
+};
 
 /// How long an apply waits for the lock, and the delay between attempts.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10 * 60);
@@ -27,6 +29,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(3);
 
 pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let step = CiContext::load(args.base.as_deref(), None, session)?;
+    authors::fetch_push_records(&step.tree, &mut session.workflow());
     let result = check_and_apply(args, &step, session);
     for plan in unapplied::plans(&step.trusted, &mut session.workflow())? {
         let plan = shell_quote(&plan.display().to_string());

@@ -5,6 +5,7 @@ mod expire;
 mod merged;
 mod ordered;
 mod output;
+mod pushes;
 mod request;
 mod setup;
 
@@ -168,7 +169,7 @@ impl CiContext {
                 .map(Author::Person),
         };
         session.workflow().warn_of_expiry(&trusted.root);
-        event.warning = validity::expiry_warning(&trusted.root, session.now());
+        event.warnings.extend(validity::expiry_warning(&trusted.root, session.now()));
         Ok(Self { event, tree, base, trusted, author, _files: files })
     }
 }

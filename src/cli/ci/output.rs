@@ -112,7 +112,7 @@ fn render_comment(
         let command = format!("countersign approve --request {}", review::shell_quote(branch));
         text.push_str(&format!("To read and approve it: {}\n\n", code_span(&command)));
     }
-    text.extend(event.warning.iter().map(|warning| format!("> {warning}\n\n")));
+    text.extend(event.warnings.iter().map(|warning| format!("> {warning}\n\n")));
     let outside = coverage.outside();
     if !outside.is_empty() {
         let mut paths: Vec<String> = outside

@@ -3,7 +3,7 @@
 use countersign_core::document::exit_code::Code;
 
 use super::event::CiEvent;
-use super::{CiContext, RequestArgs, output};
+use super::{CiContext, RequestArgs, output, pushes};
 use crate::cli::request::report_check;
 use crate::cli::session::Session;
 use crate::gate::request::{CheckInputs, ExaminedPlan, Stage};
@@ -43,7 +43,8 @@ fn plan_and_check(
     session: &mut Session<'_, '_>,
 ) -> Result<(CiEvent, PullRequestCheck), WorkflowError> {
     let (base, asked) = (args.base.as_deref(), args.requested_by.as_deref());
-    let step = CiContext::load(base, asked, session)?;
+    let mut step = CiContext::load(base, asked, session)?;
+    pushes::record(&mut step, asked.is_some(), session)?;
     let inputs = step.inputs(if step.event.is_queue { Stage::Queued } else { Stage::Open });
     let (mut pushed, mut not_standing) = (plan::PullRequestOutcome::default(), Vec::new());
     if can_plan(&step, session)? {

@@ -1,39 +1,172 @@
-//! Finds the enrolled people whom commits name as their authors. That is only a claim.
+//! Finds the enrolled people who made the edits of a request: those whom the forge named as their
+//! pushers, and those whom the commits name, which is only a claim.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use countersign_core::document::ids::Label;
+use countersign_project::trusted::Trusted;
 use serde::Deserialize;
 
+use super::pushes::{Graph, Head, PushRecord, PushRecords};
 use super::{ChangeSet, TargetName, owners};
 use crate::config::Config;
-use crate::git::AuthoredCommit;
-use countersign_project::trusted::Trusted;
+use crate::git::{AuthoredCommit, GitError, ObjectId, Repository};
 
-/// The people who edited a path that `matters`. A commit names a person by their name in trust.json
-/// or their login, as the author's name or before the `@` of the address.
-pub fn editors(
-    commits: &[AuthoredCommit],
-    matters: impl Fn(&str) -> bool,
-    trusted: &Trusted,
-) -> BTreeSet<Label> {
-    let person = |commit: &AuthoredCommit| {
-        let (local, domain) = commit.address.split_once('@').unwrap_or_default();
-        // The private addresses of GitHub and GitLab begin with the number of the account.
-        let numbered = local
-            .split_once(['+', '-'])
-            .filter(|(number, _)| domain.contains("noreply") && number.parse::<u64>().is_ok());
-        [numbered.map_or(local, |(_, login)| login), &commit.name].into_iter().find_map(|name| {
-            let name =
-                trusted.person_for_login(name).or_else(|| name.to_lowercase().parse().ok())?;
-            trusted.root.principal(&name).is_some_and(|one| !one.is_machine()).then_some(name)
-        })
-    };
-    commits
+/// Who edited which paths, in some commits.
+#[derive(Clone, Debug, Default)]
+pub struct Authors {
+    contributions: Vec<Contribution>,
+}
+
+#[derive(Clone, Debug)]
+struct Contribution {
+    /// More than one if it is not known which of them it was.
+    people: BTreeSet<Label>,
+    paths: Vec<String>,
+}
+
+/// The people who edited a path that `matters`, or may have.
+pub fn editors(authors: &Authors, matters: impl Fn(&str) -> bool) -> BTreeSet<Label> {
+    let relevant = authors
+        .contributions
         .iter()
-        .filter(|commit| commit.files.iter().any(|path| matters(path)))
-        .filter_map(person)
-        .collect()
+        .filter(|contribution| contribution.paths.iter().any(|path| matters(path)));
+    relevant.flat_map(|contribution| contribution.people.clone()).collect()
+}
+
+impl Authors {
+    /// The authors of an open request.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn of_request(
+        repository: &Repository,
+        base: &ObjectId,
+        head: &ObjectId,
+        trusted: &Trusted,
+    ) -> Result<Self, GitError> {
+        let commits = repository.authored_commits(base, head)?;
+        Ok(Self::of_commits(&commits, Some(base), &PushRecords::load(repository)?, trusted))
+    }
+
+    /// The authors of what the protected branch, or a merge queue, has gained between two commits.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn of_merge(
+        repository: &Repository,
+        base: &ObjectId,
+        head: &ObjectId,
+        trusted: &Trusted,
+    ) -> Result<Self, GitError> {
+        let mut commits = repository.authored_commits(base, head)?;
+        // A forge that squashes or rebases names whoever pressed the button as the committer.
+        let mut first_parent = Some(head.clone());
+        for authored in &mut commits {
+            if first_parent.as_ref() == Some(&authored.commit.id) {
+                first_parent = authored.commit.parents.first().cloned();
+                authored.is_amended = false;
+            }
+        }
+        Ok(Self::of_commits(&commits, Some(base), &PushRecords::load(repository)?, trusted))
+    }
+
+    /// Only those whom commits name as the authors of ordinary edits. This answer never changes, so it
+    /// suits rules that were accepted long ago and that every later merge depends on.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn named_in_history(
+        repository: &Repository,
+        base: &ObjectId,
+        head: &ObjectId,
+        trusted: &Trusted,
+    ) -> Result<Self, GitError> {
+        let mut authors = Self::default();
+        for AuthoredCommit { commit, files, .. } in repository.authored_commits(base, head)? {
+            if commit.parents.len() < 2 {
+                authors.add(named_person(&commit.name, &commit.address, trusted), files);
+            }
+        }
+        Ok(authors)
+    }
+
+    /// The authors of the commits that follow `base`, with the records of the requests among them.
+    pub fn of_commits(
+        commits: &[AuthoredCommit],
+        base: Option<&ObjectId>,
+        records: &PushRecords,
+        trusted: &Trusted,
+    ) -> Self {
+        let graph = Graph::new(commits, base);
+        let mut authors = Self::default();
+        let mut only_rewritten = HashSet::new();
+        let trees = commits.iter().map(|authored| &authored.commit.tree);
+        let records = records.select(trees, trusted);
+        let mut last_heads = Vec::new();
+        for record in &records {
+            // A later request can arrive at the same tree, as a revert does.
+            let Some(last_head) = graph.newest(&record.heads) else { continue };
+            only_rewritten.extend(graph.pushed_without_edits(record));
+            authors.add_pushers(record, last_head, trusted);
+            last_heads.push(last_head.clone());
+        }
+        // If a request has replaced another one with the same commits, its author answers for them.
+        last_heads.sort_by_key(|head| std::cmp::Reverse(head.unclaimed.len()));
+        if let Some(head) = graph.newest(&last_heads) {
+            authors.add(people(trusted).cloned(), head.unclaimed.iter().cloned().collect());
+        }
+        for AuthoredCommit { commit, files, is_amended } in commits {
+            let mut named = Vec::from_iter(named_person(&commit.name, &commit.address, trusted));
+            if *is_amended && !only_rewritten.contains(commit.id.as_str()) {
+                named.extend(named_person(&commit.committer, &commit.committer_address, trusted));
+            }
+            authors.add(named, files.clone());
+        }
+        authors
+    }
+
+    fn add(&mut self, people: impl IntoIterator<Item = Label>, paths: Vec<String>) {
+        self.contributions.push(Contribution { people: people.into_iter().collect(), paths });
+    }
+
+    fn add_pushers(&mut self, record: &PushRecord, last_head: &Head, trusted: &Trusted) {
+        let logins = &trusted.config.requests.logins;
+        // What was pushed later is not part of these commits.
+        for push in record.pushes.iter().take(last_head.known_pushes) {
+            // The check has its own rule, and message, for an opener whom nobody knows.
+            let may_be_anybody =
+                is_unknown_person(&push.pusher, trusted) && !record.is_opener(&push.pusher);
+            let known = trusted.person_for_login(&push.pusher);
+            let pushers = people(trusted).filter(|person| {
+                known.as_ref() == Some(person) || (may_be_anybody && !logins.contains_key(person))
+            });
+            self.add(pushers.cloned(), push.edits.keys().cloned().collect());
+        }
+    }
+}
+
+fn people(trusted: &Trusted) -> impl Iterator<Item = &Label> {
+    let principals = trusted.root.principals();
+    principals.filter(|principal| !principal.is_machine()).map(|person| person.id())
+}
+
+/// Whether a login is neither a bot's nor that of anybody in trust.json, as far as that is known.
+pub fn is_unknown_person(login: &str, trusted: &Trusted) -> bool {
+    trusted.person_for_login(login).is_none() && !trusted.config.requests.is_bot(login)
+}
+
+/// A commit names a person by their name in trust.json or their login, as a name or before the `@`.
+fn named_person(name: &str, address: &str, trusted: &Trusted) -> Option<Label> {
+    let (local, domain) = address.split_once('@').unwrap_or_default();
+    // The private addresses of GitHub and GitLab begin with the number of the account.
+    let numbered = local
+        .split_once(['+', '-'])
+        .filter(|(number, _)| domain.contains("noreply") && number.parse::<u64>().is_ok());
+    [numbered.map_or(local, |(_, login)| login), name].into_iter().find_map(|name| {
+        let name = trusted.person_for_login(name).or_else(|| name.to_lowercase().parse().ok())?;
+        trusted.root.principal(&name).is_some_and(|one| !one.is_machine()).then_some(name)
+    })
 }
 
 /// The parts of a plan that tell which edits it is about. They are read before it is verified.

@@ -51,6 +51,9 @@ pub enum RequestError {
     /// The push failed.
     #[error("branch {0} did not take the commit: {1}")]
     NotPushed(String, String),
+    /// The record of a request's pushes cannot be signed.
+    #[error("the record of who pushed cannot be signed: {0}")]
+    NotSigned(String),
     /// The remote branch has commits that the checkout lacks.
     #[error("somebody else pushed to branch {0}")]
     Moved(String),
@@ -116,7 +119,7 @@ impl RequestError {
                 "keep plain manifests in `source`, and supply secret values through `[secrets]`"
             }
             Self::NoObject => "set `exempt-class-none` in `[requests]` to allow edits of comments",
-            Self::File(_) => "",
+            Self::File(_) | Self::NotSigned(_) => "",
             Self::NotRegularFile { .. } | Self::NotUtf8(_) => {
                 "revert that change, or add the path to `exempt` in `[requests]`"
             }

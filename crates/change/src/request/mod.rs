@@ -17,6 +17,7 @@ mod plan_records;
 mod proposal;
 mod protected;
 mod publish;
+mod pushes;
 mod release;
 mod rules;
 mod source_change;
@@ -28,7 +29,7 @@ mod upstream;
 mod work_tree;
 
 pub use annotations::wait_for;
-pub use authors::{editors, target_of_plan};
+pub use authors::{Authors, editors, is_unknown_person, target_of_plan};
 pub use base_files::{export_path, export_trusted_side};
 pub use built::{BuiltChange, changed_files};
 pub use change_set::{ChangeSet, TargetName};
@@ -47,6 +48,10 @@ pub use protected::{
     protected_tip, taken_names,
 };
 pub use publish::{COMMIT_ADDRESS, Destination, Identity, PublishedCommit, publish, push_commit};
+pub use pushes::{
+    PushRecord, PushRecords, RecordedPush, RequestEvent, RequestId, Trigger, fetch_record,
+    fetch_records, record_push,
+};
 pub use release::{HELM_MANAGER, is_release_of, release_proposal};
 pub use rules::{RULES_TARGET, is_git_or_ci_config};
 pub use source_change::{SourceChange, Version};

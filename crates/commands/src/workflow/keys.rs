@@ -28,7 +28,7 @@ pub struct Machine {
     /// Its principal in trust.json.
     pub(crate) principal: Label,
     /// Its key.
-    pub(crate) signer: Signer,
+    pub signer: Signer,
 }
 
 /// A person and their key.

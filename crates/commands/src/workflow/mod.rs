@@ -5,6 +5,7 @@
 pub mod apply;
 pub mod approve;
 pub mod audit;
+pub mod authors;
 pub mod checkout;
 pub mod connect;
 mod context;

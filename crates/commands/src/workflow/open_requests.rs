@@ -20,8 +20,8 @@ use crate::gate::request::{Occasion, OfferedPlan, judge};
 use crate::gate::{OfflineChecks, Submission, Trusted};
 use crate::git::{Edit, ObjectId};
 use crate::request::{
-    ChangeSet, Destination, Identity, RemoteBranches, RequestBranch, RequestError, WorkTree,
-    editors, export_path, merge_result, push_commit,
+    Authors, ChangeSet, Destination, Identity, RemoteBranches, RequestBranch, RequestError,
+    WorkTree, editors, export_path, merge_result, push_commit,
 };
 use crate::review::{Untrusted, shell_quote};
 
@@ -85,6 +85,9 @@ impl Origin {
         requests.retain(|one| {
             named.is_some() || repository.adds_changes(&tip, &one.head, &plans).unwrap_or(true)
         });
+        if !requests.is_empty() {
+            super::authors::fetch_push_records(&tree, session);
+        }
         Ok(Self { tree, branches, tip, requests })
     }
 
@@ -116,7 +119,7 @@ impl Origin {
         let merged = merge_result(tree.repository(), &self.tip, request.head.clone())?;
         // Nothing is built, because that would run programs. The check does it.
         let changes = ChangeSet::between(tree, &self.tip, &merged, trusted)?;
-        let commits = tree.repository().authored_commits(&self.tip, &request.head)?;
+        let authors = Authors::of_request(tree.repository(), &self.tip, &request.head, trusted)?;
         let files = checkout::temp_folder("base", session)?;
         let (mut plans, mut opened) = (Vec::new(), Vec::new());
         for name in changes.plans.union(&changes.signed) {
@@ -131,7 +134,7 @@ impl Origin {
                 PlanFolder { display_path: shell_quote(&place), raw_path: place, ..folder };
             let paths = changes.paths_of_plan(&folder.bytes, config);
             let trusted = rules_before(&folder.bytes, trusted).into_owned();
-            let editors = editors(&commits, |path| paths.contains(path), &trusted);
+            let editors = editors(&authors, |path| paths.contains(path));
             // A plan of rules may be for ones that are merged already.
             let is_offered = |plan: &Plan| {
                 changes.plans.contains(name) && !plan.document().effect.target.is_rules()

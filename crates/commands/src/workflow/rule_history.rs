@@ -17,7 +17,8 @@ use super::{Session, WorkflowError, checkout, plan_folder};
 use crate::gate::{self, Attestations, Submission, Trusted, VerifyInputs, approval};
 use crate::git::ObjectId;
 use crate::request::{
-    RULES_TARGET, TextChange, WorkTree, config_at, editors, export_path, is_git_or_ci_config,
+    Authors, RULES_TARGET, TextChange, WorkTree, config_at, editors, export_path,
+    is_git_or_ci_config,
 };
 
 /// The trusted side under which a person reviews and signs a plan. If the plan brings the very trust
@@ -118,9 +119,8 @@ impl Walk<'_> {
             let differences = tree.repository().differences(from, commit)?;
             let mut rules = tree.changed_rules(&differences, commit, &previous.config)?;
             rules.retain(|one| decides(&one.path));
-            let commits = tree.repository().authored_commits(from, commit)?;
-            let editors =
-                editors(&commits, |path| rules.iter().any(|one| one.path == path), previous);
+            let authors = Authors::named_in_history(tree.repository(), from, commit, previous)?;
+            let editors = editors(&authors, |path| rules.iter().any(|one| one.path == path));
             let submission = Submission::Merged { editors };
             for text in tree.rule_changes(&rules, previous)? {
                 let Some(plan) = self.find_approved(&text, previous, &submission, session)? else {

@@ -40,6 +40,16 @@ pub enum MergeOutcome {
     Conflicts(Vec<String>),
 }
 
+/// A merged tree, which no commit references.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MergedTree {
+    /// Its id.
+    pub tree: ObjectId,
+    /// The paths that conflict. What the tree has there means nothing.
+    pub conflicts: Vec<String>,
+    is_clean: bool,
+}
+
 impl Repository {
     /// The best common ancestor; `None` if the local history has none.
     ///
@@ -59,6 +69,40 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn merge(&self, a: &ObjectId, b: &ObjectId) -> Result<MergeOutcome, GitError> {
+        let MergedTree { tree, conflicts, is_clean } = self.merge_commits(a, b)?;
+        Ok(if is_clean { MergeOutcome::Tree(tree) } else { MergeOutcome::Conflicts(conflicts) })
+    }
+
+    /// Merges two trees or commits as if `base` were their common ancestor. Writes only unreferenced
+    /// objects.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn merge_trees(
+        &self,
+        base: &ObjectId,
+        a: &ObjectId,
+        b: &ObjectId,
+    ) -> Result<MergedTree, GitError> {
+        // Before git 2.40, only a history can say what the base is.
+        let base = self.commit_tree(base, None)?;
+        self.merge_commits(&self.commit_tree(a, Some(&base))?, &self.commit_tree(b, Some(&base))?)
+    }
+
+    fn commit_tree(
+        &self,
+        tree: &ObjectId,
+        parent: Option<&ObjectId>,
+    ) -> Result<ObjectId, GitError> {
+        let tree = format!("{tree}^{{tree}}");
+        let mut arguments =
+            vec!["-c", "user.name=countersign", "-c", "user.email=countersign@localhost"];
+        arguments.extend(["commit-tree", "--no-gpg-sign", "-m", "merge", &tree]);
+        arguments.extend(parent.into_iter().flat_map(|parent| ["-p", parent.as_str()]));
+        self.run(GitCommand::new("git commit-tree", &arguments))?.into_text()?.trim_end().parse()
+    }
+
+    fn merge_commits(&self, a: &ObjectId, b: &ObjectId) -> Result<MergedTree, GitError> {
         let arguments = ["merge-tree", "--write-tree", "--no-messages", "--name-only", "-z"];
         let call = GitCommand::new("git merge-tree", &arguments);
         let answer = self.run(call.argument(a.as_str()).argument(b.as_str()))?;
@@ -69,9 +113,10 @@ impl Repository {
         let text = String::from_utf8_lossy(&answer.stdout).into_owned();
         let mut parts = text.split('\0').filter(|part| !part.is_empty());
         let tree = parts.next().ok_or_else(|| answer.into_parse_error())?.trim_end().parse()?;
-        Ok(match code {
-            Some(0) => MergeOutcome::Tree(tree),
-            Some(_) | None => MergeOutcome::Conflicts(parts.map(str::to_owned).collect()),
+        Ok(MergedTree {
+            tree,
+            conflicts: parts.map(str::to_owned).collect(),
+            is_clean: code == Some(0),
         })
     }
 

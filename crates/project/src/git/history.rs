@@ -1,7 +1,10 @@
 //! The commits that touched some paths, and their authors.
 
+use std::collections::HashMap;
+
 use super::run::GitCommand;
-use super::{GitError, ObjectId, Repository};
+use super::walk::MAX_OUTPUT;
+use super::{Commit, GitError, ObjectId, Repository};
 
 /// A commit summary for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,19 +19,19 @@ pub struct CommitSummary {
     pub files: Vec<String>,
 }
 
-/// Who a commit claims as its author, and what it touched.
+/// A commit, and the edits that were made in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuthoredCommit {
-    /// The author's name.
-    pub name: String,
-    /// The author's mail address.
-    pub address: String,
+    /// The commit, with the people whom it names.
+    pub commit: Commit,
     /// Paths from the repository root.
     pub files: Vec<String>,
+    /// Whether its committer may have made those edits too.
+    pub is_amended: bool,
 }
 
 impl Repository {
-    /// The commits that `head` has and `base` lacks. A merge lists no files.
+    /// The commits that `head` has and `base` lacks, each before its parents.
     ///
     /// # Errors
     /// [`GitError`].
@@ -37,29 +40,69 @@ impl Repository {
         base: &ObjectId,
         head: &ObjectId,
     ) -> Result<Vec<AuthoredCommit>, GitError> {
-        let range = format!("{}..{}", base.as_str(), head.as_str());
+        let range = format!("{base}..{head}");
+        let commits = self.list_commits(&["--topo-order", &range])?;
+        let with_parents = self.list_commits(&["--boundary", &range])?.into_iter();
+        let all = with_parents.map(|commit| (commit.id.clone(), commit)).collect();
+        let mut edits = self.own_edits(&commits.iter().collect::<Vec<_>>())?;
+        let authored = |commit: Commit| AuthoredCommit {
+            files: edits.remove(&commit.id).unwrap_or_default(),
+            is_amended: commit.may_be_amended(&all),
+            commit,
+        };
+        Ok(commits.into_iter().map(authored).collect())
+    }
+
+    /// The paths that were edited in each commit. In a merge, those are the paths that Git does not
+    /// merge to the same result by itself.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn own_edits(
+        &self,
+        commits: &[&Commit],
+    ) -> Result<HashMap<ObjectId, Vec<String>>, GitError> {
+        // Git does not repeat a merge of more than two parents. There, what no parent has counts.
+        let (octopus, usual): (Vec<&Commit>, _) =
+            commits.iter().partition(|commit| commit.parents.len() > 2);
+        let mut edits = self.logged_paths(&usual, "--diff-merges=remerge")?;
+        edits.extend(self.logged_paths(&octopus, "--diff-merges=combined")?);
+        Ok(edits)
+    }
+
+    fn logged_paths(
+        &self,
+        commits: &[&Commit],
+        merges: &str,
+    ) -> Result<HashMap<ObjectId, Vec<String>>, GitError> {
+        if commits.is_empty() {
+            return Ok(HashMap::new());
+        }
         let arguments = [
             "log",
-            "--format=%x00/%an%x00%ae",
+            "--no-walk",
+            "--stdin",
+            "--format=%x00/%H",
             "--no-show-signature",
+            merges,
+            "--root",
+            "--ignore-submodules=none",
             "--name-only",
             "--no-renames",
             "-z",
-            &range,
-            "--",
         ];
-        let answer = self.run(GitCommand::new("git log", &arguments))?.into_text()?;
+        let input: String = commits.iter().map(|commit| format!("{}\n", commit.id)).collect();
+        let call =
+            GitCommand::new("git log", &arguments).stdin(input.into()).max_output(MAX_OUTPUT);
+        let output = self.run(call)?.into_stdout()?;
+        let mut edits = HashMap::new();
         // No path begins with a slash.
-        let commit = |record: &str| {
-            let mut fields =
-                record.split('\0').map(|field| field.trim_start_matches('\n').to_owned());
-            AuthoredCommit {
-                name: fields.next().unwrap_or_default(),
-                address: fields.next().unwrap_or_default(),
-                files: fields.filter(|file| !file.is_empty()).collect(),
-            }
-        };
-        Ok(answer.split("\0/").skip(1).map(commit).collect())
+        for record in String::from_utf8_lossy(&output).split("\0/").skip(1) {
+            let mut fields = record.split('\0').map(|field| field.trim_start_matches('\n'));
+            let id = fields.next().unwrap_or_default().parse()?;
+            edits.insert(id, fields.filter(|path| !path.is_empty()).map(str::to_owned).collect());
+        }
+        Ok(edits)
     }
 
     /// The files that match `pattern` and contained `text` in any first-parent commit of HEAD, oldest first.

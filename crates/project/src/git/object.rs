@@ -109,6 +109,15 @@ impl Repository {
         Ok(self.blobs(&ids, limit)?.pop().flatten())
     }
 
+    /// The tree of a commit.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn tree_of(&self, commit: &ObjectId) -> Result<ObjectId, GitError> {
+        let call = GitCommand::new("git rev-parse", &["rev-parse", "--verify"]);
+        self.run(call.argument(format!("{commit}^{{tree}}")))?.into_text()?.trim_end().parse()
+    }
+
     /// Whether a commit is in the repository.
     ///
     /// # Errors
@@ -148,6 +157,16 @@ impl EntryKind {
             file if file.starts_with("100") => Self::File,
             _ => return None,
         })
+    }
+
+    /// The mode that Git writes for it.
+    pub fn mode(self) -> &'static str {
+        match self {
+            Self::File => "100644",
+            Self::Executable => "100755",
+            Self::Symlink => "120000",
+            Self::Submodule => "160000",
+        }
     }
 
     /// Whether it is a file.

@@ -6,7 +6,7 @@ use super::differences::parse_raw_record;
 use super::run::GitCommand;
 use super::{Difference, GitError, ObjectId, Repository};
 
-const MAX_OUTPUT: u64 = 2 << 30;
+pub(super) const MAX_OUTPUT: u64 = 2 << 30;
 
 /// A commit. Its date and author are only claims.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,9 +21,24 @@ pub struct Commit {
     pub name: String,
     /// The author's mail address.
     pub address: String,
+    /// When the author wrote it, in seconds since 1970.
+    pub authored: i64,
+    /// The committer's name.
+    pub committer: String,
+    /// The committer's mail address.
+    pub committer_address: String,
+    /// Its tree.
+    pub tree: ObjectId,
 }
 
 impl Commit {
+    /// Whether its committer may have changed it. A rebase sets the committer too, but puts the commit
+    /// on a parent that is newer than its contents.
+    pub fn may_be_amended(&self, all: &HashMap<ObjectId, Self>) -> bool {
+        let parent = self.parents.first().and_then(|parent| all.get(parent));
+        parent.is_none_or(|parent| parent.date <= self.authored)
+    }
+
     /// The first parents of `tip` among `all`, oldest first and with `tip` itself.
     pub fn first_parents<'c>(all: &'c HashMap<ObjectId, Self>, tip: &ObjectId) -> Vec<&'c Self> {
         let parent = |commit: &&Self| all.get(commit.parents.first()?);
@@ -39,16 +54,29 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn commits(&self, tip: &ObjectId) -> Result<HashMap<ObjectId, Commit>, GitError> {
-        let format = "--format=%H %P%x00%ct%x00%an%x00%ae";
-        let arguments = ["rev-list", "--no-commit-header", format, tip.as_str(), "--"];
+        let commits = self.list_commits(&[tip.as_str()])?;
+        Ok(commits.into_iter().map(|commit| (commit.id.clone(), commit)).collect())
+    }
+
+    /// The commits that some arguments of `git rev-list` select, in its order.
+    pub(super) fn list_commits(&self, selection: &[&str]) -> Result<Vec<Commit>, GitError> {
+        let format = "--format=%H %T %P%x00%ct%x00%an%x00%ae%x00%at%x00%cn%x00%ce";
+        let arguments = [&["rev-list", "--no-commit-header", format], selection, &["--"]].concat();
         let call = GitCommand::new("git rev-list", &arguments).max_output(MAX_OUTPUT);
         let parse = |line: &str| {
             let mut fields = line.split('\0');
             let mut ids = fields.next()?.split_whitespace().map(|id| id.parse().ok());
-            let (id, parents): (ObjectId, _) = (ids.next()??, ids.collect::<Option<_>>()?);
-            let date = fields.next()?.parse().unwrap_or_default();
-            let (name, address) = (fields.next()?.to_owned(), fields.next()?.to_owned());
-            Some((id.clone(), Commit { id, parents, date, name, address }))
+            Some(Commit {
+                id: ids.next()??,
+                tree: ids.next()??,
+                parents: ids.collect::<Option<_>>()?,
+                date: fields.next()?.parse().unwrap_or_default(),
+                name: fields.next()?.to_owned(),
+                address: fields.next()?.to_owned(),
+                authored: fields.next()?.parse().unwrap_or_default(),
+                committer: fields.next()?.to_owned(),
+                committer_address: fields.next()?.to_owned(),
+            })
         };
         let answer = self.run(call)?;
         answer.parse(|bytes| {

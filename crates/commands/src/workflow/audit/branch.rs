@@ -1,6 +1,6 @@
 //! The first parents of the protected branch, with what each changes and who wrote that.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::time::UNIX_EPOCH;
 
 use countersign_core::instant::Instant;
@@ -19,7 +19,7 @@ pub(super) struct Step {
     /// The same, but neither before its parent nor in the future.
     pub(super) time: Instant,
     pub(super) differences: Vec<Difference>,
-    /// The commits that it brings, without the files of plans. A merge lists no files.
+    /// The commits that it brings, without the files of plans.
     pub(super) commits: Vec<AuthoredCommit>,
 }
 
@@ -35,39 +35,37 @@ pub(super) fn read(tree: &WorkTree, tip: &ObjectId, now: Instant) -> Result<Vec<
         let (mut found, mut open) = (Vec::new(), commit.parents.iter().collect::<Vec<_>>());
         while let Some(id) = open.pop() {
             if let Some(other) = all.get(id).filter(|_| seen.insert(id)) {
-                found.extend((other.parents.len() < 2).then_some(other));
+                found.push(other);
                 open.extend(&other.parents);
             }
         }
         brought.push(found);
     }
-    let others = brought.concat();
-    let without_plans = [format!(":(exclude,literal){}plans", tree.prefix())];
+    let merges = line.iter().copied().filter(|commit| commit.parents.len() > 1);
+    let others: Vec<&Commit> = brought.concat().into_iter().chain(merges).collect();
     let (differences, edits) = std::thread::scope(|scope| {
-        let edits = scope.spawn(|| repository.changes_of(&others, &without_plans));
+        let edits = scope.spawn(|| repository.own_edits(&others));
         (
             repository.changes_of(&line, &[]),
             edits.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
         )
     });
-    let edits: HashMap<&ObjectId, Vec<Difference>> =
-        others.iter().map(|one| &one.id).zip(edits?).collect();
-    let authored = |commit: &Commit, differences: &[Difference]| AuthoredCommit {
-        name: commit.name.clone(),
-        address: commit.address.clone(),
-        files: differences
-            .iter()
-            .map(|one| one.path.clone())
-            .filter(|path| !is_plan_record(tree.prefix(), path))
-            .collect(),
+    let mut edits = edits?;
+    let authored = |commit: &Commit, mut files: Vec<String>, is_amended: bool| {
+        files.retain(|path| !is_plan_record(tree.prefix(), path));
+        AuthoredCommit { commit: commit.clone(), files, is_amended }
     };
     let (mut steps, mut time) = (Vec::new(), Instant::from(UNIX_EPOCH));
     for ((commit, differences), brought) in line.into_iter().zip(differences?).zip(brought) {
         let is_merge = commit.parents.len() > 1;
-        let own = authored(commit, if is_merge { &[] } else { &differences });
-        let brought = brought
-            .into_iter()
-            .map(|one| authored(one, edits.get(&one.id).map_or(&[], Vec::as_slice)));
+        let files = edits.remove(&commit.id);
+        let files =
+            files.unwrap_or_else(|| differences.iter().map(|one| one.path.clone()).collect());
+        // Here, the committer is whoever squashed or rebased a request in order to merge it.
+        let own = authored(commit, files, false);
+        let brought = brought.into_iter().map(|one| {
+            authored(one, edits.remove(&one.id).unwrap_or_default(), one.may_be_amended(&all))
+        });
         let date = Instant::from(UNIX_EPOCH).plus_seconds(commit.date);
         time = date.min(now).max(time);
         let (id, parent) = (commit.id.clone(), commit.parents.first().cloned());

@@ -14,7 +14,7 @@ use super::walk::Walk;
 use crate::gate::request::{Occasion, PathState, judge};
 use crate::gate::{Submission, Trusted};
 use crate::git::{AuthoredCommit, Difference};
-use crate::request::{ChangeSet, TextChange, editors, is_plan_record, split_plan_path};
+use crate::request::{Authors, ChangeSet, TextChange, editors, is_plan_record, split_plan_path};
 use crate::workflow::rule_history::{decides, is_plan_of, needs_approval};
 use crate::workflow::{Session, WorkflowError};
 
@@ -76,7 +76,7 @@ impl Walk<'_> {
             Kind::Outside,
             last.time,
             last.id.to_string(),
-            author.map(|one| one.name.clone()).unwrap_or_default(),
+            author.map(|one| one.commit.name.clone()).unwrap_or_default(),
         );
         let mut row = Row { commits: steps.len(), step: Some(*judged.range.end()), ..row };
         let differences = judged.differences.clone();
@@ -94,7 +94,8 @@ impl Walk<'_> {
             }
             Err(error) => return Err(error.into()),
         };
-        let examined = self.examine_plans(&request, &commits, last, rules, session)?;
+        let authors = Authors::of_commits(&commits, Some(base), &self.push_records, rules);
+        let examined = self.examine_plans(&request, &authors, last, rules, session)?;
         let built = self.build_if_needed(&mut request, &judged.range, &examined, rules, session)?;
         let has_sources = request.source_differences(tree, &rules.config).next().is_some();
         let has_module =
@@ -149,7 +150,7 @@ impl Walk<'_> {
             let approving = self.plans_of_rules(last, &examined)?;
             judged.rules_approved = Some(approving.is_some());
             judged.rule_editors =
-                editors(&commits, |path| request.rules.iter().any(|rule| rule == path), rules);
+                editors(&authors, |path| request.rules.iter().any(|rule| rule == path));
             names.extend(approving.into_iter().flatten());
         }
         let (covering, others): (Vec<Examined>, Vec<Examined>) =
@@ -204,7 +205,7 @@ impl Walk<'_> {
     fn examine_plans(
         &self,
         request: &ChangeSet,
-        commits: &[AuthoredCommit],
+        all_authors: &Authors,
         last: &Step,
         rules: &Trusted,
         session: &Session<'_>,
@@ -245,7 +246,7 @@ impl Walk<'_> {
                 paths.contains(path)
                     || ((is_built || is_module) && self.is_in_target_folder(path, document, rules))
             };
-            let mut authors = editors(commits, matters, rules);
+            let mut authors = editors(all_authors, matters);
             authors.extend(
                 self.bypassed_by
                     .iter()

@@ -113,6 +113,8 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     session.progress("reading the ledger");
     let (receipts, mut not_checked) = Receipts::read(&tree, &steps, session)?;
     let mut walk = Walk::new(&tree, &steps, receipts, args.rebuild);
+    super::authors::fetch_push_records(&tree, session);
+    walk.push_records = crate::request::PushRecords::load(tree.repository())?;
     (walk.period, walk.rules_since) = ((since, until), rules_since);
     walk.run(session)?;
     if walk.rules.is_empty() {

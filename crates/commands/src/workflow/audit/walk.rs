@@ -17,7 +17,9 @@ use crate::gate::standing::{StandingFolder, TERMS_FILE};
 use crate::gate::{Attestations, Trusted};
 use crate::git::{Difference, ObjectId};
 use crate::ledger::StoredPlan;
-use crate::request::{WorkTree, is_plan_record, owners, split_plan_path, split_standing_path};
+use crate::request::{
+    PushRecords, WorkTree, is_plan_record, owners, split_plan_path, split_standing_path,
+};
 use crate::workflow::{Session, WorkflowError, checkout};
 
 /// How many commits are read from Git at once, and the most that their files may have, in bytes.
@@ -41,6 +43,7 @@ pub(super) struct Walk<'w> {
     pub(super) tree: &'w WorkTree,
     pub(super) steps: &'w [Step],
     pub(super) receipts: Receipts,
+    pub(super) push_records: PushRecords,
     pub(super) rebuild: bool,
     pub(super) period: (Option<Limit>, Option<Limit>),
     pub(super) rules_since: Option<usize>,
@@ -70,6 +73,7 @@ impl<'w> Walk<'w> {
             tree,
             steps,
             receipts,
+            push_records: PushRecords::default(),
             rebuild,
             period: (None, None),
             rules_since: None,
@@ -250,7 +254,8 @@ impl<'w> Walk<'w> {
             return Ok(());
         };
         if self.rules.is_empty() {
-            let author = last.commits.first().map(|one| one.name.clone()).unwrap_or_default();
+            let author =
+                last.commits.first().map(|one| one.commit.name.clone()).unwrap_or_default();
             let row = Row::new(Kind::RuleChange, last.time, last.id.to_string(), author);
             self.rows.push(Row { reason: "the first rules".to_owned(), step: Some(step), ..row });
         }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    ChangeSet, RequestError, WorkTree, editors, export_trusted_side, merge_result,
+    Authors, ChangeSet, RequestError, WorkTree, editors, export_trusted_side, merge_result,
 };
 use countersign_core::document::ids::Label;
 use countersign_project::workflow_error::WorkflowError;
@@ -90,12 +90,17 @@ pub fn check(
     let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
     let changes = find_changes(inputs, &head, surroundings)?;
 
-    let commits = tree.repository().authored_commits(base, &head)?;
+    let authors = match stage {
+        Stage::Open => Authors::of_request(tree.repository(), base, &head, trusted)?,
+        Stage::Queued | Stage::Merged => {
+            Authors::of_merge(tree.repository(), base, &head, trusted)?
+        }
+    };
     let mut plans = Vec::new();
     for name in &changes.plans {
         let files = surroundings.plan_files(name)?;
         let paths = changes.paths_of_plan(&files.bytes, &trusted.config);
-        let editors = editors(&commits, |path| paths.contains(path), trusted);
+        let editors = editors(&authors, |path| paths.contains(path));
         plans.extend(examine_in_request(name, &files, editors, &changes, inputs, surroundings)?);
     }
     let not_standing = standing::cover(&changes, &mut plans, inputs, surroundings)?;

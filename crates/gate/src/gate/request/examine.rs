@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{ChangeSet, WorkTree, editors, target_of_plan};
+use countersign_change::request::{Authors, ChangeSet, WorkTree, editors, target_of_plan};
 use countersign_core::document::basis::{Basis, StandingUse};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::Outcome;
@@ -168,8 +168,9 @@ pub fn examine_signed_again(
         return Ok(None);
     };
     let before = repository.resolve_revision(&format!("{merge}^"))?;
-    let commits = repository.authored_commits(before.as_ref().unwrap_or(&merge), &merge)?;
-    let editors = editors(&commits, |path| tree.is_source(path, &trusted.config), trusted);
+    let authors =
+        Authors::of_merge(repository, before.as_ref().unwrap_or(&merge), &merge, trusted)?;
+    let editors = editors(&authors, |path| tree.is_source(path, &trusted.config));
     let files = surroundings.plan_files(name)?;
     let (examined, outcome) = examine(name, &files, editors, inputs, surroundings)?;
     if examined.plan().is_some_and(|plan| plan.document().effect.target.is_rules()) {

@@ -1,0 +1,130 @@
+//! Decides whose the edits are that no earlier job has seen.
+//!
+//! They are those of whoever caused this job, unless the event shows that they were there before:
+//! then the job of their push was skipped or cancelled, or their record is gone. Such edits stay
+//! unclaimed, and anybody may be their author, until a person answers for them.
+
+use super::RequestId;
+use super::record::{Edits, Head, Push, PushRecord};
+use super::versions::Version;
+use crate::config::Requests;
+use crate::git::{ObjectId, Repository};
+use crate::request::{RequestError, WorkTree};
+
+/// What a forge tells a job about a pull request.
+#[derive(Clone, Debug)]
+pub struct RequestEvent {
+    /// The request.
+    pub request: RequestId,
+    /// The login of whoever opened it. GitLab does not name them.
+    pub opener: Option<String>,
+    /// The login of whoever caused the event.
+    pub sender: String,
+    /// What they did.
+    pub trigger: Trigger,
+    /// The commit that the request's branch is at.
+    pub head: ObjectId,
+    /// The tip of the protected branch.
+    pub protected: ObjectId,
+}
+
+/// What caused a job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Trigger {
+    /// The request was opened or pushed to. GitLab reports every pipeline like this.
+    Push {
+        /// The commit that the branch was at. Only GitHub says so.
+        before: Option<ObjectId>,
+    },
+    /// Something that moves no branch, such as a new title.
+    Other,
+}
+
+impl PushRecord {
+    /// Adds what is new in the request. An event that was added before changes nothing.
+    pub(super) fn add_event(
+        &mut self,
+        tree: &WorkTree,
+        event: &RequestEvent,
+        settings: &Requests,
+    ) -> Result<(), RequestError> {
+        self.opener.clone_from(&event.opener);
+        let version = Version::at(tree, &event.protected, &event.head)?;
+        let unexplained = version.unexplained(tree, &self.pushes)?;
+        let has_new_edits = !unexplained.is_empty();
+        let mut claimed = unexplained.clone();
+        if has_new_edits {
+            self.keep_those_of_sender(&mut claimed, &version, tree, event, settings)?;
+        }
+        let unclaimed =
+            unexplained.into_keys().filter(|path| !claimed.contains_key(path)).collect();
+        let base = version.base.to_string();
+        if !claimed.is_empty() {
+            self.pushes.push(Push {
+                pusher: event.sender.clone(),
+                base: base.clone(),
+                edits: claimed,
+            });
+        }
+        let head = Head {
+            commit: event.head.to_string(),
+            tree: tree.repository().tree_of(&event.head)?.to_string(),
+            base,
+            has_new_edits,
+            known_pushes: self.pushes.len(),
+            unclaimed,
+        };
+        match self.heads.iter_mut().find(|known| known.commit == head.commit) {
+            Some(known) => *known = Head { has_new_edits: known.has_new_edits, ..head },
+            None => self.heads.push(head),
+        }
+        Ok(())
+    }
+
+    /// Removes those of the new edits for which the sender of the event does not answer.
+    fn keep_those_of_sender(
+        &self,
+        edits: &mut Edits,
+        version: &Version,
+        tree: &WorkTree,
+        event: &RequestEvent,
+        settings: &Requests,
+    ) -> Result<(), RequestError> {
+        let (repository, is_person) = (tree.repository(), !settings.is_bot(&event.sender));
+        if is_person && self.is_opener(&event.sender) {
+            return Ok(());
+        }
+        let before = match &event.trigger {
+            Trigger::Push { before: Some(before) } if obtain(repository, before) => before,
+            Trigger::Push { .. } => return Ok(()),
+            Trigger::Other => {
+                edits.clear();
+                return Ok(());
+            }
+        };
+        // An empty commit is how a person says that the edits are theirs.
+        if is_person && repository.tree_of(before)? == repository.tree_of(&event.head)? {
+            return Ok(());
+        }
+        let earlier = Version::at(tree, &event.protected, before)?;
+        let missed = earlier.unexplained(tree, &self.pushes)?;
+        let pushed_now = version.unexplained(tree, &[earlier.into_push()])?;
+        // A person who edits a file answers for all of it. A bot reads nothing.
+        edits.retain(|path, _| {
+            !missed.contains_key(path) || (is_person && pushed_now.contains_key(path))
+        });
+        Ok(())
+    }
+}
+
+impl Version {
+    fn into_push(self) -> Push {
+        Push { pusher: String::new(), base: self.base.to_string(), edits: self.edits }
+    }
+}
+
+/// Whether the clone has a commit, or can get it. No branch has it after a force push.
+fn obtain(repository: &Repository, commit: &ObjectId) -> bool {
+    let fetch = || repository.fetch_commits(&"origin".parse()?, &[commit]);
+    repository.contains(commit).unwrap_or(false) || fetch().is_ok()
+}

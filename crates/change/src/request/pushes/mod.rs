@@ -1,0 +1,200 @@
+//! Remembers who pushed the edits of a pull request.
+//!
+//! A forge names a pusher only to the job that the push starts. That job writes the name down for
+//! all later ones, signed with the planner's key, under a ref that is not the request's branch.
+//! Whoever can push can also delete that ref or put an older record there. That gains nothing,
+//! because an edit which no record explains is never taken for nobody's: see `attribute`.
+
+mod attribute;
+mod graph;
+mod record;
+mod versions;
+
+use std::collections::{BTreeSet, HashMap};
+
+use countersign_core::document::ids::Digest;
+use countersign_core::error_chain;
+use countersign_core::trust::envelope;
+use countersign_core::trust::principal::PLANNER;
+use countersign_core::trust::sign::Sign;
+use countersign_project::trusted::Trusted;
+
+pub use attribute::{RequestEvent, Trigger};
+pub(super) use graph::Graph;
+pub(super) use record::Head;
+pub use record::PushRecord;
+
+use super::{COMMIT_ADDRESS, RequestError, WorkTree};
+use crate::git::{
+    CommitAuthor, Depth, GitError, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate, Refspec,
+    Remote, Repository,
+};
+
+/// Each request has one ref below this.
+const REFS: &str = "refs/countersign-pushes";
+/// Jobs of one request can run at the same time.
+const MAX_TRIES: usize = 5;
+
+/// Which request a record is about: its number, or else a digest of its branch's name.
+#[derive(Clone, Debug)]
+pub struct RequestId(String);
+
+impl RequestId {
+    /// Bots use a branch again for their next request, so the number comes first.
+    pub fn new(number: Option<u64>, branch: Option<&str>) -> Option<Self> {
+        let by_branch = || branch.map(|name| Digest::of(name.as_bytes()).to_string());
+        number.map(|number| number.to_string()).or_else(by_branch).map(Self)
+    }
+
+    fn ref_name(&self) -> Result<RefName, GitError> {
+        format!("{REFS}/{}", self.0).parse()
+    }
+}
+
+/// The record of a request after a job has added its event.
+#[derive(Debug)]
+pub struct RecordedPush {
+    /// The record, which this clone has from now on.
+    pub record: PushRecord,
+    /// Why the remote does not have it, so that later jobs will not know it.
+    pub not_stored: Option<String>,
+}
+
+/// Adds an event to the record of its request, in this clone and on `origin`.
+///
+/// # Errors
+/// Git fails, or the record cannot be signed. A refused push is part of the result.
+pub fn record_push(
+    tree: &WorkTree,
+    event: &RequestEvent,
+    trusted: &Trusted,
+    planner: &dyn Sign,
+) -> Result<RecordedPush, RequestError> {
+    let (repository, name) = (tree.repository(), event.request.ref_name()?);
+    let mut tries = 0;
+    loop {
+        let expected = fetch_record(repository, &event.request)?;
+        // Other planner keys are on people's own machines, and must not explain their edits away.
+        let stored = repository
+            .message_bodies(&name)?
+            .pop()
+            .and_then(|bytes| PushRecord::open(&bytes, &[planner.public()], &trusted.config.name));
+        let stored = stored.filter(|record| record.request == event.request.0);
+        let mut record = stored.clone().unwrap_or_else(|| {
+            PushRecord::new(trusted.config.name.clone(), event.request.0.clone())
+        });
+        record.add_event(tree, event, &trusted.config.requests)?;
+        if stored.as_ref() == Some(&record) {
+            return Ok(RecordedPush { record, not_stored: None });
+        }
+        let new = commit_record(repository, &record, planner)?;
+        repository.set_ref(&name, &new)?;
+        let update = RefUpdate { name: name.clone(), expected, new };
+        tries += 1;
+        let pushed = repository.push(&"origin".parse()?, &[update], false);
+        let not_stored = match pushed.map(|mut statuses| statuses.pop()) {
+            Ok(Some(RefPushStatus::Accepted)) => None,
+            Ok(Some(RefPushStatus::Moved | RefPushStatus::Contended(_))) if tries < MAX_TRIES => {
+                continue;
+            }
+            Ok(Some(RefPushStatus::Refused(why) | RefPushStatus::Contended(why))) => Some(why),
+            Ok(Some(RefPushStatus::Moved | RefPushStatus::Aborted) | None) => {
+                Some("other jobs keep changing it".to_owned())
+            }
+            Err(error) => Some(error_chain::to_line(&error)),
+        };
+        let not_stored = not_stored.map(|why| format!("origin did not take {name}: {why}"));
+        return Ok(RecordedPush { record, not_stored });
+    }
+}
+
+/// Copies the record of one request from `origin`, and returns its commit.
+///
+/// # Errors
+/// [`GitError`].
+pub fn fetch_record(
+    repository: &Repository,
+    request: &RequestId,
+) -> Result<Option<ObjectId>, GitError> {
+    let (origin, name): (Remote, _) = ("origin".parse()?, request.ref_name()?);
+    if repository.remote_ref(&origin, &name)?.is_none() {
+        return Ok(None);
+    }
+    repository.fetch(
+        &origin,
+        &[Refspec { from: name.clone(), to: name.clone() }],
+        Depth::Missing,
+    )?;
+    repository.resolve(&name)
+}
+
+/// Copies the records of all requests from `origin`, if there is such a remote.
+///
+/// # Errors
+/// [`GitError`].
+pub fn fetch_records(repository: &Repository) -> Result<(), GitError> {
+    if repository.config_values(&["remote.origin.url"])?.is_empty() {
+        return Ok(());
+    }
+    repository.fetch_all_below(&"origin".parse()?, &REFS.parse()?)
+}
+
+/// The commit has no parent, so it keeps nothing alive that a force push has removed.
+fn commit_record(
+    repository: &Repository,
+    record: &PushRecord,
+    planner: &dyn Sign,
+) -> Result<ObjectId, RequestError> {
+    let not_signed = |error: &dyn std::error::Error| RequestError::NotSigned(error.to_string());
+    let payload = serde_json::to_vec(record).map_err(|error| not_signed(&error))?;
+    let sealed = envelope::seal(&payload, planner).map_err(|error| not_signed(&error))?;
+    let message = format!("Record who pushed to a request\n\n{}", String::from_utf8_lossy(&sealed));
+    let author =
+        CommitAuthor { name: "countersign".to_owned(), address: COMMIT_ADDRESS.to_owned() };
+    Ok(repository.commit(&NewCommit { parent: None, edits: Vec::new(), author, message })?.commit)
+}
+
+/// The records that this clone has.
+#[derive(Debug, Default)]
+pub struct PushRecords {
+    records: Vec<record::Unverified>,
+    /// The positions of the records by the trees of their heads. An audit asks about every commit.
+    by_tree: HashMap<String, BTreeSet<usize>>,
+}
+
+impl PushRecords {
+    /// Reads them without asking the remote.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn load(repository: &Repository) -> Result<Self, GitError> {
+        let bodies = repository.message_bodies(&REFS.parse()?)?;
+        let records: Vec<_> = bodies.into_iter().filter_map(record::Unverified::read).collect();
+        let mut by_tree: HashMap<String, BTreeSet<usize>> = HashMap::new();
+        for (position, record) in records.iter().enumerate() {
+            for head in &record.heads {
+                by_tree.entry(head.tree.clone()).or_default().insert(position);
+            }
+        }
+        Ok(Self { records, by_tree })
+    }
+
+    /// The records that a planner has signed, among those that have a head with one of these trees.
+    pub(super) fn select<'t>(
+        &self,
+        trees: impl Iterator<Item = &'t ObjectId>,
+        trusted: &Trusted,
+    ) -> Vec<PushRecord> {
+        let machines = trusted.root.machines();
+        let planners =
+            machines.filter(|machine| machine.roles().any(|role| role.as_str() == PLANNER));
+        let keys: Vec<_> =
+            planners.flat_map(|planner| trusted.root.keys_of(planner.id())).collect();
+        let positions: BTreeSet<&usize> =
+            trees.filter_map(|tree| self.by_tree.get(tree.as_str())).flatten().collect();
+        let wanted = positions.into_iter().filter_map(|position| self.records.get(*position));
+        wanted
+            .filter_map(|record| PushRecord::open(&record.bytes, &keys, &trusted.config.name))
+            .collect()
+    }
+}
