@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use countersign_plan::manifest::{Limits, read, secret_values};
+use regex::Regex;
 use serde_json::Value;
 
 use crate::config::Config;
@@ -57,6 +59,16 @@ impl Secrecy {
 pub(super) fn is_secret_as_a_whole(source: &str) -> bool {
     source.contains("ENC[AES256_GCM,")
         || (source.contains("Secret") && secret_values::mask_edit(None, Some(source)).is_err())
+        || is_secret_template_with_literal(source)
+}
+
+/// Whether a template of a Secret has a value that is written out. A template is no YAML, so its
+/// values are found by their looks; the build may not have them either, if others are random.
+fn is_secret_template_with_literal(source: &str) -> bool {
+    static LITERAL_VALUE: LazyLock<Option<Regex>> = LazyLock::new(|| {
+        Regex::new(r#"\bkind:\s*["']?Secret\b(?s:.*?)\b(?:stringData|data):(?s:.*?)[\w.-]:[ \t]+["']?[^\s{"']"#).ok()
+    });
+    source.contains("{{") && LITERAL_VALUE.as_ref().is_none_or(|pattern| pattern.is_match(source))
 }
 
 /// The `NAME=value` entries from which a kustomization makes Secrets.
