@@ -14,14 +14,18 @@ use std::path::{Path, PathBuf};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{InitialRoot, TrustRoot};
+use countersign_plan::manifest::kustomization::resolve;
 use serde_json::json;
 
 use super::ledger;
 use super::session::Session;
-use crate::config::Config;
+use crate::config::{Config, TargetPath};
 use crate::files::{self, Folder};
 use crate::gitops::missing_program;
+use crate::review::sanitize::{TextKind, sanitize};
 use crate::targets::directory::init as folders;
+use crate::targets::directory::init::builds::kustomized_paths;
+use crate::targets::init::not_deployed::NotDeployed;
 use crate::targets::init::repository::RepositoryFiles;
 use crate::targets::init::{DiscoveredTarget, Host, MAIN, Message};
 use crate::workflow::checkout::LOCAL_TIMEOUT;
@@ -146,12 +150,11 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
     let (planner, _) = scaffold::ensure_machine_key(&state, &project, "planner")?;
     let (applier, _) = scaffold::ensure_machine_key(&state, &project, "applier")?;
     scaffold::ensure_masking_key(&state)?;
-    let toml = scaffold::toml(
-        &project,
-        &keys::random_hex::<6>()?,
-        &first.toml(&args.env)?,
-        policies.folder,
-    );
+    let (id, targets) = (keys::random_hex::<6>()?, first.toml(&args.env)?);
+    let draft = scaffold::toml(&project, &id, &targets, &[], policies.folder);
+    let draft = Config::parse(&draft).map_err(WorkflowError::general)?;
+    let not_deployed = propose_not_deployed(&draft, &files);
+    let toml = scaffold::toml(&project, &id, &targets, &not_deployed.toml_lines(), policies.folder);
     // Validate the generated configuration, which also determines the ledger's name.
     let config = Config::parse(&toml).map_err(WorkflowError::general)?;
     let ledger = ledger::create(&config, &config.ledger, session)?.place;
@@ -182,11 +185,11 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
             InitialTarget::Folders(found) => json!({
                 "project": project, "person": person, "key": key, "ledger": ledger, "next": next,
                 "manifests": found.first_path(), "example": found.example(), "targets": found.json(),
-                "unreached": found.unreached(),
+                "unreached": found.unreached(), "notDeployed": config.not_deployed,
             }),
             InitialTarget::Discovered(found) => json!({
                 "project": project, "person": person, "key": key, "ledger": ledger, "next": next,
-                "target": found.json(),
+                "target": found.json(), "notDeployed": config.not_deployed,
             }),
         };
         session.print_json(&made);
@@ -199,6 +202,7 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
     session.print(&format!(
         "Made project {project} in {}\n\
          \x20 countersign.toml  {target}\n\
+         \x20                   not deployed, so merged unsigned: {}\n\
          \x20 trust.json        {person} approves, with key {}\n\
          \x20                   planner and applier are {person}'s machines\n\
          \x20 {:<17} {}\n\
@@ -206,6 +210,7 @@ pub(super) fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code
          Keys and ledger are outside the project, in {}\n\
          {person} may also approve what {person} asked for (shown as \"self-approved\").\n",
         path.display(),
+        sanitize(&not_deployed.describe(), TextKind::Source, usize::MAX),
         key.fingerprint(),
         format!("{}/", policies.folder),
         policies.describe(),
@@ -231,6 +236,20 @@ pub(super) fn list_files(
     session: &workflow::Session<'_>,
 ) -> Result<RepositoryFiles, WorkflowError> {
     Ok(RepositoryFiles::list(project, git_environment(LOCAL_TIMEOUT, session))?)
+}
+
+/// The files that may change unsigned, apart from those that the targets or any kustomization name.
+pub(super) fn propose_not_deployed(config: &Config, files: &RepositoryFiles) -> NotDeployed {
+    let mut used = kustomized_paths(files);
+    for (.., target) in config.all_targets() {
+        let built = target.render_settings();
+        let folder = target.source_folder().or(built.map(|settings| settings.folder));
+        let values = built.iter().flat_map(|settings| &settings.helm.values);
+        let paths = folder.map(TargetPath::as_str).into_iter().chain(values.map(String::as_str));
+        used.extend(paths.filter_map(|path| resolve(files.prefix(), path)));
+    }
+    used.extend(config.policy.folders().map(|folder| format!("{}{folder}", files.prefix())));
+    NotDeployed::propose(files, &used)
 }
 
 /// The programs that the overlays and charts need, and this machine lacks.

@@ -1,6 +1,8 @@
 //! What `countersign init` needs from each kind of target, and what it offers them.
 
 pub(crate) mod downloads;
+mod file_kind;
+pub(crate) mod not_deployed;
 pub(crate) mod repository;
 pub(crate) mod unreached;
 

@@ -9,6 +9,7 @@ mod filter_examples;
 mod folder_secrets;
 mod help;
 mod init_builds;
+mod init_not_deployed;
 mod join;
 mod json;
 mod line_endings;

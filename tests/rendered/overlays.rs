@@ -79,10 +79,11 @@ fn a_request_may_build_nothing_else_than_was_approved() {
     shop.approve(NAME);
     shop.commit("Approved");
     shop.verify().assert_code(Code::Ok);
-    // A comment builds the same.
+    // A comment builds the same, and needs a signature all the same.
     shop.write("base/web.yaml", &format!("# The shop's pages\n{WEB}"));
     shop.commit("Comment");
-    shop.verify().assert_code(Code::Ok);
+    shop.verify().assert_message(Code::ApprovalRequired, "no plan has its diff");
+    shop.git(&["reset", "--quiet", "--hard", "HEAD^"]);
     shop.project.edit("base/web.yaml", "web:1", "web:9");
     shop.commit("Another image");
     shop.verify().assert_message(Code::PlanStale, "it differs from plan");

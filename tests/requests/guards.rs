@@ -10,6 +10,7 @@ use super::pipeline::{ci, event, run};
 use super::planned::NAME;
 use super::{FLAGS, Shop, remote};
 use crate::support::git::git;
+use crate::support::project::Project;
 
 const EVIL: &str = "kind: ConfigMap\napiVersion: v1\nmetadata: {name: evil, namespace: shop}\n";
 
@@ -38,7 +39,7 @@ fn a_link_or_a_submodule_cannot_stand_for_a_targets_folder() {
 
 #[test]
 fn manifests_beneath_plans_are_deployed_with_a_target_that_is_the_whole_project() {
-    let shop = Shop::new();
+    let shop = Shop::of(Project::new().without_signed_sources());
     shop.write("plans/x/evil.yaml", EVIL);
     shop.commit("A manifest in another place");
     shop.verify().assert_code(Code::Ok);

@@ -11,6 +11,7 @@ use countersign_core::trust::sign::Sign as _;
 
 use super::{FLAGS, Shop};
 use crate::support::git::git;
+use crate::support::project::Project;
 
 /// The plan of the branch.
 pub(super) const NAME: &str = "feature-more-flags";
@@ -78,8 +79,8 @@ fn a_plan_that_cannot_be_read_keeps_no_other_from_its_approval() {
 }
 
 #[test]
-fn an_edited_manifest_of_no_target_is_named() {
-    let shop = Shop::new();
+fn without_signed_sources_an_edited_manifest_of_no_target_is_named() {
+    let shop = Shop::of(Project::new().without_signed_sources());
     shop.write("elsewhere/one.yaml", "kind: ConfigMap\n");
     let said = shop.plan(&[]);
     assert!(

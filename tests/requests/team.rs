@@ -51,7 +51,6 @@ impl Team {
             git init -q -b main; git init -q --bare -b main ../remote; git remote add origin ../remote
             cs init --person alice
             for who in bob carol; do cs trust add $who --key ../$who.pub --role approver; done");
-        team.ok("grep -q ^sign-sources countersign.toml || sed -i '1i sign-sources = true\\nnot-deployed = [\"*.md\"]' countersign.toml");
         team.write("countersign.toml", &format!("{}\n{targets}", team.read("countersign.toml")));
         files.iter().for_each(|(path, text)| team.write(path, text));
         team.ok("save; git push -q origin main; branch one");

@@ -220,6 +220,12 @@ impl Project {
         Self { clock: Arc::new(clock), ..self }
     }
 
+    /// Like a project from before `init` wrote `sign-sources`.
+    pub(crate) fn without_signed_sources(self) -> Self {
+        self.edit("countersign.toml", "sign-sources = true", "sign-sources = false");
+        self
+    }
+
     /// Limits the available programs to these and Git.
     pub(crate) fn with_programs(self, programs: Vec<PathBuf>) -> Self {
         Self { programs, ..self }

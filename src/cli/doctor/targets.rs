@@ -5,7 +5,7 @@ use countersign_core::document::ids::Label;
 use countersign_plan::manifest::kustomization::is_within;
 
 use super::{Findings, State};
-use crate::cli::init::{list_files, missing_renderers};
+use crate::cli::init::{list_files, missing_renderers, propose_not_deployed};
 use crate::config::{Config, Target, TargetPath};
 use crate::targets::directory::init::builds::{Build, find_builds};
 use crate::targets::directory::init::name_targets;
@@ -47,9 +47,22 @@ pub(super) fn check(config: &Config, findings: &mut Findings, session: &Session<
     match files {
         Ok(files) => {
             check_render(config, &files, findings);
+            check_signed_sources(config, &files, findings);
         }
         Err(error) => findings.add(State::Unknown, "the targets fit the files", error.message()),
     }
+}
+
+fn check_signed_sources(config: &Config, files: &RepositoryFiles, findings: &mut Findings) {
+    if config.sign_sources {
+        return findings.add(State::Ok, "changes need a signature, whatever their build shows", "");
+    }
+    findings.add_with_lines(
+        State::Advice,
+        "a change is merged unsigned if no target reads it, or if its build shows no difference",
+        "check that nothing in this list is deployed, and add it at the top of countersign.toml:",
+        propose_not_deployed(config, files).toml_lines(),
+    );
 }
 
 /// Reports each overlay and chart that a target without `render` holds or feeds.

@@ -45,14 +45,22 @@ pub(in crate::cli) fn ensure_masking_key(state: &StateDir) -> Result<bool, Workf
     Ok(true)
 }
 
-/// countersign.toml, with the lines of its first target.
-pub(super) fn toml(project: &Label, id: &str, target: &str, policies: &str) -> String {
+/// countersign.toml, with the lines of its first target and those about signed sources.
+pub(super) fn toml(
+    project: &Label,
+    id: &str,
+    target: &str,
+    sources: &[String],
+    policies: &str,
+) -> String {
+    let sources: String = sources.iter().map(|line| format!("{line}\n")).collect();
     format!(
         "# Read from the trusted side only. `countersign schema config` describes every key.\n\
          name = \"{project}\"\n\
          id = \"{id}\"   # random: distinguishes projects with the same name\n\
          approve-rule-changes = true   # in pull requests, by the previous quorum\n\
          approval-hours = 96           # an approval lasts over a weekend\n\
+         {sources}\
          \n\
          {target}\
          \n\

@@ -102,6 +102,12 @@ pub(super) fn is_sample(folder: &str) -> bool {
     folder.split('/').any(|part| SAMPLE_FOLDERS.contains(&part))
 }
 
+/// The files and folders that any kustomization of the repository names.
+pub(crate) fn kustomized_paths(files: &RepositoryFiles) -> BTreeSet<String> {
+    let all = Kustomizations::read(files).by_folder;
+    all.into_values().flat_map(|kustomization| kustomization.entries).collect()
+}
+
 struct Kustomization {
     file: String,
     document: Value,
