@@ -138,7 +138,7 @@ impl CiContext {
                 .because("a fork has a copy of the ledger, which does not know the approvals that were used since")
                 .hint("start the pipeline of the merge request in the project that it goes to"));
         }
-        let tree = checkout::open(GIT_TIMEOUT, &mut session.workflow())?;
+        let tree = checkout::open(GIT_TIMEOUT, &session.workflow())?;
         let named = NamedBase {
             option: base,
             request_head: event.head.as_deref().filter(|_| event.branch.is_some()),

@@ -69,7 +69,7 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
         init::run(&InitArgs::parse_from(["init"]), session)?;
         session.print("\n");
     }
-    let tree = checkout::open(GIT_TIMEOUT, &mut session.workflow())?;
+    let tree = checkout::open(GIT_TIMEOUT, &session.workflow())?;
     let (project, top) = (session.project()?, tree.top());
     let before = Trusted::load(&project)?;
     let (toml, config) = settings::for_pipeline(

@@ -209,11 +209,13 @@ impl Engine {
 
     /// What the error of a run means for the application that needed it.
     pub(super) fn failure_of(&self, tool: Tool, error: RenderError) -> Failure {
-        match error {
-            RenderError::NoProgram(_) | RenderError::Program(..) => self.abort(error),
-            RenderError::Sources(reason) => Failure::new(reason),
-            _ => Failure::new(format!("{} cannot build it", tool.name())).because(error),
+        if matches!(error, RenderError::NoProgram(_) | RenderError::Program(..)) {
+            return self.abort(error);
         }
+        if let RenderError::Sources(reason) = error {
+            return Failure::new(reason);
+        }
+        Failure::new(format!("{} cannot build it", tool.name())).because(error)
     }
 }
 

@@ -31,9 +31,10 @@ pub(super) fn add(
     }
     let documents = parse_documents(&path, engine.bytes(&file)?)?;
     let embedded = documents.iter().find_map(|document| document.value.pointer(pointer));
-    match embedded.ok_or_else(missing)? {
-        Value::Array(parameters) => release.parameters.extend(parameters.iter().filter_map(flag)),
-        values => release.values.push(Blob::new(plain(values))),
+    let embedded = embedded.ok_or_else(missing)?;
+    match embedded.as_array() {
+        Some(parameters) => release.parameters.extend(parameters.iter().filter_map(flag)),
+        None => release.values.push(Blob::new(plain(embedded))),
     }
     Ok(())
 }
