@@ -113,7 +113,10 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     session.progress("reading the ledger");
     let (receipts, mut not_checked) = Receipts::read(&tree, &steps, session)?;
     let mut walk = Walk::new(&tree, &steps, receipts, args.rebuild);
-    super::authors::fetch_push_records(&tree, session);
+    if crate::request::fetch_records(tree.repository()).is_err() {
+        let text = "origin cannot be reached, so who pushed the edits of requests is known only as far as this clone has it";
+        not_checked.push(text.to_owned());
+    }
     walk.push_records = crate::request::PushRecords::load(tree.repository())?;
     (walk.period, walk.rules_since) = ((since, until), rules_since);
     walk.run(session)?;
