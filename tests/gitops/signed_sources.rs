@@ -27,7 +27,7 @@ fn an_unknown_effect_shows_its_edit_and_policies_see_its_manifests() {
 
     team.ok("branch two");
     team.write("apps/web/rights.yaml", ADMIN);
-    team.says("check", 10, "ClusterRoleBinding helper");
+    team.says("check", 11, "plans/two-other-files: policies deny the plan");
     // Leaving out the plan that has the objects does not get them past the policies.
     team.ok(
         "git worktree add -q --detach ../trusted main; rm -r plans/two-other-files; approve bob",

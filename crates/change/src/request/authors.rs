@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use countersign_core::document::ids::Label;
+use countersign_core::document::edited_file;
+use countersign_core::document::ids::{Label, ResourceId};
 use countersign_project::trusted::Trusted;
 use serde::Deserialize;
 
@@ -187,6 +188,12 @@ struct TargetHeader {
 #[derive(Deserialize)]
 struct EffectHeader {
     files: Vec<FileHeader>,
+    changes: Vec<ChangeHeader>,
+}
+
+#[derive(Deserialize)]
+struct ChangeHeader {
+    id: ResourceId,
 }
 
 #[derive(Deserialize)]
@@ -230,6 +237,8 @@ impl ChangeSet {
         let others =
             texts.map(|text| &text.paths).chain(self.built.get(&name).map(|built| &built.sources));
         let sources = proposal.sources.into_iter().map(|source| source.path);
-        plain.chain(others.flatten().cloned()).chain(sources).collect()
+        let unbuilt = effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id));
+        let unbuilt = unbuilt.filter(|_| files.is_empty());
+        plain.chain(others.flatten().cloned()).chain(sources).chain(unbuilt).collect()
     }
 }

@@ -21,7 +21,7 @@ struct Signed<'p> {
     /// The plans that have a diff of a path, by that path.
     by_path: BTreeMap<&'p str, Vec<(OfferedPlan<'p>, &'p SourceEdit)>>,
     /// The others, each with the path in which it differs from the change.
-    stale: Vec<(&'p str, &'p str)>,
+    stale: Vec<(OfferedPlan<'p>, &'p str)>,
 }
 
 /// What the plans of an environment say about a path.
@@ -74,7 +74,8 @@ pub(super) fn account(
             account_without_builds(coverage, changes, source, &signed);
         }
     }
-    for (name, path) in signed.values().flat_map(|signed| &signed.stale) {
+    for (stale, path) in signed.values().flat_map(|signed| &signed.stale) {
+        let name = stale.name;
         if !coverage.uncovered.iter().any(|one| !one.planned && one.plan.as_deref() == Some(name)) {
             let because =
                 format!("its diff of {path} is not that of the request; delete it, or plan again");
@@ -191,8 +192,9 @@ impl<'p> Signed<'p> {
             if stale.is_empty() {
                 return signed;
             }
+            let dropped = signed.plans.iter().filter_map(|one| Some((*one, *stale.get(one.name)?)));
+            signed.stale.extend(dropped);
             signed.plans.retain(|plan| !stale.contains_key(plan.name));
-            signed.stale.extend(stale);
         }
     }
 
@@ -233,9 +235,19 @@ impl<'p> Signed<'p> {
 
     fn why_missing(&self, source: &ChangedSource, environment: &Label) -> Missing {
         let path = &source.change.path;
-        if let Some((name, _)) = self.stale.iter().find(|(_, stale)| stale == path) {
-            let because = format!("it differs from plan {name}");
-            return Missing { because, stale_plan: Some((*name).to_owned()) };
+        let has_path = |offered: &OfferedPlan<'_>| {
+            offered.plan.document().proposal.sources.iter().any(|edit| edit.path == *path)
+        };
+        if let Some((stale, differing)) = self.stale.iter().find(|(plan, _)| has_path(plan)) {
+            let name = stale.name;
+            let because = if differing == path {
+                format!("it differs from plan {name}")
+            } else {
+                format!(
+                    "plan {name} covers nothing: its diff of {differing} is not that of the request"
+                )
+            };
+            return Missing { because, stale_plan: Some(name.to_owned()) };
         }
         let because = match source.readers.iter().find(|(own, _)| own == environment) {
             Some((_, target)) => {
