@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use countersign::config::{Limits, Target};
-use countersign::git::{GitEnvironment, ObjectId, Repository};
-use countersign::modules::{ChangedInputs, changed_inputs};
+use countersign_change::modules::{ChangedInputs, changed_inputs};
+use countersign_project::config::{Limits, Target};
+use countersign_project::git::{GitEnvironment, ObjectId, Repository};
 use serde_json::{Value, json};
 
 use crate::support::git::{git, git_environment, write_script};

@@ -5,13 +5,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign::review::Page;
-use countersign::workflow::{
+use countersign_commands::workflow::{
     self, ApplyRequest, ApproveRequest, Context, Event, PlanRequest, PlanState, ProgressCallback,
-    Session, User, VerifyRequest, WorkflowError,
+    Session, User, VerifyRequest,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Outcome;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Page;
 
 use crate::support::apply::now;
 use crate::support::project::Project;

@@ -5,21 +5,22 @@ use std::borrow::Cow;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use countersign::custody::key_file::SecretKey;
-use countersign::custody::passphrase::never_prompt;
-use countersign::gate::Trusted;
-use countersign::observe::{self, Preview as _};
-use countersign::request::{ProposalMetadata, edit_proposal};
-use countersign::targets::directory::preview::Directory;
+use countersign_change::request::{ProposalMetadata, edit_proposal};
 use countersign_core::document::canonical;
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::Consent;
-use countersign_core::document::statement::{Approval, PlannerPredicate, Receipt};
-use countersign_core::document::statement::{ApprovalId, Predicate, Statement};
+use countersign_core::document::statement::{
+    Approval, ApprovalId, PlannerPredicate, Predicate, Receipt, Statement,
+};
 use countersign_core::instant::Instant;
 use countersign_core::trust::envelope;
+use countersign_directory::preview::Directory;
+use countersign_gate::observe::{self, Preview as _};
 use countersign_plan::Plan;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::custody::passphrase::never_prompt;
+use countersign_project::trusted::Trusted;
 use serde_json::{Value, json};
 
 const APPLICATIONS: usize = 20;
@@ -74,7 +75,7 @@ impl History {
             project,
             keys: keys
                 .map(|path| SecretKey::read(&root.join(path), &mut never_prompt).expect("a key")),
-            now: countersign::clock::now(),
+            now: countersign_project::clock::now(),
             stream: b"reset refs/heads/main\nfrom refs/heads/main^0\n".to_vec(),
             ledger: Vec::new(),
             previous: String::new(),

@@ -13,8 +13,9 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use countersign::custody::{key_file::SecretKey, random};
-use countersign::files;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::custody::random;
+use countersign_project::files;
 
 use history::History;
 use process::Stage;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use countersign::custody::key_file::SecretKey;
-use countersign::files;
 use countersign_core::document::ids::Digest;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::files;
 use serde_json::{Value, json};
 
 use crate::floor::Bare;

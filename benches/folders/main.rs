@@ -17,10 +17,11 @@ use std::hint::black_box;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use countersign::custody::{key_file::SecretKey, random};
-use countersign::files;
 use countersign_core::document::ids::Digest;
 use countersign_plan::Plan;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::custody::random;
+use countersign_project::files;
 
 use process::{Stage, Used};
 

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use countersign::custody::key_file::SecretKey;
-use countersign::files;
-use countersign::remote::kubernetes::ClusterIdentity;
 use countersign_core::document::ids::Digest;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::files;
+use countersign_remote::kubernetes::ClusterIdentity;
 use serde_json::json;
 
 use crate::Kind;

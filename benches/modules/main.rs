@@ -17,9 +17,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use countersign::custody::key_file::SecretKey;
-use countersign::files;
 use countersign_core::document::ids::Digest;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::files;
 
 use process::{Used, ends};
 

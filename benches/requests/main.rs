@@ -12,9 +12,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use countersign::custody::{key_file::SecretKey, random};
-use countersign::files;
 use countersign_core::document::ids::Digest;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::custody::random;
+use countersign_project::files;
 
 use process::Stage;
 

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use countersign::custody::key_file::SecretKey;
-use countersign::files;
 use countersign_core::document::ids::Digest;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::files;
 use serde_json::{Map, Value, json};
 
 use crate::aws_cli::{Names, Steps};

@@ -1,14 +1,15 @@
 //! `countersign apply`
 
+use countersign_commands::workflow::{self, AppliedPlan, ApplyRequest};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Fate, Outcome};
+use countersign_gate::apply::ApplyResult;
 use countersign_plan::manifest::object;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 use serde_json::json;
 
 use super::session::Session;
-use crate::apply::ApplyResult;
-use crate::review::Untrusted;
-use crate::workflow::{self, AppliedPlan, ApplyRequest, WorkflowError};
 
 pub(super) fn run(
     args: &ApplyRequest,

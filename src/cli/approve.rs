@@ -3,16 +3,16 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use countersign_commands::workflow::{
+    self, Acknowledgement, ApproveOutcome, ApproveRequest, RejectRequest, SignedDecision,
+};
 use countersign_core::document::effect::Class;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Value, json};
 
 use super::session::Session;
-use crate::workflow::Acknowledgement;
-use crate::workflow::{
-    self, ApproveOutcome, ApproveRequest, RejectRequest, SignedDecision, WorkflowError,
-};
 
 const EXPIRES_IN: &str = "How long the approval is valid, such as `30m` or `2d`. `approval-hours` in countersign.toml replaces the default [default: 8h]";
 

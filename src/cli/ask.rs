@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use clap::Args;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::evidence::ScopeArgs;
 use super::session::Session;
-use crate::workflow::WorkflowError;
 
 /// Ask your own model about a target, reviewing the evidence before it is sent
 ///
@@ -50,10 +50,9 @@ pub(super) fn run(_: &AskArgs, _: &mut Session<'_, '_>) -> Result<Code, Workflow
 
 #[cfg(feature = "model")]
 pub(super) fn run(args: &AskArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    use serde_json::json;
-
-    use crate::review::Detail;
     use countersign_assist::AskRequest;
+    use countersign_review::Detail;
+    use serde_json::json;
 
     let request = AskRequest {
         evidence: args.place.request(&args.question),

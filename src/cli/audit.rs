@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use countersign_commands::workflow::audit::{Audit, AuditRequest, Bound, Kind, Review, Row, audit};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
+use countersign_review::sanitize::sanitize_prose;
 use serde_json::json;
 
 use super::OutputFormat;
 use super::session::Session;
 use super::standing::parse_date;
-use crate::review::Untrusted;
-use crate::review::sanitize::sanitize_prose;
-use crate::workflow::WorkflowError;
-use crate::workflow::audit::{Audit, AuditRequest, Bound, Kind, Review, Row, audit};
 
 const COLUMNS: [&str; 14] = [
     "time",

@@ -3,10 +3,10 @@
 use clap::Args;
 use clap_complete::Shell;
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::json;
 
 use super::session::Session;
-use crate::workflow::WorkflowError;
 
 /// Print a shell completion script
 ///

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use clap::Args;
+use countersign_commands::workflow::{self, User, masker};
 use countersign_core::document::exit_code::Code;
+use countersign_project::files::{self, Mode};
+use countersign_project::workflow_error::WorkflowError;
 
 use super::session::Session;
-use crate::files::{self, Mode};
-use crate::review;
-use crate::workflow::{self, User, WorkflowError, masker};
 
 /// How many bytes to include from the end of a log.
 const MAX_LOG_BYTES: usize = 256 << 10;
@@ -89,7 +89,7 @@ fn sections(
                 .iter()
                 .map(|one| format!("{}: {}\n", one.raw_path, one.state.word()))
                 .collect(),
-            Err(error) => review::error_text(&error, None),
+            Err(error) => countersign_review::error_text(&error, None),
         },
     ));
     if let Some(typed) = &args.include {

@@ -1,16 +1,17 @@
 //! `countersign drift`
 
+use countersign_commands::workflow::{
+    self, DriftRequest, DriftState, FieldReport, ItemReport, TargetReport,
+};
 use countersign_core::document::exit_code::Code;
+use countersign_ledger::applied::DriftKind;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
+use countersign_review::escape::code_span;
 use serde_json::{Value, json};
 
 use super::OutputFormat;
 use super::session::Session;
-use crate::applied::DriftKind;
-use crate::review::Untrusted;
-use crate::review::escape::code_span;
-use crate::workflow::{
-    self, DriftRequest, DriftState, FieldReport, ItemReport, TargetReport, WorkflowError,
-};
 
 /// How much of a value is shown. JSON has all of it.
 const MAX_VALUE_CHARS: usize = 120;

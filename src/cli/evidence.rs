@@ -3,15 +3,16 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use countersign_commands::workflow::evidence::DEFAULT_TOKENS;
+use countersign_commands::workflow::{self, EvidenceRequest};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::files::Mode;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_target::evidence::{Evidence, Question};
 use serde_json::json;
 
 use super::session::Session;
-use crate::evidence::{Evidence, Question};
-use crate::files::Mode;
-use crate::workflow::evidence::DEFAULT_TOKENS;
-use crate::workflow::{self, EvidenceRequest, WorkflowError};
 
 /// Show the masked evidence that `ask` would send about a target, without sending it
 ///
@@ -92,7 +93,7 @@ fn save(
     let (Some(folder), Some(name)) = (path.parent(), name) else {
         return Err(WorkflowError::new(Code::Usage, "--save must name a file"));
     };
-    let folder = crate::files::open_folder(folder)?;
+    let folder = countersign_project::files::open_folder(folder)?;
     let written = folder.create(name, found.text().as_str().as_bytes(), Mode::Private);
     written.map_err(|error| WorkflowError::from(error).hint("name a file that does not exist yet"))
 }

@@ -7,14 +7,14 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use countersign_assist::hook::{self, Decision};
+use countersign_assist::intake::command::leaves_targets_alone;
+use countersign_commands::workflow::masker;
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Value, json};
 
 use super::session::Session;
-use crate::intake::command::leaves_targets_alone;
-use crate::review;
-use crate::workflow::{WorkflowError, masker};
-use countersign_assist::hook::{self, Decision};
 
 /// What the printed configuration allows. An agent runs the command if its hook takes longer.
 const AGENT_TIMEOUT_SECONDS: u64 = 120;
@@ -69,7 +69,8 @@ pub(super) fn run(args: &HookArgs, session: &mut Session<'_, '_>) -> Result<Code
             session.print(&format!("{}\n", denial(agent, text.as_str())))
         }
         (Err(error), _) => {
-            let text = review::error_text(&error.masked(&masker::for_context(session)), None);
+            let text =
+                countersign_review::error_text(&error.masked(&masker::for_context(session)), None);
             session.print_stderr(&format!(
                 "Countersign did not let this command run, because it could not check it.\n{text}"
             ));

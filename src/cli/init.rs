@@ -11,26 +11,27 @@ pub(super) mod scaffold;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use countersign_change::gitops::missing_program;
+use countersign_commands::workflow::checkout::LOCAL_TIMEOUT;
+use countersign_commands::workflow::ledger::open::git_environment;
+use countersign_commands::workflow::{self, Context, external_access, keys};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{InitialRoot, TrustRoot};
 use countersign_plan::manifest::kustomization::resolve;
+use countersign_project::config::{Config, TargetPath};
+use countersign_project::files::{self, Folder};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::{TextKind, sanitize};
 use serde_json::json;
 
 use super::ledger;
 use super::session::Session;
-use crate::config::{Config, TargetPath};
-use crate::files::{self, Folder};
-use crate::gitops::missing_program;
-use crate::review::sanitize::{TextKind, sanitize};
 use crate::targets::directory::init as folders;
 use crate::targets::directory::init::builds::kustomized_paths;
 use crate::targets::init::not_deployed::NotDeployed;
 use crate::targets::init::repository::RepositoryFiles;
 use crate::targets::init::{DiscoveredTarget, Host, MAIN, Message};
-use crate::workflow::checkout::LOCAL_TIMEOUT;
-use crate::workflow::ledger::open::git_environment;
-use crate::workflow::{self, Context, WorkflowError, external_access, keys};
 use attributes::Attributes;
 use policies::Policies;
 
@@ -290,7 +291,8 @@ fn discover_target(
         return Ok(None);
     }
     if args.gitops {
-        let (survey, branches) = crate::workflow::gitops::survey(project, &mut session.workflow())?;
+        let (survey, branches) =
+            countersign_commands::workflow::gitops::survey(project, &mut session.workflow())?;
         let files = list_files(project, &session.workflow())?;
         let (found, notes) =
             crate::targets::directory::init_gitops::from_survey(survey, branches, &files)?;

@@ -1,35 +1,35 @@
 //! Masks the reviews that a pipeline prints. Its log is kept and shared, unlike a terminal.
 
+use countersign_commands::workflow::masker;
 use countersign_core::document::effect::FileChange;
+use countersign_project::custody::masked::Masker;
+use countersign_review::{Page, Style};
 
 use super::session::Session;
-use crate::custody::masked::Masker;
-use crate::review::{self, Page, Style};
-use crate::workflow::masker;
 
 impl Session<'_, '_> {
     /// Renders a review as text.
     pub(super) fn render_page(&self, page: &Page<'_>, style: Style) -> String {
         match self.job_log_masker() {
-            Some(masker) => review::masked_text(page, style, &masker).to_string(),
-            None => review::terminal(page, style).text,
+            Some(masker) => countersign_review::masked_text(page, style, &masker).to_string(),
+            None => countersign_review::terminal(page, style).text,
         }
     }
 
     /// Renders several reviews as text.
     pub(super) fn render_pages(&self, pages: &[Page<'_>], style: Style) -> String {
         match self.job_log_masker() {
-            Some(masker) => review::masked_pages(pages, style, &masker).to_string(),
-            None => review::terminal_pages(pages, style),
+            Some(masker) => countersign_review::masked_pages(pages, style, &masker).to_string(),
+            None => countersign_review::terminal_pages(pages, style),
         }
     }
 
     /// Renders edits that are not part of a plan.
     pub(super) fn render_diffs(&self, files: &[FileChange]) -> String {
-        let masked: Option<Vec<_>> = self
-            .job_log_masker()
-            .map(|masker| files.iter().map(|file| review::mask_file(file, &masker)).collect());
-        review::file_diffs(masked.as_deref().unwrap_or(files), self.style())
+        let masked: Option<Vec<_>> = self.job_log_masker().map(|masker| {
+            files.iter().map(|file| countersign_review::mask_file(file, &masker)).collect()
+        });
+        countersign_review::file_diffs(masked.as_deref().unwrap_or(files), self.style())
     }
 
     /// Azure Pipelines sets `TF_BUILD`; other systems set `CI`.

@@ -1,18 +1,19 @@
 //! `countersign ledger create`, `ledger show`, `ledger unlock`
 
 use clap::{Args, Subcommand};
+use countersign_commands::workflow::keys;
+use countersign_commands::workflow::ledger::open::{OpenBackend, OpenMode};
+use countersign_commands::workflow::ledger::selection::LedgerSelection;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::ApprovalId;
+use countersign_ledger::{Ledger, LedgerSummary};
+use countersign_project::config::{self, Config};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::sanitize_prose;
 use serde_json::json;
 
 use super::session::Session;
-use crate::config::{self, Config};
-use crate::ledger::{Ledger, LedgerSummary};
-use crate::review::sanitize::sanitize_prose;
-use crate::workflow::ledger::open::{OpenBackend, OpenMode};
-use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::{WorkflowError, keys};
 
 /// Manage the ledger, which lets each approval be used once
 #[derive(Debug, Subcommand)]
@@ -85,7 +86,10 @@ pub(super) fn run(
         }
         LedgerCommand::Show(whose) => show(whose, session)?,
         LedgerCommand::Restore { plan } => {
-            let place = crate::workflow::stored_plans::restore(*plan, &mut session.workflow())?;
+            let place = countersign_commands::workflow::stored_plans::restore(
+                *plan,
+                &mut session.workflow(),
+            )?;
             match session.json() {
                 true => session.print_json(&json!({"plan": place})),
                 false => session
@@ -113,7 +117,7 @@ pub(super) fn create(
     session: &mut Session<'_, '_>,
 ) -> Result<CreatedLedger, WorkflowError> {
     let (id, now) = (keys::random_id()?, session.now());
-    let OpenBackend { backend: home, proof } = crate::workflow::ledger::open::open(
+    let OpenBackend { backend: home, proof } = countersign_commands::workflow::ledger::open::open(
         config,
         ledger,
         OpenMode::Create,
@@ -205,7 +209,7 @@ fn forget(args: &ForgetArgs, session: &mut Session<'_, '_>) -> Result<(), Workfl
     let trusted = session.trusted(false)?;
     let whose = args.whose.clone().resolve(&trusted.config)?;
     let configured = whose.configured(&trusted.config);
-    let memory = crate::workflow::ledger::open::rollback_guard_for(
+    let memory = countersign_commands::workflow::ledger::open::rollback_guard_for(
         &trusted.config,
         configured,
         &mut session.workflow(),

@@ -3,14 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use countersign_commands::workflow::emergencies;
+use countersign_commands::workflow::ledger::selection::LedgerSelection;
+use countersign_commands::workflow::log::{LoggedReceipt, log};
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::log::{ChainLink, Entry};
 use serde_json::{Value, json};
 
 use super::session::Session;
-use crate::review::log::{ChainLink, Entry};
-use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::log::{LoggedReceipt, log};
-use crate::workflow::{WorkflowError, emergencies};
 
 /// Show receipts and verify their chain and signatures
 ///

@@ -6,16 +6,16 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use countersign_commands::workflow::{Context, masker};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::json::to_text;
+use countersign_project::custody::masked::{Masked, Masker};
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Map, Value};
 use tracing_subscriber::Layer as _;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt as _;
-
-use crate::custody::masked::{Masked, Masker};
-use crate::workflow::{Context, WorkflowError, masker};
 
 /// Starts logging to a file, appending if it exists.
 ///

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use countersign_core::document::exit_code::Code;
+use countersign_project::files;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::json;
 
 use super::session::Session;
-use crate::files;
-use crate::workflow::WorkflowError;
 
 /// Write the man pages of all commands into a folder
 ///

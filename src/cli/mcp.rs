@@ -2,11 +2,10 @@
 
 use clap::{Args, ValueEnum};
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Value, json};
 
 use super::session::Session;
-use crate::review;
-use crate::workflow::WorkflowError;
 
 /// Run a Model Context Protocol server that lets an agent propose changes
 ///
@@ -52,7 +51,7 @@ pub(super) fn run(args: &McpArgs, session: &mut Session<'_, '_>) -> Result<Code,
 
 #[cfg(feature = "mcp")]
 fn serve(args: &McpArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    use crate::mcp;
+    use countersign_assist::mcp;
 
     let allowed =
         mcp::Permissions { apply: args.apply && can_apply(session)?, run_modules: args.sandbox };
@@ -77,12 +76,12 @@ fn serve(args: &McpArgs, session: &mut Session<'_, '_>) -> Result<Code, Workflow
 /// Whether to offer `plan_apply`. Without an applier key, the server runs without that tool.
 #[cfg(feature = "mcp")]
 fn can_apply(session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
-    match crate::mcp::can_apply(&session.context()) {
+    match countersign_assist::mcp::can_apply(&session.context()) {
         Ok(()) => Ok(true),
         Err(fault) if fault.code() == Code::Usage => Err(fault),
         Err(fault) => {
             session.warn("warning: plan_apply is not offered, because no apply would work:");
-            session.print_stderr(&review::error_text(&fault, None));
+            session.print_stderr(&countersign_review::error_text(&fault, None));
             Ok(false)
         }
     }

@@ -41,10 +41,11 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
+use countersign_commands::workflow::{ApplyRequest, DriftRequest, masker};
 use countersign_core::document::exit_code::Code;
 use countersign_policy::worker;
+use countersign_project::workflow_error::WorkflowError;
 
-use crate::workflow::{ApplyRequest, DriftRequest, WorkflowError, masker};
 use process::ProcessContext;
 use session::Session;
 
@@ -223,7 +224,7 @@ pub fn run(
         Ok(code) => tracing::debug!(code = code.name(), "ended"),
         // It may quote values of a target.
         Err(fault) => {
-            let said = masker::redact_quoted(&crate::review::error_text(fault, None), "");
+            let said = masker::redact_quoted(&countersign_review::error_text(fault, None), "");
             tracing::debug!(code = fault.code().name(), "{said}");
         }
     }

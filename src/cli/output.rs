@@ -3,13 +3,12 @@
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::escape;
 use serde::Serialize;
 
 use super::OutputFormat;
 use super::process::ProcessContext;
-use crate::review;
-use crate::review::escape;
-use crate::workflow::WorkflowError;
 
 /// Writes text verbatim and flushes the stream.
 ///
@@ -43,7 +42,7 @@ pub(super) fn write_error(
         return write_best_effort(process.stdout, &json(error));
     }
     let columns = terminal_width(std::io::stderr()).filter(|_| process.real_streams);
-    write_best_effort(process.stderr, &review::error_text(error, columns));
+    write_best_effort(process.stderr, &countersign_review::error_text(error, columns));
 }
 
 /// The terminal width; `None` if it is unknown or the stream is not a terminal.

@@ -3,16 +3,17 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use countersign_commands::workflow::{
+    self, PlanOutcome, PlanRequest, PlanSource, SetRequest, StackRequest,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::Intent;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Detail;
 use serde_json::json;
 
 use super::session::Session;
-use crate::review::Detail;
-use crate::workflow::{
-    self, PlanOutcome, PlanRequest, PlanSource, SetRequest, StackRequest, WorkflowError,
-};
 
 /// Turn a proposal into a plan, without changing the target
 ///

@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use countersign_commands::workflow::plan_folder;
 use countersign_core::document::exit_code::Code;
+use countersign_gate::policy::evaluate::{WorkerLimits, evaluate_plan, run_tests};
 use countersign_policy::test::Outcome;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 use serde_json::json;
 
 use super::session::Session;
-use crate::policy::evaluate::run_tests;
-use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
-use crate::review::{self, Untrusted};
-use crate::workflow::{WorkflowError, plan_folder};
 
 /// Evaluate and test the trusted policies
 #[derive(Debug, Subcommand)]
@@ -67,7 +67,7 @@ fn check(args: &CheckArgs, session: &mut Session<'_, '_>) -> Result<Code, Workfl
         session.print_json(&all);
     } else {
         for (_, plan, verdict) in &verdicts {
-            let text = review::verdict(plan, verdict, session.line_oriented_style());
+            let text = countersign_review::verdict(plan, verdict, session.line_oriented_style());
             session.print(&text);
         }
     }

@@ -78,7 +78,7 @@ impl ProcessContext<'static> {
             directory: std::env::current_dir().unwrap_or_default(),
             program: std::env::current_exe().unwrap_or_default(),
             host: rustix::system::uname().nodename().to_string_lossy().into_owned(),
-            clock: Arc::new(crate::clock::now),
+            clock: Arc::new(countersign_project::clock::now),
             interrupted: Arc::new(AtomicBool::new(false)),
         }
     }

@@ -2,17 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::request::is_plan_record;
+use countersign_commands::workflow::request_check::{PullRequestCheck, check_request};
 use countersign_core::document::basis::Basis;
 use countersign_core::document::exit_code::Code;
+use countersign_gate::request::{CoveredFile, PathState, RequestCheck};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 use serde_json::json;
 
 use super::session::Session;
-use crate::gate::request::{CoveredFile, PathState, RequestCheck};
-use crate::request::is_plan_record;
-use crate::review;
-use crate::review::Untrusted;
-use crate::workflow::WorkflowError;
-use crate::workflow::request_check::{PullRequestCheck, check_request};
 
 /// The notice for a project that lets rules change without approval.
 const UNGUARDED_RULES: &str = "This request changes the rules, and nobody has to approve that. To require the previous quorum, put `approve-rule-changes = true` at the top of countersign.toml.";
@@ -49,7 +48,9 @@ pub(super) fn report_check(
         Err(fault) => session.print(&format!(
             "This check would block the merge if it were required.\n{}{}",
             render_coverage(checked),
-            review::error_entry(&fault.masked(&crate::workflow::masker::for_context(session)))
+            countersign_review::error_entry(
+                &fault.masked(&countersign_commands::workflow::masker::for_context(session))
+            )
         )),
     }
     Ok(Code::Ok)

@@ -3,14 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use countersign_commands::workflow::view::{PageData, rule_texts};
+use countersign_commands::workflow::{self, PlanReview, ReviewContent};
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::html::{Html, HtmlOptions, PolicySources};
+use countersign_review::{ApprovalsView, Detail, Page, Style};
 
 use super::OutputFormat;
 use super::session::Session;
-use crate::review::html::{Html, HtmlOptions, PolicySources};
-use crate::review::{self, ApprovalsView, Detail, Page, Style};
-use crate::workflow::view::{PageData, rule_texts};
-use crate::workflow::{self, PlanReview, ReviewContent, WorkflowError};
 
 /// Show plans for review: a summary, then the changes, most severe first
 ///
@@ -51,12 +52,12 @@ pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Co
         })
         .collect();
     if session.json() {
-        session.print_json(&pages.iter().map(review::json).collect::<Vec<_>>());
+        session.print_json(&pages.iter().map(countersign_review::json).collect::<Vec<_>>());
         return Ok(Code::Ok);
     }
     if session.options().output == OutputFormat::Markdown {
         let masker = workflow::masker::for_context(session);
-        session.print(review::markdown(&pages, detail, &masker).as_str());
+        session.print(countersign_review::markdown(&pages, detail, &masker).as_str());
         return Ok(Code::Ok);
     }
     if session.options().output == OutputFormat::Html {
@@ -77,9 +78,9 @@ fn render_html(pages: &[Page<'_>], detail: Detail, rules: &PolicySources) -> Str
         let id = if several { format!("{}-", at + 1) } else { String::new() };
         let extras =
             HtmlOptions { id: &id, rules, actions: &Html::default(), more: None, state: None };
-        review::html::article(page, detail, &extras)
+        countersign_review::html::article(page, detail, &extras)
     };
     let articles: Vec<Html> = pages.iter().enumerate().map(article).collect();
     let names: Vec<&str> = pages.iter().map(|page| page.plan.proposal.name.as_str()).collect();
-    review::html::document(&names.join(", "), &articles)
+    countersign_review::html::document(&names.join(", "), &articles)
 }

@@ -1,11 +1,11 @@
 //! `countersign schema`
 
 use clap::{Args, ValueEnum};
+use countersign_change::intake::schema;
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::session::Session;
-use crate::intake::schema;
-use crate::workflow::WorkflowError;
 
 /// Print a JSON Schema, for editors and for a model's structured output
 ///

@@ -5,18 +5,19 @@ use std::ops::Deref;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
+use countersign_commands::workflow::{
+    self, Context, Event, ProgressCallback, SignedDecision, User,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Decision, Purpose};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::{TextKind, sanitize, sanitize_prose};
+use countersign_review::{Detail, Page, Style};
 use serde_json::Value;
 
 use super::process::ProcessContext;
 use super::progress::Progress;
 use super::{Colour, GlobalOptions, OutputFormat, output, pager};
-use crate::review::sanitize::{TextKind, sanitize, sanitize_prose};
-use crate::review::{self, Detail, Page, Style};
-use crate::workflow::{
-    self, Context, Event, ProgressCallback, SignedDecision, User, WorkflowError,
-};
 
 /// The options and I/O state of one command.
 pub(crate) struct Session<'s, 'w> {
@@ -192,7 +193,7 @@ impl<'s, 'w> Session<'s, 'w> {
         self.progress.pause();
         let columns =
             output::terminal_width(std::io::stdout()).filter(|_| self.process.real_streams);
-        self.write_stdout(&review::message("", text, columns));
+        self.write_stdout(&countersign_review::message("", text, columns));
     }
 
     /// Writes a sanitized message to stderr, unless `--quiet` is set.
@@ -206,7 +207,7 @@ impl<'s, 'w> Session<'s, 'w> {
     pub(super) fn warn(&mut self, text: &str) {
         let columns =
             output::terminal_width(std::io::stderr()).filter(|_| self.process.real_streams);
-        self.print_stderr(&review::message("", text, columns));
+        self.print_stderr(&countersign_review::message("", text, columns));
     }
 
     /// Reports the current step if the command takes longer than half a second.
@@ -243,7 +244,7 @@ impl User for Session<'_, '_> {
             Event::Note(text) => self.note(text),
             Event::Warning(text) => self.warn(text),
             Event::Prompting => self.pause_progress(),
-            Event::Plan(page) if self.json() => self.reviews.push(review::json(page)),
+            Event::Plan(page) if self.json() => self.reviews.push(countersign_review::json(page)),
             Event::Plan(page) => {
                 let style = Style { detail: self.detail, ..self.style() };
                 let place = page.folder.filter(|_| !self.options.quiet);
@@ -286,14 +287,17 @@ impl User for Session<'_, '_> {
 
     fn review(&mut self, page: &Page<'_>) -> bool {
         let style = Style { detail: self.detail, ..self.style() };
-        let rendered = review::terminal(page, style);
+        let rendered = countersign_review::terminal(page, style);
         if self.json() {
             // The plan must be shown before signing, even with `--quiet`.
             self.print_stderr(&rendered.text);
         } else {
             self.print(&rendered.text);
         }
-        self.print_stderr(&review::critical_changes(&Page { folder: None, ..*page }, style));
+        self.print_stderr(&countersign_review::critical_changes(
+            &Page { folder: None, ..*page },
+            style,
+        ));
         rendered.is_complete
     }
 
@@ -328,7 +332,7 @@ impl Session<'_, '_> {
 
     fn print_decision(&mut self, signed: &SignedDecision) {
         let SignedDecision { decision, principal, expires, file, sign, next, .. } = signed;
-        let file = review::shell_quote(file);
+        let file = countersign_review::shell_quote(file);
         if let Some(sign) = sign {
             self.print(&format!("Prepared {file}. Sign it with:\n  {sign}\n"));
             return;

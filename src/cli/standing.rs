@@ -1,21 +1,22 @@
 //! `countersign standing create`, `sign`, `renew`, `list`, `revoke`
 
 use clap::{ArgGroup, Args, Subcommand};
+use countersign_commands::workflow::keys;
+use countersign_commands::workflow::standing::manage;
 use countersign_core::document::effect::{Class, Flag};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
 use countersign_core::document::plan::ApiVersion;
 use countersign_core::instant::Instant;
+use countersign_gate::standing::{
+    FOLDER, Field, FieldChange, Standing, StandingError, StandingKind, Terms,
+};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::{Untrusted, shell_quote};
 use serde_json::{Value, json};
 
 use super::session::Session;
-use crate::gate::Trusted;
-use crate::gate::standing::{
-    FOLDER, Field, FieldChange, Standing, StandingError, StandingKind, Terms,
-};
-use crate::review::{Untrusted, shell_quote};
-use crate::workflow::standing::manage;
-use crate::workflow::{WorkflowError, keys};
 
 /// The fields that `--image-tags` stands for.
 const IMAGE_FIELDS: [&str; 2] = ["/spec/**/containers/*/image", "/spec/**/initContainers/*/image"];

@@ -5,13 +5,14 @@ mod requests;
 use std::path::PathBuf;
 
 use clap::Args;
+use countersign_commands::workflow::status::applied::MAX_EXAMINED;
+use countersign_commands::workflow::{self, PlanState, PlanStatus, protected_rules};
 use countersign_core::document::exit_code::Code;
+use countersign_project::trusted::read_settings;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Value, json};
 
 use super::session::Session;
-use crate::gate::read_settings;
-use crate::workflow::status::applied::MAX_EXAMINED;
-use crate::workflow::{self, PlanState, PlanStatus, WorkflowError, protected_rules};
 
 /// Show the status of plans: verdict, given and missing approvals, and the next step
 ///

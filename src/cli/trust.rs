@@ -6,6 +6,7 @@ mod show;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use countersign_commands::workflow::keys;
 use countersign_core::document::effect::Class;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
@@ -15,12 +16,12 @@ use countersign_core::trust::root::{
     EmergencyRule, NewPrincipal, Revocation, RootError, TrustRoot,
 };
 use countersign_plan::manifest::nearest::nearest;
+use countersign_project::files::{self, FileError};
+use countersign_project::trusted::read_settings;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::json;
 
 use super::session::Session;
-use crate::files::{self, FileError};
-use crate::gate::read_settings;
-use crate::workflow::{WorkflowError, keys};
 
 /// Manage who may approve what; every change increments the version of trust.json
 #[derive(Debug, Subcommand)]
@@ -178,7 +179,7 @@ pub(super) fn run(
         TrustCommand::Add(args) => add(args, &root, session)?,
         TrustCommand::Remove(args) => {
             let changed = root.without_principal(&args.name).map_err(root_error)?;
-            crate::workflow::past::keep_root(&root, session)?;
+            countersign_commands::workflow::past::keep_root(&root, session)?;
             changed
         }
         TrustCommand::Revoke(args) => root.revoke(&args.id).map_err(root_error)?,
@@ -199,7 +200,7 @@ pub(super) fn run(
                     root.with_emergencies(EmergencyRule { environment, review_hours, role })
                 }
                 None => {
-                    crate::workflow::past::keep_root(&root, session)?;
+                    countersign_commands::workflow::past::keep_root(&root, session)?;
                     root.without_emergencies(&environment)
                 }
             }

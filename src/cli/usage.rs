@@ -5,10 +5,10 @@ use std::ffi::OsString;
 use clap::CommandFactory as _;
 use clap::error::ErrorKind;
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::process::ProcessContext;
 use super::{Cli, OutputFormat, output};
-use crate::workflow::WorkflowError;
 
 /// Prints clap's help, version or usage error, and returns the exit code.
 pub(super) fn show(

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use countersign_commands::workflow::{self, VerifyRequest};
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::json;
 
 use super::request;
 use super::session::Session;
-use crate::review;
-use crate::workflow::{self, VerifyRequest, WorkflowError};
 
 /// Check a plan and its approvals offline, without credentials
 ///
@@ -40,8 +40,11 @@ pub(super) fn run(args: &VerifyArgs, session: &mut Session<'_, '_>) -> Result<Co
     };
     let request = VerifyRequest { plan, approvals: args.approvals.clone(), live: args.live };
     let (style, quiet) = (session.style(), session.quiet());
-    let status = |page: &review::Page<'_>| {
-        review::status(&review::Page { folder: page.folder.filter(|_| !quiet), ..*page }, style)
+    let status = |page: &countersign_review::Page<'_>| {
+        countersign_review::status(
+            &countersign_review::Page { folder: page.folder.filter(|_| !quiet), ..*page },
+            style,
+        )
     };
     let done = workflow::verify(&request, status, &mut session.workflow())?;
     if session.json() {

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::session::Session;
-use crate::workflow::WorkflowError;
 
 /// Browse, review and approve plans in a local web page
 ///

@@ -138,7 +138,7 @@ impl Pipeline {
         values.set("GITEA_CHECK", GITEA_CHECK);
         values.flags.extend(secrets.is_alone.then_some("alone"));
         values.flags.extend((!self.needs.has_masking_key).then_some("masking"));
-        let default = crate::config::GitLedger::default().branch;
+        let default = countersign_project::config::GitLedger::default().branch;
         let mut ledgers: Vec<&str> =
             self.needs.ledger_branches.iter().map(String::as_str).collect();
         ledgers.extend(ledgers.is_empty().then_some(default.as_str()));

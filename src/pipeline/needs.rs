@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::effect::Renderer;
-
-use crate::config::{Config, Ledger, Program, Target};
+use countersign_project::config::{Config, Ledger, Program, Target};
 
 /// A program that a job installs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -7,7 +7,7 @@ pub(crate) const RENOVATE_SETTING: &str = "gitIgnoredAuthors";
 
 /// A text file of the checkout, if it can be read.
 pub(crate) fn read_text(path: &Path) -> Option<String> {
-    String::from_utf8(crate::files::read_path(path, 4 << 20).ok()?).ok()
+    String::from_utf8(countersign_project::files::read_path(path, 4 << 20).ok()?).ok()
 }
 
 /// The path and text of Renovate's configuration, in the order in which it looks.

@@ -7,10 +7,8 @@ pub(crate) mod init;
 pub mod kubernetes;
 pub mod opentofu;
 
-pub use countersign_commands::targets::connect;
 use countersign_core::document::ids::Label;
-
-use crate::config::Target;
+use countersign_project::config::Target;
 
 /// Permissions that let an agent read and plan a target, but not write to it.
 #[derive(Debug)]

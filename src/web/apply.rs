@@ -9,18 +9,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use askama::Template;
+use countersign_commands::workflow::apply::process;
+use countersign_commands::workflow::{PlanState, Session, external_access};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
+use countersign_project::files;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::html::Html;
 
 use super::Server;
 use super::frame::{Reply, Tab};
 use super::plan_cache::PlanCache;
 use super::plans::find;
 use super::routes::Fields;
-use crate::files;
-use crate::review::html::Html;
-use crate::workflow::apply::process;
-use crate::workflow::{PlanState, Session, WorkflowError, external_access};
 
 /// Maximum size of a log that the page shows.
 const MAX_LOG_BYTES: u64 = 1 << 20;

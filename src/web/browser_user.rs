@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 
-use crate::review::Page;
-use crate::workflow::{Event, User, WorkflowError};
+use countersign_commands::workflow::{Event, User};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Page;
 
 /// A non-interactive user whose answers come from a submitted form.
 pub(super) struct BrowserUser {

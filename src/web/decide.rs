@@ -6,10 +6,18 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::http::StatusCode;
+use countersign_commands::workflow::approve::{Question, questions, signature_branch};
+use countersign_commands::workflow::{
+    self, ApproveRequest, Context, PlanStatus, PushedBranch, RejectRequest, Session,
+    SignedDecision, keys,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::statement::Decision;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Page;
+use countersign_review::html::{self, Html};
 
 use super::Server;
 use super::browser_user::BrowserUser;
@@ -17,13 +25,6 @@ use super::frame::{self, Reply, Tab};
 use super::plan_cache::PlanCache;
 use super::plans::find;
 use super::routes::{Fields, field};
-use crate::review::Page;
-use crate::review::html::{self, Html};
-use crate::workflow::approve::{Question, questions, signature_branch};
-use crate::workflow::{
-    self, ApproveRequest, Context, PlanStatus, PushedBranch, RejectRequest, Session,
-    SignedDecision, WorkflowError, keys,
-};
 
 /// The validity periods that the form offers.
 const VALIDITY_HOURS: [i64; 5] = [1, 8, 24, 72, 168];

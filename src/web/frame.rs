@@ -4,10 +4,10 @@ use askama::Template;
 use axum::http::header::{self, HeaderName, HeaderValue};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::html::Html;
 
 use super::Server;
-use crate::review::html::Html;
-use crate::workflow::WorkflowError;
 
 /// Allows only same-origin scripts, styles, images and form targets, and forbids framing.
 const CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; \

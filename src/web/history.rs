@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use askama::Template;
+use countersign_commands::workflow::Session;
+use countersign_commands::workflow::log::all_logs;
 use countersign_core::instant::Instant;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::html::{self, Html};
+use countersign_review::log::Entry;
 
 use super::Server;
 use super::frame::{Reply, Tab, render_error};
 use super::plan_cache::PlanCache;
 use super::routes::{Fields, field};
-use crate::review::html::{self, Html};
-use crate::review::log::Entry;
-use crate::workflow::log::all_logs;
-use crate::workflow::{Session, WorkflowError};
 
 /// Maximum number of receipts on the page.
 const MAX_RECEIPTS: usize = 200;

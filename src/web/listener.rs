@@ -9,9 +9,8 @@ use std::time::Duration;
 use axum::Router;
 use countersign_core::document::exit_code::Code;
 use countersign_core::error_chain;
-
-use crate::files;
-use crate::workflow::WorkflowError;
+use countersign_project::files;
+use countersign_project::workflow_error::WorkflowError;
 
 /// How long in-flight requests have to finish at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);

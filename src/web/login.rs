@@ -4,13 +4,14 @@
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
+use countersign_commands::workflow::Context;
+use countersign_commands::workflow::keys::random_hex;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_project::files::{Folder, Mode};
+use countersign_project::workflow_error::WorkflowError;
 
 use super::listener::Listener;
-use crate::files::{Folder, Mode};
-use crate::workflow::keys::random_hex;
-use crate::workflow::{Context, WorkflowError};
 
 /// What a browser opens to log in.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -17,6 +17,8 @@ mod browser_user;
 use std::sync::Arc;
 use std::time::Duration;
 
+use countersign_commands::workflow::Context;
+use countersign_project::workflow_error::WorkflowError;
 use tokio::sync::Semaphore;
 
 use self::apply::ApplyProcesses;
@@ -25,7 +27,6 @@ use self::listener::Listener;
 use self::login::Login;
 use self::plan_cache::PlanCache;
 use self::upstream::Upstream;
-use crate::workflow::{Context, WorkflowError};
 
 pub use listener::ListenAddress;
 pub use login::LoginLink;

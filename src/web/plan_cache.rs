@@ -8,17 +8,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
+use countersign_commands::workflow::status::list_plans;
+use countersign_commands::workflow::view::{PageData, rule_texts};
+use countersign_commands::workflow::{self, Context, PlanState, PlanStatus, Session, keys};
 use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::Label;
+use countersign_project::files;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::html::{ChangeList, Html, PolicySources};
+use countersign_review::{Page, Style};
 
 use super::Server;
-use crate::files;
-use crate::review;
-use crate::review::html::{ChangeList, Html, PolicySources};
-use crate::review::{Page, Style};
-use crate::workflow::status::list_plans;
-use crate::workflow::view::{PageData, rule_texts};
-use crate::workflow::{self, Context, PlanState, PlanStatus, Session, WorkflowError, keys};
 
 /// How long a status is used before rechecking the ledger, the clock and the keys.
 const MAX_AGE: Duration = Duration::from_secs(30);
@@ -192,9 +192,9 @@ fn load_snapshot(
     let mut hasher = DefaultHasher::new();
     plans.iter().for_each(|known| status_key(&known.status).hash(&mut hasher));
     person.hash(&mut hasher);
-    unread
-        .iter()
-        .for_each(|(name, fault)| (name, review::error_text(fault, None)).hash(&mut hasher));
+    unread.iter().for_each(|(name, fault)| {
+        (name, countersign_review::error_text(fault, None)).hash(&mut hasher)
+    });
     let version = format!("{:016x}", hasher.finish());
     let (rules, looked) = (rule_texts(&trusted), Instant::now());
     Ok(Snapshot { plans, unread, rules, person, version, scanned_at: looked })

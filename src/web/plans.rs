@@ -4,20 +4,21 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::http::StatusCode;
+use countersign_change::request::UpstreamChanges;
+use countersign_commands::workflow::PlanState;
+use countersign_commands::workflow::view::PageData;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::instant::Instant;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::html::{self, ChangeFilter, Html, HtmlOptions};
+use countersign_review::{Detail, Page};
 
 use super::Server;
 use super::frame::{Reply, Tab, render_error};
 use super::plan_cache::{CachedPlan, PlanCache, Snapshot};
 use super::routes::{Fields, field};
-use crate::request::UpstreamChanges;
-use crate::review::html::{self, ChangeFilter, Html, HtmlOptions};
-use crate::review::{Detail, Page};
-use crate::workflow::view::PageData;
-use crate::workflow::{PlanState, WorkflowError};
 
 /// A plan in the list.
 struct PlanRow<'r> {

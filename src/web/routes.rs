@@ -11,13 +11,12 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{MethodRouter, get, post};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::html::{Html, SCRIPT, STYLE};
 
 use super::frame::{self, Reply, error_page, render_response};
 use super::plan_cache::PlanCache;
 use super::{Server, apply, decide, history, plans};
-use crate::review;
-use crate::review::html::{Html, SCRIPT, STYLE};
-use crate::workflow::WorkflowError;
 
 /// Maximum size of a request body.
 const MAX_FORM_BYTES: usize = 64 << 10;
@@ -95,7 +94,8 @@ async fn log_in(State(server): ServerState, Path(token): Path<String>) -> Respon
             (StatusCode::FORBIDDEN, text).into_response()
         }
         Err(fault) => {
-            (StatusCode::INTERNAL_SERVER_ERROR, review::error_text(&fault, None)).into_response()
+            (StatusCode::INTERNAL_SERVER_ERROR, countersign_review::error_text(&fault, None))
+                .into_response()
         }
     }
 }
@@ -168,7 +168,7 @@ async fn version(State(server): ServerState, Query(fields): Query<Fields>) -> Re
     });
     match found.await {
         Some(Ok(version)) => version.into_response(),
-        Some(Err(fault)) => review::error_text(&fault, None).into_response(),
+        Some(Err(fault)) => countersign_review::error_text(&fault, None).into_response(),
         None => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }

@@ -3,9 +3,11 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use countersign_change::request::UpstreamChanges;
+use countersign_commands::workflow::{Session, upstream};
+use countersign_project::workflow_error::WorkflowError;
+
 use super::Server;
-use crate::request::UpstreamChanges;
-use crate::workflow::{Session, WorkflowError, upstream};
 
 /// Minimum time between checks of the remote.
 const FETCH_INTERVAL: Duration = Duration::from_secs(30);

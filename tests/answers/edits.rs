@@ -133,7 +133,7 @@ fn values_are_set_as_helm_sets_them() {
 }
 
 #[test]
-fn tests_of_a_chart_with_random_names_can_be_left_out_but_no_other_hook() {
+fn tests_of_a_chart_with_random_names_are_left_out_but_no_other_hook() {
     let shop = project("chart");
     let hook = |name: &str, events: &str| {
         let metadata = format!("{{name: '{name}', annotations: {{helm.sh/hook: '{events}'}}}}");
@@ -144,10 +144,11 @@ fn tests_of_a_chart_with_random_names_can_be_left_out_but_no_other_hook() {
     shop.write("shop/chart/templates/test.yaml", hook("t-{{ randAlpha 9 | lower }}", "test"));
     shop.write("shop/chart/templates/both.yaml", hook("both", "pre-upgrade,test"));
     let command = "helm upgrade web ./chart --set replicaCount=5";
-    plan(&shop, command, &[]).exits(1).says(&["helm.skip-tests"]);
+    let changes = ["web ConfigMap/both /data/a = \"5\"", "web Deployment/web /spec/replicas = 5"];
+    plan(&shop, command, &[]).exits(0);
+    assert_eq!(take_changes(&shop), changes);
     let config = shop.text("shop/countersign.toml");
     shop.write("shop/countersign.toml", config.replace("helm = {", "helm = {skip-tests = true, "));
     plan(&shop, command, &["--trusted", "."]).exits(0);
-    let changes = ["web ConfigMap/both /data/a = \"5\"", "web Deployment/web /spec/replicas = 5"];
     assert_eq!(take_changes(&shop), changes);
 }

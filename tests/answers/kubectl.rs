@@ -2,8 +2,10 @@
 
 use std::process::Command;
 
-use countersign::intake::Change;
-use countersign::intake::command::{Effect, Kubectl, KubectlRequest, ManifestInput, read_script};
+use countersign_assist::intake::Change;
+use countersign_assist::intake::command::{
+    Effect, Kubectl, KubectlRequest, ManifestInput, read_script,
+};
 use serde_json::{Value, json};
 
 use super::{plan, run_git, take_changes};

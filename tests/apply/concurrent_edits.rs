@@ -4,10 +4,10 @@
 use std::os::unix::fs::symlink;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use countersign::apply::StopReason;
-use countersign::files::{FileError, failpoints};
-use countersign::targets::directory::execute::WriteError;
 use countersign_core::document::statement::{Fate, Outcome};
+use countersign_directory::execute::WriteError;
+use countersign_gate::apply::StopReason;
+use countersign_project::files::{FileError, failpoints};
 
 use super::sandbox::Sandbox;
 use crate::support::crash::{child, folder, unprivileged};

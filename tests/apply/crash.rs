@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use countersign::ledger::LedgerError;
 use countersign_core::document::statement::{Fate, Outcome};
+use countersign_ledger::LedgerError;
 
 use super::sandbox::{Sandbox, files};
 use crate::support::apply::*;
@@ -88,7 +88,7 @@ fn resume(sandbox: &Sandbox, step: &str) {
     let mut written_before = Vec::new();
     for round in &begun {
         for line in ledger.journal_lines(&round.apply_id).unwrap() {
-            if let countersign::ledger::JournalLine::Done { item } = line {
+            if let countersign_ledger::JournalLine::Done { item } = line {
                 written_before.push(item);
             }
         }

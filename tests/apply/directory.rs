@@ -3,13 +3,13 @@
 use std::cell::Cell;
 use std::os::unix::fs::symlink;
 
-use countersign::apply::{Report, StopReason};
-use countersign::files::open_folder;
-use countersign::ledger::{Ledger, Spent};
-use countersign::targets::directory::execute::{WriteError, write};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Fate, Outcome};
+use countersign_directory::execute::{WriteError, write};
+use countersign_gate::apply::{Report, StopReason};
+use countersign_ledger::{Ledger, Spent};
+use countersign_project::files::open_folder;
 
 use super::sandbox::{Sandbox, change, files};
 use crate::support::apply::*;
@@ -212,7 +212,7 @@ fn a_write_rechecks_the_file_and_refuses_if_it_changed() {
     }
 }
 
-fn begun(case: &Case, change: &FileChange) -> countersign::ledger::Recorded {
+fn begun(case: &Case, change: &FileChange) -> countersign_ledger::Recorded {
     let digest = |text: &Option<String>| text.as_ref().map(|text| Digest::of(text.as_bytes()));
     let (before, after) = (digest(&change.before), digest(&change.after));
     case.ledger.begin(&case.spent, &change.path, before, after).unwrap()
@@ -338,8 +338,8 @@ fn a_ledger_that_takes_no_record_permits_no_write() {
     let other = tempfile::tempdir().unwrap();
     let foreign = {
         let path = other.path().join("ledger");
-        let store = countersign::ledger::LedgerBackend::local(
-            countersign::ledger::local::LocalStore::create(&path).unwrap(),
+        let store = countersign_ledger::LedgerBackend::local(
+            countersign_ledger::local::LocalStore::create(&path).unwrap(),
         );
         Ledger::create(store, &label("shop"), id(2), now()).unwrap()
     };

@@ -34,9 +34,10 @@ fn init_makes_a_project_of_a_cluster_and_pins_it() {
         assert!(run.stdout.contains(part), "no {part:?} in {}", run.stdout);
     }
     let written = shop.text("shop/countersign.toml");
-    let read = countersign::config::Config::parse(&written).unwrap();
+    let read = countersign_project::config::Config::parse(&written).unwrap();
     let (environment, name) = ("prod".parse().unwrap(), "main".parse().unwrap());
-    let countersign::config::Target::Kubernetes(target) = read.target(&environment, &name).unwrap()
+    let countersign_project::config::Target::Kubernetes(target) =
+        read.target(&environment, &name).unwrap()
     else {
         panic!("{written}");
     };
@@ -74,7 +75,7 @@ fn init_in_a_project_prints_the_lines_of_a_cluster_and_changes_nothing() {
     let elsewhere = shop.run(&[&line[..], &["--env", "dev"]].concat()).exits(0);
     assert!(elsewhere.stdout.starts_with("[environments.dev.targets.main]\n"));
     let both = format!("{before}\n{}", elsewhere.stdout.replace("\"shop\"", "\"dev\""));
-    assert!(countersign::config::Config::parse(&both).is_ok(), "{both}");
+    assert!(countersign_project::config::Config::parse(&both).is_ok(), "{both}");
     let told = shop.run(&[&line[..], &["-o", "json"]].concat()).exits(0).json();
     assert_eq!(told["target"]["cluster"], cluster().uid());
     assert!(told["toml"].as_str().unwrap().contains("targets.prod"), "{told}");

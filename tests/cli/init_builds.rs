@@ -1,6 +1,6 @@
 //! `init` makes targets of overlays and charts, and `doctor` and reviews miss those of older projects.
 
-use countersign::config::Config;
+use countersign_project::config::Config;
 
 use super::shop::Shop;
 
@@ -24,7 +24,7 @@ pub(super) fn repository(files: &[(&str, &str)]) -> Shop {
 /// Each target as `NAME PATH RENDERER VALUES`.
 fn targets(shop: &Shop) -> Vec<String> {
     let config = Config::parse(&shop.text("shop/countersign.toml")).unwrap();
-    let describe = |(_, name, target): (_, _, &countersign::config::Target)| {
+    let describe = |(_, name, target): (_, _, &countersign_project::config::Target)| {
         let folder = target.as_directory().unwrap();
         let renderer = folder.render.map_or("plain", |renderer| renderer.name());
         format!("{name} {} {renderer} {}", folder.path, folder.helm.values.concat())

@@ -1,6 +1,6 @@
 //! Which files `init` lets change without a signature, and that `doctor` proposes the same.
 
-use countersign::config::Config;
+use countersign_project::config::Config;
 
 use super::init_builds::repository;
 use super::shop::Shop;

@@ -1,7 +1,7 @@
 //! Shared ledgers from the command line: created, missing, rolled back, forgotten, and used from a
 //! second machine.
 
-use countersign::remote::kubernetes::ClusterIdentity;
+use countersign_remote::kubernetes::ClusterIdentity;
 
 use super::shop::Shop;
 use crate::support::cluster::cluster;

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use countersign::custody::key_file::SecretKey;
-use countersign::files;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::files;
 
 use super::filter::filtered;
 use crate::support::project::only_ledger;

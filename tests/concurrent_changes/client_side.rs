@@ -118,7 +118,7 @@ fn a_clock_that_is_wrong_by_days_applies_nothing() {
     let project = creates();
     let mark = project.cluster.mark();
     let late = |seconds: i64| -> Clock {
-        Arc::new(move || countersign::clock::now().plus_seconds(seconds))
+        Arc::new(move || countersign_project::clock::now().plus_seconds(seconds))
     };
     let line = ["apply", PLAN, "--trusted", "."];
     project.run_at(&late(5 * 86_400), &line).assert_message(Code::ApprovalInvalid, "expired");

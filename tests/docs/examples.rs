@@ -1,7 +1,7 @@
 //! The examples in the pages are valid: configurations load, and proposals can be read.
 
-use countersign::config::{Config, Limits};
-use countersign::intake::{self, Source};
+use countersign_change::intake::{self, Source};
+use countersign_project::config::{Config, Limits};
 
 use super::page;
 

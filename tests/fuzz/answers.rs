@@ -1,7 +1,8 @@
 //! The fenced blocks of a chat text.
 
-use countersign::config::Limits;
-use countersign::intake::{Answer, Change, Defaults, Source, read};
+use countersign_assist::intake::{Answer, Change};
+use countersign_change::intake::{Defaults, Source, read};
+use countersign_project::config::Limits;
 
 use super::{Target, fuzz};
 use crate::support::trust::label;

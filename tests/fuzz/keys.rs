@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use countersign::custody::agent::Agent;
-use countersign::custody::key_file::SecretKey;
-use countersign::custody::passphrase;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::sign::Sign as _;
 use countersign_core::trust::sshsig;
+use countersign_project::custody::agent::Agent;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::custody::passphrase;
 
 use super::{Target, fuzz};
 use crate::support::trust::{keygen, line, public, run, secret};

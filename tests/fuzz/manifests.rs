@@ -1,9 +1,8 @@
 //! The reader and the editor of YAML.
 
-use countersign::editor::{self, EditError};
-use countersign_plan::manifest::Limits;
 use countersign_plan::manifest::cloudformation_tags::Dialect;
-use countersign_plan::manifest::{emit, read};
+use countersign_plan::manifest::{Limits, emit, read};
+use countersign_target::editor::{self, EditError};
 use serde_json::{Map, Value, json};
 
 use super::{Random, Target, fuzz};

@@ -1,11 +1,12 @@
 //! What is said about a single approval file, by the gate and for the audit.
 
-use countersign::gate::approval::{ApprovalError, authenticate, read_for_audit};
-use countersign::gate::{ApprovalFile, VerifyInputs, verify_offline};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Decision, Statement};
 use countersign_core::trust::envelope::seal;
 use countersign_core::trust::sign::Sign as _;
+use countersign_gate::approval::{ApprovalError, authenticate, read_for_audit};
+use countersign_gate::{VerifyInputs, verify_offline};
+use countersign_project::attestations::ApprovalFile;
 
 use crate::support::apply::now;
 use crate::support::project::{Project, key_of};
@@ -45,7 +46,7 @@ fn a_copy_of_an_approval_is_no_further_approval() {
     let copied = project.attestations().approvals.remove(0);
     project.write_approval_file("copy.intoto.json", &copied.bytes);
     let checks = verify_offline(VerifyInputs {
-        submission: &countersign::gate::Submission::Draft,
+        submission: &countersign_gate::Submission::Draft,
         plan: &std::fs::read(project.plan_file("plan.json")).unwrap(),
         attestations: &project.attestations(),
         trusted: &project.trusted(),

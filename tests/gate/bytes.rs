@@ -1,14 +1,15 @@
 //! Flips, cuts or doubles every byte of each signed or trusted file, and re-encodes it. Each
 //! variant is refused with the right code.
 
-use countersign::gate::approval::{self, ApprovalContext, ApprovalError};
-use countersign::gate::{ApprovalFile, Attestations, Refusal, check_trust_root, verify_planner};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Approval, Statement};
 use countersign_core::trust::root::TrustRoot;
 use countersign_core::trust::sshsig::NAMESPACE;
+use countersign_gate::approval::{self, ApprovalContext, ApprovalError};
+use countersign_gate::{Refusal, check_trust_root, verify_planner};
 use countersign_plan::Plan;
+use countersign_project::attestations::{ApprovalFile, Attestations};
 
 use crate::support::apply::now;
 use crate::support::project::Project;

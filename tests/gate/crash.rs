@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use countersign::ledger::AttemptState;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Outcome;
+use countersign_ledger::AttemptState;
 
 use crate::support::apply::{locked, plan, target};
 use crate::support::crash::{

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use countersign::files::failpoints;
 use countersign_core::document::exit_code::Code;
+use countersign_project::files::failpoints;
 
 use crate::support::crash::{child, folder};
 use crate::support::project::{PLAN, Project};

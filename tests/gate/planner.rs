@@ -3,12 +3,12 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use countersign::custody::key_file::SecretKey;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{PlannerPredicate, Statement};
 use countersign_core::trust::envelope::{Envelope, seal};
 use countersign_core::trust::sign::Sign as _;
+use countersign_project::custody::key_file::SecretKey;
 
 use crate::support::apply::{label, now};
 use crate::support::project::{PLAN, Project, SMALL, key_of};

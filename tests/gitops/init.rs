@@ -1,7 +1,7 @@
 //! `init --gitops` finds the entry points.
 
-use countersign::config::Config;
 use countersign_core::document::exit_code::Code;
+use countersign_project::config::Config;
 
 use super::{URL, copy_fixture, object, stream, write};
 use crate::support::project::Project;

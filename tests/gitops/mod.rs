@@ -13,12 +13,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use countersign::config::{Gitops, HelmOptions};
-use countersign::files::Scratch;
-use countersign::git::Repository;
-use countersign::gitops::{Destinations, Engine, EntryPoint, Setup};
+use countersign_change::gitops::{Destinations, Engine, EntryPoint, Setup};
 use countersign_core::document::effect::Renderer;
 use countersign_plan::manifest::{Limits, read};
+use countersign_project::config::{Gitops, HelmOptions};
+use countersign_project::files::Scratch;
+use countersign_project::git::Repository;
 use serde_json::{Value, json};
 
 use crate::support::git::{git, git_environment};

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use countersign::intake::schema;
+use countersign_change::intake::schema;
 use countersign_plan::manifest::{Limits, read};
 use serde_json::{Value, json};
 

@@ -8,13 +8,13 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use countersign::config::{Config, Limits, Target};
-use countersign::intake::{Defaults, Source, read};
-use countersign::observe::TargetError as _;
-use countersign::targets::directory::preview::observe;
+use countersign_change::intake::{Defaults, Source, read};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Label;
+use countersign_directory::preview::observe;
+use countersign_gate::observe::TargetError as _;
 use countersign_plan::Plan;
+use countersign_project::config::{Config, Limits, Target};
 use similar::TextDiff;
 
 use crate::support::proposal::defaults;

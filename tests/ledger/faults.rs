@@ -3,11 +3,11 @@
 
 use std::time::{Duration, Instant as Monotonic};
 
-use countersign::ledger::store::StoreError;
-use countersign::ledger::{ApplyAttempt, ApprovalUse, Ledger, LedgerBackend, LedgerError};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Outcome;
 use countersign_core::error_chain;
+use countersign_ledger::store::StoreError;
+use countersign_ledger::{ApplyAttempt, ApprovalUse, Ledger, LedgerBackend, LedgerError};
 
 use crate::support::apply::*;
 use crate::support::crash::run_parallel_with;
@@ -388,5 +388,5 @@ impl Case<'_> {
 }
 
 fn is_finished(round: &ApplyAttempt) -> bool {
-    matches!(round.state, countersign::ledger::AttemptState::Finished { .. })
+    matches!(round.state, countersign_ledger::AttemptState::Finished { .. })
 }

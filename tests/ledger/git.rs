@@ -8,10 +8,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use countersign::git::{CommitAuthor, Repository};
-use countersign::ledger::git::{GitLocation, GitStore};
-use countersign::ledger::store::{Change, Name, Put, Store as _, StoreError, Version};
-use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
+use countersign_ledger::git::{GitLocation, GitStore};
+use countersign_ledger::store::{Change, Name, Put, Store as _, StoreError, Version};
+use countersign_ledger::{Ledger, LedgerBackend, LedgerError};
+use countersign_project::git::{CommitAuthor, Repository};
 
 use super::suite::{LEASE, Place};
 use crate::support::apply::*;

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use countersign::git::{GitEnvironment, Repository};
-use countersign::ledger::git::{GitLocation, GitStore};
-use countersign::ledger::store::{BranchUpdate, StoreError};
-use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Outcome;
 use countersign_core::error_chain;
+use countersign_ledger::git::{GitLocation, GitStore};
+use countersign_ledger::store::{BranchUpdate, StoreError};
+use countersign_ledger::{Ledger, LedgerBackend, LedgerError};
+use countersign_project::git::{GitEnvironment, Repository};
 
 use super::faults::{Far, LONG, Patience, every_fault_at_its_steps};
 use super::git::{BRANCH, at};

@@ -5,18 +5,17 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign::git::{CommitAuthor, Repository};
-use countersign::ledger::git::{GitLocation, GitStore};
-use countersign::ledger::kubernetes::NamespaceStore;
-use countersign::ledger::local::LocalStore;
-use countersign::ledger::object_store::BucketStore;
-use countersign::ledger::{Ledger, LedgerBackend};
+use countersign_ledger::git::{GitLocation, GitStore};
+use countersign_ledger::local::LocalStore;
+use countersign_ledger::{Ledger, LedgerBackend};
+use countersign_project::git::{CommitAuthor, Repository};
+use countersign_remote::ledger::kubernetes::NamespaceStore;
+use countersign_remote::ledger::object_store::BucketStore;
 
 use crate::support::apply::*;
-use crate::support::cluster;
 use crate::support::crash::child;
 use crate::support::git::{Server, ensure_clone, git_environment};
-use crate::support::localstack;
+use crate::support::{cluster, localstack};
 
 const KIND: &str = "COUNTERSIGN_TEST_KIND";
 const LEASE_MS: &str = "COUNTERSIGN_TEST_LEASE";

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use countersign::ledger::kubernetes::{Location, NamespaceError, NamespaceStore};
-use countersign::ledger::store::{Change, Name, Put, Store as _, StoreError};
-use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
 use countersign_core::error_chain;
+use countersign_ledger::store::{Change, Name, Put, Store as _, StoreError};
+use countersign_ledger::{Ledger, LedgerBackend, LedgerError};
+use countersign_remote::ledger::kubernetes::{Location, NamespaceError, NamespaceStore};
 use serde_json::{Value, json};
 
 use super::suite::{Place, read, write};

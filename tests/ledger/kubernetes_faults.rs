@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign::ledger::LedgerBackend;
-use countersign::ledger::kubernetes::{Location, NamespaceStore};
+use countersign_ledger::LedgerBackend;
+use countersign_remote::ledger::kubernetes::{Location, NamespaceStore};
 
 use super::faults::{Far, Patience, every_fault_at_its_steps};
 use crate::support::cluster::cluster;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use countersign::ledger::local::LocalStore;
-use countersign::ledger::store::{
+use countersign_core::document::statement::Outcome;
+use countersign_ledger::local::LocalStore;
+use countersign_ledger::store::{
     Change, Liveness, Name, Put, Store, StoreError, StoredRecord, Version,
 };
-use countersign::ledger::{HolderStatus, LedgerBackend, LedgerError};
-use countersign_core::document::statement::Outcome;
+use countersign_ledger::{HolderStatus, LedgerBackend, LedgerError};
 
 use super::suite::{LEASE, Place};
 use crate::support::apply::*;
@@ -90,7 +90,7 @@ fn a_living_holder_keeps_its_lock_for_many_leases() {
     let spent = spend(&ledger, lock, &ids(&[10]), id(100), false).unwrap();
     std::thread::sleep(Duration::from_millis(1600));
     let renewals =
-        |ledger: &countersign::ledger::Ledger| ledger.locks().unwrap()[0].1.lease.unwrap().renewals;
+        |ledger: &countersign_ledger::Ledger| ledger.locks().unwrap()[0].1.lease.unwrap().renewals;
     assert!(renewals(&ledger) >= 4, "{}", renewals(&ledger));
     for resume in [false, true] {
         let other = place.opened().lock(&target("main"), plan("a"), unique_id(), holder(), resume);
@@ -121,7 +121,7 @@ fn waiting_for_a_lease_reports_holder_and_duration() {
     let home = (place.open)().with_wait_callback(Arc::new(move |text: &str| {
         heard.lock().unwrap().push(text.to_owned())
     }));
-    let other = countersign::ledger::Ledger::open(home, &label("shop")).unwrap();
+    let other = countersign_ledger::Ledger::open(home, &label("shop")).unwrap();
     other.lock(&target("main"), plan("a"), unique_id(), holder(), true).unwrap();
     let told = told.lock().unwrap().clone();
     let [told] = told.as_slice() else { panic!("{told:?}") };
@@ -141,7 +141,7 @@ fn a_holder_that_ended_half_way_is_not_waited_for_unless_a_write_may_still_land(
         let home = (place.open)().with_wait_callback(Arc::new(move |text: &str| {
             heard.lock().unwrap().push(text.to_owned())
         }));
-        let other = countersign::ledger::Ledger::open(home, &label("shop")).unwrap();
+        let other = countersign_ledger::Ledger::open(home, &label("shop")).unwrap();
         // The target is half-way all the same: it is for this plan only.
         let stranger = other.lock(&target("main"), plan("b"), unique_id(), holder(), true);
         let life = if waited == 0 { HolderStatus::Gone } else { HolderStatus::Unknown };
@@ -272,10 +272,8 @@ fn a_clock_that_is_wrong_by_a_day_decides_nothing() {
     for (of_holder, of_other) in [(-day, 0), (day, 0), (0, -day), (0, day), (day, -day)] {
         let place = place_with(Duration::from_millis(1500), &Arc::default());
         let ledger = place.created();
-        let at = |seconds| countersign::ledger::Holder {
-            since: now().plus_seconds(seconds),
-            ..holder()
-        };
+        let at =
+            |seconds| countersign_ledger::Holder { since: now().plus_seconds(seconds), ..holder() };
         let lock =
             ledger.lock(&target("main"), plan("a"), unique_id(), at(of_holder), false).unwrap();
         let other = place.opened();

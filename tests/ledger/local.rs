@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use countersign::ledger::local::LocalStore;
-use countersign::ledger::store::{ProcessLocks as _, Store as _, StoreError};
-use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
+use countersign_ledger::local::LocalStore;
+use countersign_ledger::store::{ProcessLocks as _, Store as _, StoreError};
+use countersign_ledger::{Ledger, LedgerBackend, LedgerError};
 
 use super::suite::Place;
 use crate::support::apply::*;

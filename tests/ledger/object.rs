@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use countersign::ledger::object_store::{Bucket, BucketStore, ObjectError};
-use countersign::ledger::store::{BranchUpdate, Change, Name, Put, StoreError};
-use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
 use countersign_core::error_chain;
+use countersign_ledger::store::{BranchUpdate, Change, Name, Put, StoreError};
+use countersign_ledger::{Ledger, LedgerBackend, LedgerError};
+use countersign_remote::ledger::object_store::{Bucket, BucketStore, ObjectError};
 
 use super::suite::{Place, read, write};
 use crate::support::apply::*;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use countersign::ledger::LedgerBackend;
-use countersign::ledger::object_store::{Bucket, BucketStore};
+use countersign_ledger::LedgerBackend;
+use countersign_remote::ledger::object_store::{Bucket, BucketStore};
 
 use super::faults::{Far, LONG, Patience, every_fault_at_its_steps};
 use crate::support::localstack::{address, bucket, credentials};

@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use countersign::files::{open_folder, open_or_create_folder};
-use countersign::ledger::store::Store as _;
-use countersign::ledger::{ApprovalUse, Ledger, LedgerBackend, LedgerError, RollbackGuard};
 use countersign_core::document::statement::Outcome;
+use countersign_ledger::store::Store as _;
+use countersign_ledger::{ApprovalUse, Ledger, LedgerBackend, LedgerError, RollbackGuard};
+use countersign_project::files::{open_folder, open_or_create_folder};
 
 use super::git::store;
 use super::leased;

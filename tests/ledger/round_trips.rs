@@ -3,12 +3,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use countersign::ledger::local::LocalStore;
-use countersign::ledger::store::{
-    Change, Liveness, Name, Store, StoreError, StoredRecord, Version,
-};
-use countersign::ledger::{Ledger, LedgerBackend};
 use countersign_core::document::statement::Outcome;
+use countersign_ledger::local::LocalStore;
+use countersign_ledger::store::{Change, Liveness, Name, Store, StoreError, StoredRecord, Version};
+use countersign_ledger::{Ledger, LedgerBackend};
 
 use crate::support::apply::*;
 
@@ -50,7 +48,7 @@ impl Store for Counted {
     fn write(&self, change: &Change) -> Result<Vec<Version>, StoreError> {
         let step = |step: &Vec<_>| {
             let names: Vec<_> =
-                step.iter().map(|put: &countersign::ledger::store::Put| kind(&put.name)).collect();
+                step.iter().map(|put: &countersign_ledger::store::Put| kind(&put.name)).collect();
             names.join(" + ")
         };
         self.note("write", change.steps.iter().map(step));

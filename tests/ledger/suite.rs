@@ -1,11 +1,11 @@
 //! Ledger behaviour common to all backends. Each test takes a backend and opens stores in it.
 
-use countersign::ledger::store::{Change, Name, Put, StoreError, StoredRecord, Version};
-use countersign::ledger::{
+use countersign_core::document::statement::Outcome;
+use countersign_ledger::store::{Change, Name, Put, StoreError, StoredRecord, Version};
+use countersign_ledger::{
     ApprovalUse, AttemptState, Damage, HolderStatus, JournalLine, Ledger, LedgerBackend,
     LedgerError,
 };
-use countersign_core::document::statement::Outcome;
 
 use crate::support::apply::*;
 

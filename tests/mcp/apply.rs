@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use countersign::files::open_folder;
 use countersign_core::document::exit_code::Code;
+use countersign_project::files::open_folder;
 use serde_json::{Value, json};
 
 use super::Client;
@@ -14,7 +14,7 @@ const APPLY: [&str; 3] = ["--apply", "--trusted", ".."];
 
 /// A plan that alice and bob approved at the time of the servers.
 fn approved() -> Project {
-    let now = countersign::clock::now();
+    let now = countersign_project::clock::now();
     let project = Project::planned().with_clock(move || now);
     project.approve("alice");
     project.approve("bob");

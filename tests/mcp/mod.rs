@@ -139,7 +139,7 @@ fn an_agent_proposes_people_approve_and_it_follows() {
     let state = |client: &mut Client| client.works("plan_status", &json!({"plan": "change"}));
     assert!(state(&mut client).starts_with("plans/change: waiting for approvals"));
     // The server reads the same clock as everybody: these approvals are of now.
-    let now = countersign::clock::now();
+    let now = countersign_project::clock::now();
     let project = project.with_clock(move || now);
     project.approve("alice");
     project.approve("bob");

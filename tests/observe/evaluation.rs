@@ -1,7 +1,7 @@
 //! Evaluates operations on a folder in memory.
 
-use countersign::targets::directory::preview::ObserveError;
 use countersign_core::document::effect::{PreviewState, TargetIdentity};
+use countersign_directory::preview::ObserveError;
 use serde_json::{Value, json};
 
 use super::{configmap, observed, project, said, target};
@@ -156,10 +156,10 @@ fn a_file_that_also_holds_secret_values_is_seen_without_them() {
 fn the_examples_fit_the_shop() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
     let text = "name = \"shop\"\n[environments.prod.targets.manifests]\nkind = \"directory\"\npath = \"shop\"\n";
-    let config = countersign::config::Config::parse(text).unwrap();
+    let config = countersign_project::config::Config::parse(text).unwrap();
     let (prod, manifests) = (super::label("prod"), super::label("manifests"));
     let found = config.target(&prod, &manifests).unwrap();
-    let countersign::config::Target::Directory(target) = found else { panic!() };
+    let countersign_project::config::Target::Directory(target) = found else { panic!() };
     let defaults = crate::support::proposal::defaults("shop");
     for (name, files) in [
         ("scale-web.chat.md", vec!["shop/config.yaml", "shop/web.yaml"]),
@@ -167,12 +167,12 @@ fn the_examples_fit_the_shop() {
         ("flags.json", vec!["shop/config.yaml"]),
     ] {
         let bytes = std::fs::read(root.join("proposals").join(name)).unwrap();
-        let source = countersign::intake::Source { name: name.to_owned(), bytes };
-        let limits = countersign::config::Limits::default();
-        let proposal = countersign::intake::read(&[source], &defaults, &limits).unwrap().proposal;
+        let source = countersign_change::intake::Source { name: name.to_owned(), bytes };
+        let limits = countersign_project::config::Limits::default();
+        let proposal =
+            countersign_change::intake::read(&[source], &defaults, &limits).unwrap().proposal;
         let seen =
-            countersign::targets::directory::preview::observe(proposal, &root, target, &limits)
-                .unwrap();
+            countersign_directory::preview::observe(proposal, &root, target, &limits).unwrap();
         assert_eq!(super::old_texts(&seen).keys().collect::<Vec<_>>(), files, "{name}");
     }
 }

@@ -8,12 +8,11 @@ mod tree;
 
 use std::path::Path;
 
-use countersign::config::{Config, DirectoryTarget, Limits, Target};
-use countersign::targets::directory::preview::{ObserveError, observe};
 use countersign_core::document::content::Content;
 use countersign_core::document::ids::Label;
-use countersign_plan::check::FileTexts;
-use countersign_plan::check::Observed;
+use countersign_directory::preview::{ObserveError, observe};
+use countersign_plan::check::{FileTexts, Observed};
+use countersign_project::config::{Config, DirectoryTarget, Limits, Target};
 
 use crate::support::proposal::parse_proposal;
 

@@ -5,8 +5,8 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use countersign::config::Limits;
-use countersign::targets::directory::preview::Tree;
+use countersign_directory::preview::Tree;
+use countersign_project::config::Limits;
 use proptest::prelude::*;
 
 use super::{configmap, observed, project, said, target};

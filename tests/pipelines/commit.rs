@@ -383,7 +383,7 @@ fn an_apply_that_stopped_half_way_commits_nothing_and_is_ended_from_a_fresh_clon
         if text("web.yaml").contains("replicas: 5") && !config.ends_with("# by hand\n") {
             std::fs::write(shop.join("config.yaml"), config + "# by hand\n").unwrap();
         }
-        countersign::clock::now()
+        countersign_project::clock::now()
     };
     let line = ["apply", "plans/scale-web", "--trusted", ".", "--commit"];
     let (code, told) = world.in_process(&line, clock);

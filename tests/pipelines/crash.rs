@@ -14,7 +14,7 @@ fn child_that_applies() {
     crash::watch_steps();
     let world = World::at(crash::folder());
     let line = ["apply", "plans/scale-web", "--trusted", ".", "--commit"];
-    let (code, told) = world.in_process(&line, countersign::clock::now);
+    let (code, told) = world.in_process(&line, countersign_project::clock::now);
     assert_eq!(code, Code::Ok, "{told}");
 }
 

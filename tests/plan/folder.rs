@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use countersign::config::{DirectoryTarget, Limits};
-use countersign::targets::directory::preview::{Tree, observe};
 use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::ResourceId;
+use countersign_directory::preview::{Tree, observe};
 use countersign_plan::Plan;
+use countersign_project::config::{DirectoryTarget, Limits};
 use serde_json::json;
 
 use crate::support::proposal::parse_proposal;

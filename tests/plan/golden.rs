@@ -3,13 +3,13 @@
 
 use std::path::Path;
 
-use countersign::config::{Config, Limits, Target};
-use countersign::intake::{Defaults, Source, read};
-use countersign::targets::directory::preview::observe;
+use countersign_change::intake::{Defaults, Source, read};
 use countersign_core::document::effect::Class;
 use countersign_core::document::ids::Label;
 use countersign_core::document::plan::RULES;
+use countersign_directory::preview::observe;
 use countersign_plan::Plan;
+use countersign_project::config::{Config, Limits, Target};
 
 const CONFIG: &str = "name = \"shop\"\n[environments.prod.targets.manifests]\nkind = \"directory\"\npath = \"shop\"\n";
 

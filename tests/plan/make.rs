@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use countersign::config::{DirectoryTarget, Limits};
-use countersign::targets::directory::preview::{Tree, observe};
 use countersign_core::document::canonical;
 use countersign_core::document::ids::ResourceId;
 use countersign_core::document::proposal::Proposal;
+use countersign_directory::preview::{Tree, observe};
 use countersign_plan::{OpenError, Plan};
+use countersign_project::config::{DirectoryTarget, Limits};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

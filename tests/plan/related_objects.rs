@@ -69,7 +69,7 @@ fn secret(members: &Value) -> Value {
 
 fn nothing(
     _: &BTreeSet<ResourceList>,
-) -> Result<RelatedObjects, countersign::observe::ObserveError> {
+) -> Result<RelatedObjects, countersign_gate::observe::ObserveError> {
     Ok(RelatedObjects::default())
 }
 
@@ -142,7 +142,7 @@ fn related_objects_are_requested_incrementally() {
                 None => {}
             }
         }
-        Ok::<_, countersign::observe::ObserveError>(found)
+        Ok::<_, countersign_gate::observe::ObserveError>(found)
     };
     let asked =
         || observed(json!({"apply": web("b@sha256:0")}), web("a@sha256:0"), web("b@sha256:0"));

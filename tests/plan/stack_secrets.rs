@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign::secrets::stack::Secrets;
+use countersign_project::secrets::stack::Secrets;
 use serde_json::{Value, json};
 
 use super::stack::harness::Trial;

@@ -4,15 +4,14 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use countersign::config::{DirectoryTarget, Limits};
-use countersign::files::open_folder;
-use countersign::policy::folders::BundleFolder;
-use countersign::policy::folders::load_bundle;
-use countersign::targets::directory::preview::observe;
 use countersign_core::document::proposal::Proposal;
+use countersign_directory::preview::observe;
 use countersign_plan::Plan;
 use countersign_policy::builtin::FILES;
 use countersign_policy::verdict::Verdict;
+use countersign_project::config::{DirectoryTarget, Limits};
+use countersign_project::files::open_folder;
+use countersign_project::policy::folders::{BundleFolder, load_bundle};
 use serde_json::{Value, json};
 
 use super::{evaluate_bytes, folder, limits, program};

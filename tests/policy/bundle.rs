@@ -1,12 +1,11 @@
 //! Which files make a bundle, and what its digest covers.
 
-use countersign::files::open_folder;
-use countersign::policy::evaluate::evaluate_bytes;
-use countersign::policy::folders::load_bundle;
-use countersign::policy::folders::{BundleError, BundleFolder};
 use countersign_core::document::canonical;
 use countersign_core::document::ids::Digest;
+use countersign_gate::policy::evaluate::evaluate_bytes;
 use countersign_policy::bundle::ContentError;
+use countersign_project::files::open_folder;
+use countersign_project::policy::folders::{BundleError, BundleFolder, load_bundle};
 use serde_json::json;
 
 use super::{folder, limits, load, program, small_plan};

@@ -2,15 +2,13 @@
 
 use std::path::Path;
 
-use countersign::files::open_folder;
-use countersign::policy::evaluate::run_tests;
-use countersign::policy::evaluate::{PolicyError, evaluate_bytes};
-use countersign::policy::folders::load_bundle;
-use countersign::policy::folders::{BundleError, BundleFolder};
+use countersign_gate::policy::evaluate::{PolicyError, evaluate_bytes, run_tests};
 use countersign_policy::bundle::Bundle;
 use countersign_policy::input::PolicyInput;
 use countersign_policy::test::Outcome;
 use countersign_policy::verdict::Verdict;
+use countersign_project::files::open_folder;
+use countersign_project::policy::folders::{BundleError, BundleFolder, load_bundle};
 use serde_json::{Value, json};
 
 use super::{folder, limits, program, small_plan};

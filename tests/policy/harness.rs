@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
-use countersign::files::open_folder;
-use countersign::policy::evaluate::{PolicyError, WorkerLimits, evaluate_bytes};
-use countersign::policy::folders::load_bundle;
-use countersign::policy::folders::{BundleError, BundleFolder};
+use countersign_gate::policy::evaluate::{PolicyError, WorkerLimits, evaluate_bytes};
 use countersign_policy::bundle::Bundle;
 use countersign_policy::verdict::Verdict;
+use countersign_project::files::open_folder;
+use countersign_project::policy::folders::{BundleError, BundleFolder, load_bundle};
 use serde_json::{Value, json};
 
 /// The program under test.

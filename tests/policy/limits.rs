@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use countersign::policy::evaluate::{PolicyError, WorkerLimits, evaluate_bytes};
+use countersign_gate::policy::evaluate::{PolicyError, WorkerLimits, evaluate_bytes};
 
 use super::{limits, load, program, small_plan, verdict_of};
 

@@ -10,6 +10,6 @@ mod limits;
 mod monotone;
 mod shipped;
 
-use countersign::policy::evaluate::evaluate_bytes;
+use countersign_gate::policy::evaluate::evaluate_bytes;
 
 use harness::{folder, limits, load, problems_of, program, small_plan, verdict_of};

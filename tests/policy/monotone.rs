@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use countersign::files::open_folder;
-use countersign::policy::folders::BundleFolder;
-use countersign::policy::folders::load_bundle;
 use countersign_core::document::effect::Class;
 use countersign_policy::bundle::Bundle;
+use countersign_project::files::open_folder;
+use countersign_project::policy::folders::{BundleFolder, load_bundle};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

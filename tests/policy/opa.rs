@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use countersign::policy::evaluate::PolicyError;
+use countersign_gate::policy::evaluate::PolicyError;
 use countersign_policy::verdict::Verdict;
 use serde::Deserialize;
 use serde_json::Value;

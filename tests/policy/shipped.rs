@@ -2,13 +2,11 @@
 
 use std::path::Path;
 
-use countersign::files::open_folder;
-use countersign::policy::evaluate::PolicyError;
-use countersign::policy::evaluate::run_tests;
-use countersign::policy::folders::BundleFolder;
-use countersign::policy::folders::load_bundle;
+use countersign_gate::policy::evaluate::{PolicyError, run_tests};
 use countersign_policy::builtin::FILES;
 use countersign_policy::test::{Outcome, TestReport};
+use countersign_project::files::open_folder;
+use countersign_project::policy::folders::{BundleFolder, load_bundle};
 
 use super::{folder, limits, load, program};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use countersign::review::escape::escape_html;
+use countersign_review::escape::escape_html;
 
 use super::{run, scratch, shape};
 use crate::support::programs;

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use countersign::remote::kubernetes::{
+use countersign_core::document::ids::Digest;
+use countersign_remote::kubernetes::{
     ApiError, Cluster, ClusterConfig, ClusterIdentity, ConnectError, NoResponseError,
 };
-use countersign_core::document::ids::Digest;
 use rcgen::{KeyPair, PublicKeyData as _};
 use serde_json::{Value, json};
 

@@ -10,7 +10,7 @@ mod pod;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use countersign::remote::kubernetes::{
+use countersign_remote::kubernetes::{
     ApiError, Cluster, ClusterConfig, Kind, ObjectRef, Proxies, ServedKinds,
 };
 use serde_json::Value;

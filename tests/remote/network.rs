@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use countersign::remote::kubernetes::{
+use countersign_remote::kubernetes::{
     ApiError, ApiResponse, Cluster, ClusterConfig, Mutation, ObjectRequest, StatusReason, Writer,
 };
 use serde_json::json;

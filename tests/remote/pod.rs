@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use countersign::remote::kubernetes::{
+use countersign_remote::kubernetes::{
     Cluster, ClusterConfig, ConnectError, InClusterConfig, Proxies,
 };
 use serde_json::json;

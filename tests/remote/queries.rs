@@ -1,6 +1,6 @@
 //! Queries for the cluster's identity, kinds, lists and permissions.
 
-use countersign::remote::kubernetes::{
+use countersign_remote::kubernetes::{
     Cluster, Mutation, ObjectRequest, Permission, StatusReason, Writer,
 };
 use serde_json::{Value, json};

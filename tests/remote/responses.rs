@@ -1,10 +1,10 @@
 //! How real API server responses are classified.
 
-use countersign::remote::kubernetes::{
+use countersign_core::document::operation::Propagation;
+use countersign_remote::kubernetes::{
     ApiError, ApiResponse, Cluster, Kind, ManagedFields, Mutation, ObjectRequest, StatusError,
     StatusReason, Writer,
 };
-use countersign_core::document::operation::Propagation;
 use serde_json::{Value, json};
 
 use super::{config_map, connect, get, kind, place};

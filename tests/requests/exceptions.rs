@@ -115,7 +115,8 @@ impl Office {
             ("HOME".into(), home.clone().into()),
             ("GIT_CONFIG_NOSYSTEM".into(), "1".into()),
         ];
-        let clock: Clock = Arc::new(move || countersign::clock::now().plus_seconds(hours * 3_600));
+        let clock: Clock =
+            Arc::new(move || countersign_project::clock::now().plus_seconds(hours * 3_600));
         let state = home.join(".local/state/countersign");
         CommandEnv { directory: self.path(""), home, state, environment }.run(&clock, arguments)
     }

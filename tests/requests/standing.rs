@@ -212,7 +212,7 @@ fn a_cluster_gets_each_covered_merge_once() {
     project.approve().exits(0);
     project.apply().exits(0);
     write(first);
-    let until = countersign::clock::now().plus_seconds(86_400).to_string();
+    let until = countersign_project::clock::now().plus_seconds(86_400).to_string();
     let terms = [
         "--env",
         "prod",

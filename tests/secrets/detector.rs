@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use countersign::custody::masked::Masker;
-use countersign::secrets::{Genre, text};
+use countersign_project::custody::masked::Masker;
+use countersign_project::secrets::{Genre, text};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

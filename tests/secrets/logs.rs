@@ -1,6 +1,6 @@
 //! Log lines, as models and log files get them.
 
-use countersign::custody::masked::Masker;
+use countersign_project::custody::masked::Masker;
 
 fn text(given: &str) -> String {
     Masker::with_secrets([]).mask_text(given).to_string()

@@ -4,13 +4,12 @@
 use std::process::Child;
 use std::time::Duration;
 
-use countersign::config::{Config, Target};
-use countersign::custody::vault::Vault;
-use countersign::observe::PlanError;
-use countersign::targets::cloudformation::preview::AwsConnector;
-use countersign::targets::cloudformation::preview::StackTarget;
+use countersign_cloudformation::preview::{AwsConnector, StackTarget};
 use countersign_core::error_chain;
+use countersign_gate::observe::PlanError;
 use countersign_plan::Plan;
+use countersign_project::config::{Config, Target};
+use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use super::project::Project;
@@ -142,9 +141,9 @@ fn next(project: &Project, stack: &str, template: &Value) -> Result<Plan, PlanEr
         Vault::empty(),
         Default::default(),
     );
-    let reach = reach.with_cleanup_age(Duration::ZERO).with_time(countersign::clock::now());
+    let reach = reach.with_cleanup_age(Duration::ZERO).with_time(countersign_project::clock::now());
     let target = StackTarget { target, connector: reach };
-    countersign::observe::plan(super::scripted::proposal(stack, template, json!({})), &target)
+    countersign_gate::observe::plan(super::scripted::proposal(stack, template, json!({})), &target)
 }
 
 #[test]

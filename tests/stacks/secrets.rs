@@ -1,6 +1,6 @@
 //! The value of a secret parameter goes to CloudFormation and nowhere else.
 
-use countersign::custody::vault::HIDDEN;
+use countersign_project::custody::vault::HIDDEN;
 use serde_json::{Value, json};
 
 use super::project::{CANARY, Project, TEMPLATE, guarded};

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use countersign::files::failpoints;
+use countersign_project::files::failpoints;
 
 const FOLDER: &str = "COUNTERSIGN_TEST_FOLDER";
 const DIES_AT: &str = "COUNTERSIGN_TEST_DIES_AT";

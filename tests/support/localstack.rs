@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use countersign::ledger::object_store::Bucket;
+use countersign_remote::ledger::object_store::Bucket;
 
 /// Holds the address of a running server: the parent process's, or one started manually.
 const ADDRESS: &str = "COUNTERSIGN_TEST_LOCALSTACK";

@@ -10,17 +10,18 @@ use std::sync::{Arc, OnceLock};
 
 use countersign::cli;
 use countersign::cli::process::ProcessContext;
-use countersign::custody::key_file::SecretKey;
-use countersign::custody::passphrase;
-use countersign::files::open_folder;
-use countersign::gate::{Attestations, Trusted};
-use countersign::ledger::local::LocalStore;
-use countersign::ledger::{Ledger, LedgerBackend};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Approval, Decision, Statement};
 use countersign_core::instant::Instant;
 use countersign_core::trust::envelope::seal;
+use countersign_ledger::local::LocalStore;
+use countersign_ledger::{Ledger, LedgerBackend};
+use countersign_project::attestations::Attestations;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::custody::passphrase;
+use countersign_project::files::open_folder;
+use countersign_project::trusted::Trusted;
 
 use super::apply::{label, now, unique_id};
 use super::trust::secret;

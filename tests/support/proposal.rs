@@ -1,6 +1,6 @@
 //! Parses proposals for tests.
 
-use countersign_assist::intake::{Defaults, Source, read};
+use countersign_change::intake::{Defaults, Source, read};
 use countersign_core::document::proposal::Proposal;
 use countersign_project::config::Limits;
 

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use aws_sdk_cloudformation::config::{Credentials, SharedCredentialsProvider};
-use countersign::targets::cloudformation::client::AwsConfig;
+use countersign_cloudformation::client::AwsConfig;
 use serde_json::Value;
 
 use super::localstack;

@@ -8,24 +8,25 @@ use std::cell::Cell;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use countersign_change::intake;
+use countersign_commands::workflow::evidence::{CollectedEvidence, EvidenceRequest, evidence};
+use countersign_commands::workflow::plan::{AgentRequest, PlanOutcome, PlanRequest};
+use countersign_commands::workflow::{Event, Session, external_access, masker};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::proposal::Intent;
+use countersign_project::config::{EvidenceKind, ModelEntry};
+use countersign_project::custody::masked::Masked;
+use countersign_project::files::{self, Mode};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Detail;
+use countersign_target::evidence::{Evidence, estimate_tokens, has_placeholder};
 
 use self::conversation::{Conversation, system_prompt};
-use crate::config::{EvidenceKind, ModelEntry};
-use crate::custody::masked::Masked;
-use crate::evidence::{Evidence, estimate_tokens, has_placeholder};
-use crate::files::{self, Mode};
-use crate::gate::Trusted;
-use crate::intake;
+use crate::intake::{extract_prose, requested_evidence_ids, writes_placeholder};
 use crate::model::{Client, ModelError};
 use crate::plan;
-use crate::review;
-use crate::review::Detail;
-use crate::workflow::evidence::{CollectedEvidence, EvidenceRequest, evidence};
-use crate::workflow::plan::{AgentRequest, PlanOutcome, PlanRequest};
-use crate::workflow::{Event, Session, WorkflowError, external_access, masker};
 
 /// The maximum number of requests per question.
 const MAX_REQUESTS: usize = 4;
@@ -167,7 +168,7 @@ impl ModelExchange<'_> {
                 intake::strip_reasoning(&answer.text).ok().filter(|text| !text.trim().is_empty());
             let text = text.ok_or_else(|| model_error(&ModelError::Empty))?;
             let masked = self.found.masker.mask_text(&text);
-            if let Some(ids) = intake::requested_evidence_ids(&text) {
+            if let Some(ids) = requested_evidence_ids(&text) {
                 if number == MAX_REQUESTS {
                     return Err(WorkflowError::new(Code::Error, "the model keeps asking for evidence")
                         .hint("ask about fewer objects with `--about`, or give the model a larger `context-tokens`"));
@@ -184,7 +185,7 @@ impl ModelExchange<'_> {
                 conversation.add_evidence(masked, &more);
                 continue;
             }
-            let words = intake::extract_prose(&text).filter(|_| self.args.plans);
+            let words = extract_prose(&text).filter(|_| self.args.plans);
             let Some(words) = words else {
                 // The answer is an explanation, possibly of why nothing is proposed.
                 self.done.explanation = text.trim_start().to_owned();
@@ -209,8 +210,10 @@ impl ModelExchange<'_> {
             corrections += 1;
             session.note("The proposal cannot be planned; asking the model to correct it.");
             // The error may quote values from the target that the user has not agreed to send.
-            let problems =
-                masker::redact_quoted(&review::error_text(&error, None), &conversation.text());
+            let problems = masker::redact_quoted(
+                &countersign_review::error_text(&error, None),
+                &conversation.text(),
+            );
             conversation.request_correction(masked, &self.found.masker.mask_text(&problems));
         }
     }
@@ -222,7 +225,7 @@ impl ModelExchange<'_> {
         request: Digest,
         session: &mut Session<'_>,
     ) -> Result<PlanOutcome, WorkflowError> {
-        if intake::writes_placeholder(answer, has_placeholder) {
+        if writes_placeholder(answer, has_placeholder) {
             let message = "the proposal has a placeholder from the evidence in place of a value";
             return Err(WorkflowError::new(Code::Error, message));
         }
@@ -233,7 +236,9 @@ impl ModelExchange<'_> {
             _ => Digest::of(all.as_bytes()),
         };
         let args = PlanRequest {
-            source: crate::workflow::PlanSource::files_or_edits(vec![PathBuf::from("-")]),
+            source: countersign_commands::workflow::PlanSource::files_or_edits(vec![
+                PathBuf::from("-"),
+            ]),
             name: self.args.name.clone(),
             // With several targets, the proposal's objects determine the target.
             env: Some(self.found.environment.clone()),

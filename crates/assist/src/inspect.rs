@@ -2,25 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use countersign_commands::workflow::Session;
+use countersign_commands::workflow::plan::modules::NamedTarget;
+use countersign_commands::workflow::project_files::{ProjectFiles, ignored_paths};
+use countersign_commands::workflow::source_files::masked_source;
+use countersign_commands::workflow::target_reader::{TargetReader, display, has_objects, select};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::json::{list, text};
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::{Limits, object, read};
 use countersign_plan::objects::facts::topology::Topology;
+use countersign_project::config::{Config, Target};
+use countersign_project::custody::masked::Masker;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_target::evidence::findings::for_topology;
+use countersign_target::evidence::{FoundObject, Inventory, ObjectQuery, Question, Source};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
-
-use crate::config::{Config, Target};
-use crate::custody::masked::Masker;
-use crate::evidence::findings::for_topology;
-use crate::evidence::{FoundObject, Inventory, ObjectQuery, Question, Source};
-use crate::workflow::plan::modules::NamedTarget;
-use crate::workflow::project_files::{ProjectFiles, ignored_paths};
-use crate::workflow::source_files::masked_source;
-use crate::workflow::target_reader::{TargetReader, display, has_objects, select};
-use crate::workflow::{Session, WorkflowError};
 
 /// How many objects the search for dependents visits.
 const MAX_DEPENDENTS: usize = 200;

@@ -22,12 +22,4 @@ pub mod mcp;
 
 #[cfg(feature = "model")]
 pub use ask::{AskOutcome, AskRequest, ask};
-use countersign_change::{modules, schema};
-use countersign_commands::workflow;
-use countersign_gate as gate;
-use countersign_project::{config, custody, files, git, secrets};
-#[cfg(feature = "cloudformation")]
-use countersign_remote as remote;
-use countersign_review as review;
-use countersign_target::{editor, evidence};
 pub use plan::plan;

@@ -1,8 +1,10 @@
 //! Decides what the input of `plan` is, and has it planned.
 
+use countersign_commands::workflow::plan::{self, PlanningContext, input};
+use countersign_commands::workflow::{PlanOutcome, PlanRequest, Session};
+use countersign_project::workflow_error::WorkflowError;
+
 use crate::answer;
-use crate::workflow::plan::{self, PlanningContext, input};
-use crate::workflow::{PlanOutcome, PlanRequest, Session, WorkflowError};
 
 /// Creates and writes plans without changing any target.
 ///

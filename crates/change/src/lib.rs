@@ -12,5 +12,3 @@ pub mod gitops;
 pub mod render;
 pub mod intake;
 pub mod request;
-
-use countersign_project::{clock, config, files, git, secrets, subprocess};

@@ -8,8 +8,4 @@ pub mod policy;
 mod gate;
 pub mod apply;
 
-use countersign_change::modules;
-use countersign_ledger as ledger;
-use countersign_ledger::applied;
-use countersign_project::{config, custody, files, git, secrets, subprocess};
 pub use gate::*;

@@ -5,5 +5,4 @@
 pub mod applied;
 mod ledger;
 
-use countersign_project::{clock, config, custody, files};
 pub use ledger::*;

@@ -9,9 +9,8 @@ use countersign_core::document::root_module::MODULE_GROUP;
 use countersign_plan::diff::{self, Aspect, Difference, Segment};
 use countersign_plan::manifest::emit;
 use countersign_plan::mask::{self, is_masked};
+use countersign_project::secrets::text::abbreviate_masks;
 use serde_json::Value;
-
-use crate::secrets::text::abbreviate_masks;
 
 /// Stands for a value that the target decides during the apply.
 const UNKNOWN: &str = "(known after apply)";

@@ -40,8 +40,6 @@ pub mod untrusted;
 pub mod view_model;
 mod wrap;
 
-use countersign_project::{custody, secrets};
-
 pub use approvals::{ApprovalsView, IgnoredApproval};
 pub use json::json;
 pub use log::receipts;

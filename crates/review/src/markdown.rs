@@ -1,6 +1,8 @@
 //! Prints reviews as one Markdown document, for a pull request comment. Untrusted text goes in code
 //! spans or fenced blocks, where it is not interpreted.
 
+use countersign_project::custody::masked::{Masked, Masker};
+
 use super::blocks::{Block, Heading, Review};
 use super::escape::{code_span, longest_run};
 use super::excerpt::Excerpt;
@@ -11,7 +13,6 @@ use super::span::{self, Span, list_objects};
 use super::text_diff::{DiffLine, FileDiff};
 use super::view_model::{Page, PageContent, StatusSummary};
 use super::{Detail, Prerendered, Style, labels};
-use crate::custody::masked::{Masked, Masker};
 
 /// Budget for a folded document. GitHub allows 65,536 characters, and the poster may add some.
 const MAX_COMMENT_BYTES: usize = 60_000;

@@ -9,6 +9,8 @@ use countersign_core::document::effect::{Change, Effect, FileChange};
 use countersign_core::document::ids::Pointer;
 use countersign_plan::manifest::span::{Node, NodeKind};
 use countersign_plan::manifest::{Limits, parallel, read};
+use countersign_project::custody::masked::{Masked, Masker};
+use countersign_project::secrets::{Field, values};
 use serde_json::Value;
 
 use super::field_change::{FieldView, changed_fields};
@@ -16,8 +18,6 @@ use super::span::{Line, Span};
 use super::untrusted::Untrusted;
 use super::view_model::{FindingView, PageContent, Quote};
 use super::{Page, Prerendered, Style, terminal_pages};
-use crate::custody::masked::{Masked, Masker};
-use crate::secrets::{Field, values};
 
 /// Renders a page as text, without its secrets.
 pub fn masked_text(page: &Page<'_>, style: Style, masker: &Masker) -> Masked {

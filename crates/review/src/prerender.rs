@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use countersign_core::document::plan::PlanDocument;
 use countersign_plan::manifest::parallel;
+use countersign_project::custody::masked::Masker;
 
 use super::Detail;
 use super::field_change::{self, FieldView};
@@ -12,7 +13,6 @@ use super::lost_comments::{self, LostComments};
 use super::masking::PageMasker;
 use super::plan_texts::PlanTexts;
 use super::text_diff::DiffSet;
-use crate::custody::masked::Masker;
 
 /// The precomputed field changes, lost comments and diffs of a plan.
 #[derive(Clone, Debug)]

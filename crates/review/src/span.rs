@@ -24,7 +24,7 @@ pub enum Span {
 }
 
 /// A logical line, which a renderer may wrap.
-pub type Line = Vec<Span>;
+pub(crate) type Line = Vec<Span>;
 
 impl Span {
     /// Countersign's own text.

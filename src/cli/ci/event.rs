@@ -3,13 +3,13 @@
 
 use std::path::PathBuf;
 
+use countersign_change::request::Trigger;
 use countersign_core::document::exit_code::Code;
+use countersign_project::files;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
 use crate::cli::session::Session;
-use crate::files;
-use crate::request::Trigger;
-use crate::workflow::WorkflowError;
 
 /// The size limit for an event file.
 const MAX_EVENT_BYTES: u64 = 32 << 20;

@@ -4,24 +4,27 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use countersign_commands::workflow::ledger::selection::LedgerSelection;
+use countersign_commands::workflow::request_check::{
+    PullRequestCheck, check, examine_signed_again,
+};
+use countersign_commands::workflow::{
+    ApplyRequest, PlanOrigin, authors, checkout, rule_history, unapplied,
+};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::plan::PlanDocument;
+use countersign_directory::preview::drifted_files;
+use countersign_gate::OfflineChecks;
+use countersign_gate::request::{ExaminedPlan, PathState, RequestCheck, Stage};
+use countersign_project::config::Config;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
 
 use super::ordered::ApplyQueue;
 use super::{CiContext, MergedArgs};
 use crate::cli::apply;
 use crate::cli::session::Session;
-use crate::config::Config;
-use crate::gate::OfflineChecks;
-use crate::gate::request::{ExaminedPlan, PathState, RequestCheck, Stage};
-use crate::review::shell_quote;
-use crate::targets::directory::preview::drifted_files;
-use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::request_check::{PullRequestCheck, check, examine_signed_again};
-use crate::workflow::{
-    ApplyRequest, PlanOrigin, WorkflowError, authors, checkout, rule_history, unapplied,
-};
 
 /// How long an apply waits for the lock, and the delay between attempts.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10 * 60);

@@ -12,19 +12,23 @@ mod setup;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use countersign_change::request::{RequestError, WorkTree, is_plan_record, rules_only_merge};
+use countersign_commands::workflow::ledger::selection::LedgerSelection;
+use countersign_commands::workflow::{checkout, validity};
 use countersign_core::document::exit_code::Code;
 use countersign_core::trust::root::TrustRoot;
+use countersign_gate::Author;
+use countersign_gate::request::{
+    CheckInputs, NamedBase, Stage, choose_base, ensure_repair_keeps_trust,
+};
+use countersign_project::files::Scratch;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 
 use self::event::CiEvent;
 use super::session::Session;
-use crate::files::Scratch;
-use crate::gate::request::{CheckInputs, NamedBase, Stage, choose_base, ensure_repair_keeps_trust};
-use crate::gate::{Author, Trusted};
-use crate::git::ObjectId;
-use crate::request::{RequestError, WorkTree, is_plan_record, rules_only_merge};
-use crate::review::Untrusted;
-use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::{WorkflowError, checkout, validity};
 
 /// How long git may take for one step.
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);

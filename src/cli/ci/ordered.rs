@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use countersign_commands::workflow::order::{ApplyOrder, target_name};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::root_module::OUTPUT;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
 
 use crate::cli::output;
 use crate::cli::session::Session;
-use crate::gate::Trusted;
-use crate::review::shell_quote;
-use crate::workflow::WorkflowError;
-use crate::workflow::order::{ApplyOrder, target_name};
 
 /// A plan that passed the check.
 pub(super) struct ReadyPlan {

@@ -2,20 +2,21 @@
 
 use std::path::Path;
 
+use countersign_commands::workflow::request_check::PullRequestCheck;
+use countersign_commands::workflow::view::PageData;
+use countersign_commands::workflow::{Context, masker};
 use countersign_core::document::exit_code::Code;
+use countersign_gate::request::{Mergeable, UncoveredFile};
+use countersign_project::custody::masked::{Masked, Masker};
+use countersign_project::files::{self, Mode};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::escape::code_span;
+use countersign_review::sanitize::{TextKind, sanitize, sanitize_prose};
+use countersign_review::{ApprovalsView, Detail, Page};
 
 use super::event::CiEvent;
 use crate::cli::request::{notices, unplanned_message};
 use crate::cli::session::Session;
-use crate::custody::masked::{Masked, Masker};
-use crate::files::{self, Mode};
-use crate::gate::request::{Mergeable, UncoveredFile};
-use crate::review::escape::code_span;
-use crate::review::sanitize::{TextKind, sanitize, sanitize_prose};
-use crate::review::{self, ApprovalsView, Detail, Page};
-use crate::workflow::request_check::PullRequestCheck;
-use crate::workflow::view::PageData;
-use crate::workflow::{Context, WorkflowError, masker};
 
 /// Lets the step that posts the comment find the previous one.
 const MARK: &str = "<!-- countersign -->";
@@ -109,7 +110,8 @@ fn render_comment(
     if let Some(branch) = event.branch.as_ref().filter(|_| !event.is_fork)
         && checked.found.plans.iter().any(|one| checked.errors_of(one).first().is_some_and(waits))
     {
-        let command = format!("countersign approve --request {}", review::shell_quote(branch));
+        let command =
+            format!("countersign approve --request {}", countersign_review::shell_quote(branch));
         text.push_str(&format!("To read and approve it: {}\n\n", code_span(&command)));
     }
     text.extend(event.warnings.iter().map(|warning| format!("> {warning}\n\n")));
@@ -142,7 +144,7 @@ fn render_comment(
         .collect();
     Masked::concat([
         &masker.mask_rendered(&text),
-        &review::markdown(&pages, Detail::Folded, masker),
+        &countersign_review::markdown(&pages, Detail::Folded, masker),
     ])
 }
 

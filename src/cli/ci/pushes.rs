@@ -1,13 +1,16 @@
 //! Keeps the record of who pushed a request's edits, and says where it leaves approvals uncounted.
 
-use super::CiContext;
-use crate::cli::session::Session;
-use crate::gate::{Author, Trusted};
-use crate::request::{
+use countersign_change::request::{
     PushRecord, RequestEvent, RequestId, fetch_record, is_unknown_person, record_push,
 };
-use crate::review::Untrusted;
-use crate::workflow::{WorkflowError, authors, keys};
+use countersign_commands::workflow::{authors, keys};
+use countersign_gate::Author;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
+
+use super::CiContext;
+use crate::cli::session::Session;
 
 /// Adds this job's event to the record of its request. A job that cannot sign only fetches what
 /// others have recorded. `is_author_given` says that an option names the request's author.

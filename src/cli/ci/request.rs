@@ -1,18 +1,18 @@
 //! `ci request`: plans a pull request's edits and checks the result of merging it.
 
+use countersign_change::request::{Destination, Identity, RequestError, TargetName, publish};
+use countersign_commands::workflow::request_check::{PullRequestCheck, check};
+use countersign_commands::workflow::{keys, plan};
 use countersign_core::document::exit_code::Code;
+use countersign_gate::request::{CheckInputs, ExaminedPlan, Stage};
+use countersign_project::git::RefName;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 
 use super::event::CiEvent;
 use super::{CiContext, RequestArgs, output, pushes};
 use crate::cli::request::report_check;
 use crate::cli::session::Session;
-use crate::gate::request::{CheckInputs, ExaminedPlan, Stage};
-use crate::git::RefName;
-use crate::request::{Destination, Identity, RequestError, TargetName, publish};
-use crate::review;
-use crate::review::Untrusted;
-use crate::workflow::request_check::{PullRequestCheck, check};
-use crate::workflow::{WorkflowError, keys, plan};
 
 pub(super) fn run(
     args: &RequestArgs,
@@ -33,8 +33,9 @@ pub(super) fn run(
         return Err(fault);
     }
     let message = "This check would block the merge if it were required.";
-    let masked = fault.clone().masked(&crate::workflow::masker::for_context(session));
-    session.print(&format!("{message}\n{}", review::error_entry(&masked)));
+    let masked =
+        fault.clone().masked(&countersign_commands::workflow::masker::for_context(session));
+    session.print(&format!("{message}\n{}", countersign_review::error_entry(&masked)));
     Ok(Code::Ok)
 }
 

@@ -10,20 +10,21 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser as _};
+use countersign_change::request::{RemoteBranches, RequestError, WorkTree, config_at};
+use countersign_commands::workflow::ledger::open::git_environment;
+use countersign_commands::workflow::{checkout, state_error};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
+use countersign_project::custody::masking;
+use countersign_project::files::{self, Mode};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 
 use super::GIT_TIMEOUT;
 use crate::cli::init::{self, InitArgs};
 use crate::cli::session::Session;
-use crate::custody::masking;
-use crate::files::{self, Mode};
-use crate::gate::Trusted;
 use crate::pipeline::{self, Forge, Needs, Pipeline, Secrets, read_text as read};
-use crate::request::{RemoteBranches, RequestError, WorkTree, config_at};
-use crate::review::Untrusted;
-use crate::workflow::ledger::open::git_environment;
-use crate::workflow::{WorkflowError, checkout, state_error};
 
 /// Write the workflows for this project, create the pipeline's keys and a shared ledger, and print
 /// the commands that set the secrets and protect the branches
@@ -156,7 +157,7 @@ struct Remote {
     /// The protected branch.
     branch: String,
     /// `None` if that is not pushed yet.
-    tip: Option<crate::git::ObjectId>,
+    tip: Option<countersign_project::git::ObjectId>,
     /// Its web address; empty if it has none.
     url: String,
 }

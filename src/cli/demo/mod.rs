@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 use std::time::Instant as Monotonic;
 
 use clap::Args;
+use countersign_commands::workflow::keys::random_hex;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_plan::diff;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::custody::random;
+use countersign_project::files::{self, Folder, Mode};
+use countersign_project::workflow_error::WorkflowError;
 
 use super::session::Session;
-use crate::custody::key_file::SecretKey;
-use crate::custody::random;
-use crate::files::{self, Folder, Mode};
-use crate::workflow::WorkflowError;
-use crate::workflow::keys::random_hex;
 use runner::{DemoRunner, Expectation};
 
 /// Run an end-to-end demo on a sample project: five refusals, one apply

@@ -5,10 +5,10 @@ use std::process::{Command, Output, Stdio};
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize;
 
 use crate::cli::session::Session;
-use crate::review::sanitize;
-use crate::workflow::WorkflowError;
 
 /// The expected result of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -168,8 +168,9 @@ impl<'a, 's, 'w> DemoRunner<'a, 's, 'w> {
         start: &str,
         key: &str,
     ) -> Result<(), WorkflowError> {
-        let names = crate::files::list_entry_names(&self.root.join("shop").join(folder))
-            .map_err(WorkflowError::general)?;
+        let names =
+            countersign_project::files::list_entry_names(&self.root.join("shop").join(folder))
+                .map_err(WorkflowError::general)?;
         let Some(name) = names.iter().find(|name| name.starts_with(start)) else {
             self.failures.push(format!("no prepared statement of {start} in {folder}"));
             return Ok(());

@@ -3,12 +3,12 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
+use countersign_commands::workflow::Session;
+use countersign_project::subprocess::{self, Limits};
 use serde_json::Value;
 
 use super::Findings;
 use crate::pipeline::{Forge, Job, Needs};
-use crate::subprocess::{self, Limits};
-use crate::workflow::Session;
 
 const TOKEN: &str = "COUNTERSIGN_FORGE_TOKEN";
 

@@ -10,11 +10,11 @@ mod targets;
 
 use clap::Args;
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::{TextKind, sanitize, sanitize_prose};
 use serde::Serialize;
 
 use super::session::Session;
-use crate::review::sanitize::{TextKind, sanitize, sanitize_prose};
-use crate::workflow::WorkflowError;
 
 /// Check the set-up of the project, its pipeline and its forge, and name each fix
 ///

@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use countersign_change::request::{COMMIT_ADDRESS, RemoteBranches, WorkTree, is_git_or_ci_config};
+use countersign_commands::workflow::{Session, checkout};
 use countersign_core::trust::principal::{APPLIER, PLANNER};
+use countersign_gate::is_shared_planner;
+use countersign_project::git::RefName;
+use countersign_project::trusted::Trusted;
 
 use super::api::{Api, Expected};
 use super::{Findings, State, gitea, github, gitlab};
-use crate::gate::{Trusted, is_shared_planner};
-use crate::git::RefName;
 use crate::pipeline::{
     self, APPLIER_NAME, Forge, GITLAB_FILE, Needs, PROGRAM_REFS, RENOVATE_SETTING, pinned,
     read_text,
 };
-use crate::request::{COMMIT_ADDRESS, RemoteBranches, WorkTree, is_git_or_ci_config};
-use crate::workflow::{Session, checkout};
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -169,7 +170,7 @@ fn workflow_texts(tree: &WorkTree, folder: &str) -> String {
     let folders = ["", "workflows", "countersign", "countersign/applier"]
         .map(|inner| tree.top().join(folder).join(inner));
     let files = folders.iter().flat_map(|folder| {
-        crate::files::list_entry_names(folder)
+        countersign_project::files::list_entry_names(folder)
             .unwrap_or_default()
             .into_iter()
             .map(move |name| folder.join(name))

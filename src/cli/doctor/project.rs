@@ -1,13 +1,13 @@
 //! Checks the trusted side, this user's key and the ledgers.
 
+use countersign_commands::workflow::ledger::selection::LedgerSelection;
+use countersign_commands::workflow::{Session, keys, validity};
 use countersign_core::document::effect::Class;
+use countersign_gate::policy::check::check_policies;
+use countersign_project::config::Ledger;
+use countersign_project::trusted::Trusted;
 
 use super::Findings;
-use crate::config::Ledger;
-use crate::gate::Trusted;
-use crate::policy::check::check_policies;
-use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::{Session, keys, validity};
 
 /// From Friday evening to Monday morning.
 const WEEKEND_HOURS: u32 = 64;

@@ -1,16 +1,16 @@
 //! Checks that the configuration fits the files: what is built is planned as built, and nothing is
 //! deployed unsigned.
 
+use countersign_commands::workflow::Session;
 use countersign_core::document::ids::Label;
 use countersign_plan::manifest::kustomization::is_within;
+use countersign_project::config::{Config, Target, TargetPath};
 
 use super::{Findings, State};
 use crate::cli::init::{list_files, missing_renderers, propose_not_deployed};
-use crate::config::{Config, Target, TargetPath};
 use crate::targets::directory::init::builds::{Build, find_builds};
 use crate::targets::directory::init::name_targets;
 use crate::targets::init::repository::RepositoryFiles;
-use crate::workflow::Session;
 
 /// A target whose manifests are planned as they are written.
 struct PlainTarget<'c> {

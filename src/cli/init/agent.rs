@@ -5,15 +5,13 @@ use std::path::Path;
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::config::Config;
+use countersign_project::files::{self, Folder, Mode};
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::json;
 
 use super::super::session::Session;
-use crate::config::Config;
-use crate::files::{self, Folder, Mode};
-use crate::review;
-use crate::targets;
-use crate::targets::AgentPermissions;
-use crate::workflow::WorkflowError;
+use crate::targets::{self, AgentPermissions};
 
 const FOLDER: &str = AgentPermissions::FOLDER;
 
@@ -81,5 +79,10 @@ fn create_file(root: &Folder, rights: &AgentPermissions) -> Result<(), WorkflowE
 }
 
 fn grant_command(permissions: &AgentPermissions) -> String {
-    permissions.grant.iter().map(|word| review::shell_quote(word)).collect::<Vec<_>>().join(" ")
+    permissions
+        .grant
+        .iter()
+        .map(|word| countersign_review::shell_quote(word))
+        .collect::<Vec<_>>()
+        .join(" ")
 }

@@ -1,7 +1,7 @@
 //! Adds .gitattributes rules that keep plans, trust.json and policies identical in every checkout.
 
-use crate::files::{Folder, Mode};
-use crate::workflow::WorkflowError;
+use countersign_project::files::{Folder, Mode};
+use countersign_project::workflow_error::WorkflowError;
 
 const FILE: &str = ".gitattributes";
 /// The size limit for .gitattributes, which is the same as Git's.

@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
+use countersign_commands::workflow::keys;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::key::PublicKey;
+use countersign_project::custody::signer::Candidate;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::InitArgs;
 use crate::cli::session::Session;
-use crate::custody::signer::Candidate;
 use crate::targets::init::label;
-use crate::workflow::WorkflowError;
-use crate::workflow::keys;
 
 pub(super) fn project_name(args: &InitArgs, path: &Path) -> Result<Label, WorkflowError> {
     let of_folder = || {

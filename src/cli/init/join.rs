@@ -3,20 +3,20 @@
 
 use std::path::Path;
 
+use countersign_commands::workflow::ledger::open;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::principal::{APPLIER, PLANNER};
 use countersign_core::trust::root::TrustRoot;
+use countersign_project::config::{self, Config};
+use countersign_project::trusted::read_settings;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Value, json};
 
 use super::newcomer::{self, Newcomer};
 use super::{InitArgs, scaffold};
 use crate::cli::session::Session;
-use crate::config::{self, Config};
-use crate::gate;
-use crate::workflow::WorkflowError;
-use crate::workflow::ledger::open;
 
 /// A key of this machine and its status in trust.json.
 struct MachineKey {
@@ -41,7 +41,7 @@ pub(super) fn join(
     args: &InitArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let (config, root) = gate::read_settings(path)?;
+    let (config, root) = read_settings(path)?;
     if let Some(name) = args.name.as_ref().filter(|name| **name != config.name) {
         let message = format!("{} holds project {}, not {name}", path.display(), config.name);
         return Err(WorkflowError::new(Code::Error, message)

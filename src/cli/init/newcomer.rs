@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use countersign_commands::workflow::keys;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::principal::APPROVER;
 use countersign_core::trust::root::TrustRoot;
+use countersign_project::custody::signer::{Candidate, KeySpec};
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{InitArgs, detect};
 use crate::cli::session::Session;
-use crate::custody::signer::{Candidate, KeySpec};
-use crate::workflow::{WorkflowError, keys};
 
 /// A person, and the key that they sign with.
 pub(super) struct Newcomer {

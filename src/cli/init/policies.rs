@@ -1,15 +1,13 @@
 //! The folder of policies: `policies`, unless another tool has a folder of that name.
 
 use countersign_core::document::exit_code::Code;
+use countersign_gate::policy::evaluate::{PolicyError, WorkerLimits, run_tests};
 use countersign_policy::bundle::FileRole;
+use countersign_project::files::{Folder, Mode};
+use countersign_project::policy::folders::{BundleFolder, load_bundle};
+use countersign_project::workflow_error::WorkflowError;
 
 use crate::cli::session::Session;
-use crate::files::{Folder, Mode};
-use crate::policy::evaluate::run_tests;
-use crate::policy::evaluate::{PolicyError, WorkerLimits};
-use crate::policy::folders::BundleFolder;
-use crate::policy::folders::load_bundle;
-use crate::workflow::WorkflowError;
 
 /// An example of a policy, for the user to change.
 const EXAMPLE: &str = include_str!("replicas.rego");

@@ -1,17 +1,17 @@
 //! Creates machine keys in the state folder and the project's files. Never overwrites anything.
 
+use countersign_commands::workflow::state_error;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::TrustRoot;
 use countersign_core::trust::sign::Sign as _;
-
-use crate::custody::key_file::SecretKey;
-use crate::custody::masking::{MaskingError, MaskingKey};
-use crate::custody::random;
-use crate::custody::state_dir::StateDir;
-use crate::files::{Folder, Mode};
-use crate::workflow::{WorkflowError, state_error};
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::custody::masking::{MaskingError, MaskingKey};
+use countersign_project::custody::random;
+use countersign_project::custody::state_dir::StateDir;
+use countersign_project::files::{Folder, Mode};
+use countersign_project::workflow_error::WorkflowError;
 
 /// Creates a machine key if it is missing. Returns the public key and whether it was created.
 pub(in crate::cli) fn ensure_machine_key(
@@ -22,7 +22,8 @@ pub(in crate::cli) fn ensure_machine_key(
     let label: Label = role.parse().map_err(WorkflowError::general)?;
     let path = state.key_path(project, &label);
     if path.exists() {
-        let key = SecretKey::read(&path, &mut crate::custody::passphrase::never_prompt);
+        let key =
+            SecretKey::read(&path, &mut countersign_project::custody::passphrase::never_prompt);
         return Ok((key.map_err(WorkflowError::general)?.public().clone(), false));
     }
     let folder =

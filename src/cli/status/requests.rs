@@ -1,14 +1,15 @@
 //! The open pull requests in `countersign status`.
 
+use countersign_commands::workflow::PlanState;
+use countersign_commands::workflow::open_requests::{self, RequestStatus};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::sanitize_prose;
+use countersign_review::shell_quote;
 use serde_json::{Value, json};
 
 use crate::cli::session::Session;
-use crate::review::sanitize::sanitize_prose;
-use crate::review::shell_quote;
-use crate::workflow::open_requests::{self, RequestStatus};
-use crate::workflow::{PlanState, WorkflowError};
 
 /// `status --requests`
 pub(super) fn list_all(

@@ -1,15 +1,16 @@
 //! The read-only commands `trust show`, `trust check` and `trust whoami`.
 
+use countersign_commands::workflow::keys;
 use countersign_core::document::effect::Class;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::PrincipalKind;
 use countersign_core::trust::root::TrustRoot;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::sanitize_prose;
 use serde_json::json;
 
 use crate::cli::session::Session;
-use crate::review::sanitize::sanitize_prose;
-use crate::workflow::{WorkflowError, keys};
 
 pub(super) fn show(root: &TrustRoot, session: &mut Session<'_, '_>) {
     if session.json() {

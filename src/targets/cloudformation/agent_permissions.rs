@@ -1,9 +1,9 @@
 //! An IAM policy that lets an agent create change sets, but not execute them.
 
 use countersign_core::document::ids::Label;
+use countersign_project::config::CloudformationTarget;
 use serde_json::{Value, json};
 
-use crate::config::CloudformationTarget;
 use crate::targets::AgentPermissions;
 
 /// Generates the permissions of `user` for the target `name`.

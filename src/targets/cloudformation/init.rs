@@ -1,17 +1,16 @@
 //! Discovers the AWS account of the current credentials and pins the target to it, so that other
 //! accounts are refused.
 
+use countersign_cloudformation::client::{AwsClient, AwsConfig, CallerIdentity};
+use countersign_commands::targets::connect::RESPONSE_TIMEOUT;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_remote::aws_credentials;
+use countersign_review::sanitize;
 use serde_json::{Value, json};
 
-use crate::remote::aws_credentials;
-use crate::review::sanitize;
-use crate::targets::cloudformation::client::{AwsClient, AwsConfig, CallerIdentity};
-use crate::targets::connect::RESPONSE_TIMEOUT;
-use crate::targets::init::DiscoveredTarget;
-use crate::targets::init::{Host, Message};
-use crate::workflow_error::WorkflowError;
+use crate::targets::init::{DiscoveredTarget, Host, Message};
 
 /// An account, and which of its stacks are in scope.
 pub(crate) struct DiscoveredAccount {

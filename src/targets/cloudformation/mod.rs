@@ -3,6 +3,3 @@
 pub(super) mod agent_permissions;
 #[cfg(feature = "cloudformation")]
 pub(crate) mod init;
-
-#[cfg(feature = "cloudformation")]
-pub use countersign_cloudformation::*;

@@ -11,18 +11,17 @@ use std::path::Path;
 use countersign_core::document::effect::Renderer;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_directory::preview::{InventoryObject, ManifestInventory, scan_project};
 use countersign_plan::manifest::kustomization::{is_within, split};
+use countersign_project::config::{Limits, TargetPath};
+use countersign_project::files::Folder;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Value, json};
 
-use crate::config::{Limits, TargetPath};
-use crate::files::Folder;
-use crate::review;
-use crate::targets::directory::preview::{InventoryObject, ManifestInventory, scan_project};
 use crate::targets::init::downloads::allow_lines;
 use crate::targets::init::repository::{RepositoryFiles, ancestors};
 use crate::targets::init::unique_name;
 use crate::targets::init::unreached::Unreached;
-use crate::workflow_error::WorkflowError;
 use builds::{Build, find_builds, is_sample};
 use plain::PlainFolder;
 
@@ -288,7 +287,7 @@ impl Folders {
             return format!("write a manifest of what is to change into {copy}, and plan it:\n");
         };
         let copy = if example.ends_with(&format!("/{copy}")) { "." } else { &copy };
-        let example = review::shell_quote(example);
+        let example = countersign_review::shell_quote(example);
         format!("copy a manifest, change the copy, and plan it:\n  cp {example} {copy}\n")
     }
 

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::gitops::{EntryPoint, ProposedEntryPoint, Survey};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::sanitize_prose;
 use serde_json::{Value, json};
 
-use crate::gitops::{EntryPoint, ProposedEntryPoint, Survey};
-use crate::review::sanitize::sanitize_prose;
 use crate::targets::init::downloads::allow_lines;
 use crate::targets::init::repository::{RepositoryFiles, ancestors};
 use crate::targets::init::unreached::Unreached;
 use crate::targets::init::{DiscoveredTarget, environment_in, unique_name};
-use crate::workflow_error::WorkflowError;
 
 /// The maximum number of lines of one kind to display.
 const MAX_LISTED: usize = 5;

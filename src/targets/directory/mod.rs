@@ -2,5 +2,3 @@
 
 pub(crate) mod init;
 pub(crate) mod init_gitops;
-
-pub use countersign_directory::*;

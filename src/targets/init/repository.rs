@@ -5,10 +5,9 @@ use std::path::Path;
 
 use countersign_plan::manifest::kustomization::{first_document, split};
 use countersign_plan::manifest::object;
+use countersign_project::files::{self, FileError, Folder, RawEntryKind};
+use countersign_project::git::{GitEnvironment, Repository};
 use serde_json::Value;
-
-use crate::files::{self, FileError, Folder, RawEntryKind};
-use crate::git::{GitEnvironment, Repository};
 
 /// Larger files are not read.
 const MAX_FILE_BYTES: u64 = 32 << 20;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use countersign_plan::manifest::kustomization::is_within;
+use countersign_review::Untrusted;
 
 use super::repository::{RepositoryFiles, ancestors};
-use crate::review::Untrusted;
 
 /// The maximum number of places to display.
 const MAX_LISTED: usize = 12;

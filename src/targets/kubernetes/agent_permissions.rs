@@ -1,8 +1,8 @@
 //! Roles and an admission policy that allow an agent dry runs only.
 
 use countersign_core::document::ids::Label;
+use countersign_project::config::KubernetesTarget;
 
-use crate::config::KubernetesTarget;
 use crate::targets::AgentPermissions;
 
 /// Templates that allow planning on a cluster and restrict writes to dry runs. They use the

@@ -1,17 +1,17 @@
 //! Discovers the cluster of a kubeconfig context and pins the target to it, so that other clusters,
 //! including copies, are refused.
 
+use countersign_commands::targets::connect::RESPONSE_TIMEOUT;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_remote::kubernetes::{
+    ApiError, Cluster, ClusterConfig, ClusterIdentity, ConnectError,
+};
+use countersign_review::sanitize;
 use serde_json::{Value, json};
 
-use crate::remote::kubernetes::ClusterConfig;
-use crate::remote::kubernetes::{ApiError, Cluster, ClusterIdentity, ConnectError};
-use crate::review::sanitize;
-use crate::targets::connect::RESPONSE_TIMEOUT;
-use crate::targets::init::DiscoveredTarget;
-use crate::targets::init::{Host, Message};
-use crate::workflow_error::WorkflowError;
+use crate::targets::init::{DiscoveredTarget, Host, Message};
 
 /// The maximum number of namespaces to list in a hint.
 const MAX_LISTED: usize = 20;

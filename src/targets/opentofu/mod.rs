@@ -2,6 +2,3 @@
 
 #[cfg(feature = "opentofu")]
 pub(crate) mod init;
-
-#[cfg(feature = "opentofu")]
-pub use countersign_opentofu::*;

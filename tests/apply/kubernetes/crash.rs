@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use countersign::apply::ExecuteContext;
-use countersign::config::Target;
-use countersign::custody::vault::Vault;
-use countersign::remote::kubernetes::ClusterConfig;
-use countersign::targets::kubernetes::execute::{ExecutionTarget, execute};
-use countersign::targets::kubernetes::preview::ClusterConnection;
 use countersign_core::document::statement::Outcome;
+use countersign_gate::apply::ExecuteContext;
+use countersign_kubernetes::execute::{ExecutionTarget, execute};
+use countersign_kubernetes::preview::ClusterConnection;
 use countersign_plan::Plan;
+use countersign_project::config::Target;
+use countersign_project::custody::vault::Vault;
+use countersign_remote::kubernetes::ClusterConfig;
 use serde_json::{Value, json};
 
 use super::harness::{PATIENCE, Stage, config};
@@ -157,7 +157,7 @@ fn child_applies() {
     execute(&plan, &run, ExecutionTarget { target, connection: &reach, timeouts: PATIENCE });
 }
 
-fn reached(folder: &Path) -> (countersign::config::Config, ClusterConnection) {
+fn reached(folder: &Path) -> (countersign_project::config::Config, ClusterConnection) {
     let facts = std::fs::read(folder.join("facts.json")).unwrap();
     let [uid, ca, namespace]: [String; 3] = serde_json::from_slice(&facts).unwrap();
     let config = config(&uid, &ca, &namespace, "");

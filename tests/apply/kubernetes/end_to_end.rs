@@ -3,13 +3,13 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use countersign::apply::StopReason;
-use countersign::custody::vault::Vault;
-use countersign::ledger::local::LocalStore;
-use countersign::ledger::{Ledger, LedgerBackend};
-use countersign::targets::kubernetes::execute::{ApplyTimeouts, ExecutionTarget, report_abandoned};
 use countersign_core::document::statement::{Fate, Outcome};
+use countersign_gate::apply::StopReason;
+use countersign_kubernetes::execute::{ApplyTimeouts, ExecutionTarget, report_abandoned};
+use countersign_ledger::local::LocalStore;
+use countersign_ledger::{Ledger, LedgerBackend};
 use countersign_plan::Plan;
+use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use super::harness::{Hooks, PATIENCE, Stage, applied, config};

@@ -4,17 +4,16 @@ use std::cell::RefCell;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use countersign::apply::{ExecuteContext, Report};
-use countersign::config::{Config, KubernetesTarget, Target};
-use countersign::custody::vault::Vault;
-use countersign::ledger::{Ledger, Spent};
-use countersign::remote::kubernetes::{Cluster as Connection, ClusterConfig, Proxies};
-use countersign::targets::kubernetes::execute::{ApplyTimeouts, ExecutionTarget, execute};
-use countersign::targets::kubernetes::preview::ClusterConnection;
-use countersign::targets::kubernetes::preview::ClusterTarget;
 use countersign_core::document::statement::{Fate, Outcome};
 use countersign_core::instant::Instant;
+use countersign_gate::apply::{ExecuteContext, Report};
+use countersign_kubernetes::execute::{ApplyTimeouts, ExecutionTarget, execute};
+use countersign_kubernetes::preview::{ClusterConnection, ClusterTarget};
+use countersign_ledger::{Ledger, Spent};
 use countersign_plan::Plan;
+use countersign_project::config::{Config, KubernetesTarget, Target};
+use countersign_project::custody::vault::Vault;
+use countersign_remote::kubernetes::{Cluster as Connection, ClusterConfig, Proxies};
 use serde_json::{Value, json};
 
 use crate::support::apply::*;
@@ -199,7 +198,7 @@ impl Stage {
 
     pub(super) fn plan_with(&self, operations: Value, vault: Vault) -> Plan {
         let target = ClusterTarget { target: self.target(), connection: self.reach(vault) };
-        let plan = countersign::observe::plan(proposal(operations), &target);
+        let plan = countersign_gate::observe::plan(proposal(operations), &target);
         let plan = plan
             .unwrap_or_else(|error| panic!("{}", countersign_core::error_chain::to_line(&error)));
         let effect = &plan.document().effect;

@@ -4,10 +4,10 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use countersign::custody::vault::Vault;
-use countersign::targets::kubernetes::execute::ApplyTimeouts;
 use countersign_core::document::statement::{Fate, Outcome};
+use countersign_kubernetes::execute::ApplyTimeouts;
 use countersign_plan::Plan;
+use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use super::harness::{Ended, Hooks, PATIENCE, Stage, applied, authority};

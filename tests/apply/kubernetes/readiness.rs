@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use countersign::targets::kubernetes::execute::{Readiness, readiness};
+use countersign_kubernetes::execute::{Readiness, readiness};
 use serde_json::{Value, json};
 
 /// What is expected of an object.

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use countersign::custody::vault::Vault;
 use countersign_core::document::statement::{Fate, Outcome};
+use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use super::harness::{Ended, Hooks, Stage};
@@ -59,7 +59,7 @@ fn a_value_that_changed_at_its_source_is_not_what_was_planned() {
     let plan = stage.plan_with(asked.clone(), vault(&stage, &asked, OLD));
     // Whoever resumes has no dry run of the gate behind it: it is found out right before the write.
     let patience = super::harness::PATIENCE;
-    let patience = countersign::targets::kubernetes::execute::ApplyTimeouts {
+    let patience = countersign_kubernetes::execute::ApplyTimeouts {
         max_preview_age: Duration::ZERO,
         ..patience
     };

@@ -1,11 +1,11 @@
 //! Neither hiding a change from the plan nor editing the cluster mid-apply causes more to be
 //! written than was approved.
 
-use countersign::custody::vault::Vault;
-use countersign::targets::kubernetes::preview::ClusterTarget;
 use countersign_core::document::canonical;
 use countersign_core::document::statement::Outcome;
+use countersign_kubernetes::preview::ClusterTarget;
 use countersign_plan::Plan;
+use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use super::harness::{Hooks, Stage, applied};
@@ -154,7 +154,7 @@ fn a_role_that_was_widened_since_is_more_than_was_approved() {
     let worse = || {
         let target =
             ClusterTarget { target: stage.target(), connection: stage.reach(Vault::empty()) };
-        countersign::observe::RiskMonitor::new(&plan).risk_increase_now(&target).unwrap()
+        countersign_gate::observe::RiskMonitor::new(&plan).risk_increase_now(&target).unwrap()
     };
     assert_eq!(worse().lines(), Vec::<String>::new());
     role("*", "*");

@@ -163,7 +163,7 @@ fn gone_on_or_given_up(project: &KubeProject<'_>, goes_on: bool) {
 }
 
 fn run(project: &KubeProject<'_>, line: &[&str]) -> CommandOutput {
-    let clock: Clock = Arc::new(countersign::clock::now);
+    let clock: Clock = Arc::new(countersign_project::clock::now);
     project.run_at(&clock, line)
 }
 

@@ -1,8 +1,8 @@
 //! Valid, foreign and damaged ledger branches.
 
-use countersign::git::Repository;
-use countersign::ledger::git::GitStore;
-use countersign::ledger::store::{BranchUpdate, Change, Store as _, StoreError};
+use countersign_ledger::git::GitStore;
+use countersign_ledger::store::{BranchUpdate, Change, Store as _, StoreError};
+use countersign_project::git::Repository;
 
 use super::*;
 
@@ -221,10 +221,14 @@ fn an_accompanying_branch_is_pushed_atomically_with_the_change() {
     let commit = |text: &str| {
         let author = at(BRANCH).author;
         let bytes = text.as_bytes().to_vec();
-        let edits =
-            vec![countersign::git::Edit::Put { path: "README".into(), bytes, executable: false }];
+        let edits = vec![countersign_project::git::Edit::Put {
+            path: "README".into(),
+            bytes,
+            executable: false,
+        }];
         let message = text.to_owned();
-        let new = countersign::git::NewCommit { parent: Some(&main), edits, author, message };
+        let new =
+            countersign_project::git::NewCommit { parent: Some(&main), edits, author, message };
         repository.commit(&new).unwrap().commit
     };
     let along = |from: &str, to: &str| {

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use countersign::git::Repository;
-use countersign::ledger::store::{Store as _, StoreError};
+use countersign_ledger::store::{Store as _, StoreError};
+use countersign_project::git::Repository;
 
 use super::*;
 use crate::support::git_http::{AccessRules, GitHttp, GitRequest};

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use countersign::ledger::store::BranchUpdate;
-use countersign::remote::kubernetes as remote;
-use countersign::remote::kubernetes::ClusterConfig;
 use countersign_core::document::statement::Outcome;
+use countersign_ledger::store::BranchUpdate;
+use countersign_remote::kubernetes::{self as remote, ClusterConfig};
 
 use super::*;
 use crate::support::cluster::client::Client;

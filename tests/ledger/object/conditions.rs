@@ -5,6 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use countersign_ledger::store::{Change, Store as _, StoreError};
+use countersign_remote::ledger::SelfTestError;
+use countersign_remote::ledger::object_store::{BucketStore, ObjectError};
 use futures_util::stream::BoxStream;
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
@@ -13,10 +16,6 @@ use object_store::{
     CopyOptions, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
     PutMode, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
-
-use countersign::ledger::SelfTestError;
-use countersign::ledger::object_store::{BucketStore, ObjectError};
-use countersign::ledger::store::{Change, Store as _, StoreError};
 
 use super::{name, objects, put, reason, said};
 use crate::support::localstack::bucket;

@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use countersign::ledger::object_store::{Bucket, BucketStore, LocationError, ObjectError};
-use countersign::ledger::store::{Store as _, StoreError};
-use countersign::ledger::{Ledger, LedgerBackend};
+use countersign_ledger::store::{Store as _, StoreError};
+use countersign_ledger::{Ledger, LedgerBackend};
+use countersign_remote::ledger::object_store::{Bucket, BucketStore, LocationError, ObjectError};
 
 use super::{name, reason, said};
 use crate::support::apply::*;

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use countersign::ledger::object_store::{Bucket, BucketStore, ObjectError};
-use countersign::ledger::store::{Change, Put, Store as _, StoreError, Version};
-use countersign::ledger::{Ledger, LedgerBackend, LedgerError};
+use countersign_ledger::store::{Change, Put, Store as _, StoreError, Version};
+use countersign_ledger::{Ledger, LedgerBackend, LedgerError};
+use countersign_remote::ledger::object_store::{Bucket, BucketStore, ObjectError};
 
 use super::{name, objects, put, reason, said};
 use crate::support::apply::*;

@@ -1,6 +1,6 @@
 //! The store contract that the ledger builds on.
 
-use countersign::ledger::store::{Change, Name, Put, StoreError, StoredRecord};
+use countersign_ledger::store::{Change, Name, Put, StoreError, StoredRecord};
 
 use super::{Place, name, read, write};
 

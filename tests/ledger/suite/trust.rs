@@ -1,6 +1,6 @@
 //! Every backend records the highest trust root version.
 
-use countersign::ledger::{Ledger, LedgerError, SpendRequest};
+use countersign_ledger::{Ledger, LedgerError, SpendRequest};
 
 use super::Place;
 use crate::support::apply::*;

@@ -1,5 +1,5 @@
-use countersign::gate::Authorized;
-use countersign::ledger::{Recorded, Spent};
+use countersign_gate::Authorized;
+use countersign_ledger::{Recorded, Spent};
 use countersign_core::trust::Verified;
 
 fn authorized(other: Authorized) -> Authorized {

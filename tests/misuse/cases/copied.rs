@@ -1,5 +1,5 @@
-use countersign::gate::Authorized;
-use countersign::ledger::{Recorded, Spent};
+use countersign_gate::Authorized;
+use countersign_ledger::{Recorded, Spent};
 
 fn copy(authorized: Authorized, spent: Spent, recorded: Recorded) {
     authorized.clone();

@@ -1,17 +1,16 @@
-use countersign::files::Folder;
-use countersign::ledger::Recorded;
-use countersign::remote::kubernetes::ObjectRequest;
-use countersign::targets::{directory, kubernetes};
+use countersign_project::files::Folder;
+use countersign_ledger::Recorded;
+use countersign_remote::kubernetes::ObjectRequest;
 use countersign_core::document::effect::FileChange;
 
 fn file(recorded: Recorded, change: &FileChange, root: &Folder) {
-    let _ = directory::execute::write(recorded, change, root);
-    let _ = directory::execute::write(recorded, change, root);
+    let _ = countersign_directory::execute::write(recorded, change, root);
+    let _ = countersign_directory::execute::write(recorded, change, root);
 }
 
 fn object(recorded: Recorded, call: ObjectRequest) {
-    let _ = kubernetes::execute::RecordedWrite::of(recorded, call.clone());
-    let _ = kubernetes::execute::RecordedWrite::of(recorded, call);
+    let _ = countersign_kubernetes::execute::RecordedWrite::of(recorded, call.clone());
+    let _ = countersign_kubernetes::execute::RecordedWrite::of(recorded, call);
 }
 
 fn main() {}

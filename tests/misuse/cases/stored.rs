@@ -1,5 +1,5 @@
-use countersign::gate::Authorized;
-use countersign::ledger::Spent;
+use countersign_gate::Authorized;
+use countersign_ledger::Spent;
 
 trait Stored {
     fn store(&self) {}

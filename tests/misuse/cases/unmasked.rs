@@ -1,5 +1,5 @@
-use countersign::custody::masked::Masked;
-use countersign::model::{Message, Role};
+use countersign_project::custody::masked::Masked;
+use countersign_assist::model::{Message, Role};
 
 fn main() {
     let _ = Masked::from(String::from("password=hunter2"));

@@ -1,13 +1,12 @@
-use countersign::files::Folder;
-use countersign::remote::kubernetes::ObjectRequest;
-use countersign::targets::{cloudformation, directory, kubernetes, opentofu};
+use countersign_project::files::Folder;
+use countersign_remote::kubernetes::ObjectRequest;
 use countersign_core::document::effect::FileChange;
 
 fn write(change: &FileChange, root: &Folder, call: ObjectRequest) {
-    let _ = directory::execute::write((), change, root);
-    let _ = kubernetes::execute::RecordedWrite::of((), call);
-    let _ = cloudformation::execute::Order::execute((), "arn", None);
-    let _ = opentofu::execute::Order::apply(());
+    let _ = countersign_directory::execute::write((), change, root);
+    let _ = countersign_kubernetes::execute::RecordedWrite::of((), call);
+    let _ = countersign_cloudformation::execute::Order::execute((), "arn", None);
+    let _ = countersign_opentofu::execute::Order::apply(());
 }
 
 fn main() {}

@@ -1,9 +1,9 @@
 //! Ignored fields and field ownership.
 
-use countersign::custody::vault::Vault;
-use countersign::remote::kubernetes::ClusterConfig;
-use countersign::targets::kubernetes::preview::{ClusterConnection, observe};
 use countersign_core::document::effect::PreviewState;
+use countersign_kubernetes::preview::{ClusterConnection, observe};
+use countersign_project::custody::vault::Vault;
+use countersign_remote::kubernetes::ClusterConfig;
 use serde_json::{Value, json};
 
 use super::super::label;

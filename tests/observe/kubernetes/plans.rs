@@ -1,10 +1,10 @@
 //! Any cluster response gives a valid, reproducible plan.
 
-use countersign::custody::vault::Vault;
-use countersign::observe::plan;
-use countersign::targets::kubernetes::preview::ClusterTarget;
 use countersign_core::document::effect::{PreviewState, Step};
+use countersign_gate::observe::plan;
+use countersign_kubernetes::preview::ClusterTarget;
 use countersign_plan::Plan;
+use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use super::secrets::vault;

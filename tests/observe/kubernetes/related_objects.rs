@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign::custody::vault::Vault;
-use countersign::targets::kubernetes::preview::list_related_objects;
+use countersign_kubernetes::preview::list_related_objects;
 use countersign_plan::objects::observed::ResourceList;
+use countersign_project::custody::vault::Vault;
 use serde_json::json;
 
 use super::{Stage, planning};

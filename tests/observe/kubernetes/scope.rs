@@ -1,9 +1,9 @@
 //! Cluster identity, target scope, and prerequisites that the plan itself creates.
 
-use countersign::custody::vault::Vault;
-use countersign::observe::TargetError as _;
-use countersign::targets::kubernetes::preview::observe;
 use countersign_core::document::effect::{PreviewState, TargetIdentity};
+use countersign_gate::observe::TargetError as _;
+use countersign_kubernetes::preview::observe;
+use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use super::{Stage, planning, proposal, state};

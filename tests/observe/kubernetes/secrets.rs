@@ -1,7 +1,7 @@
 //! No secret value leaves the observation: not in a change, an error, or a `Debug`.
 
-use countersign::custody::vault::Vault;
 use countersign_core::document::effect::PreviewState;
+use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use super::{Stage, state};

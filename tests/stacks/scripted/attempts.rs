@@ -3,10 +3,10 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use countersign::apply::{ExecuteContext, Report};
-use countersign::targets::cloudformation::execute::{StackContext, StackTimeouts, execute};
-use countersign::targets::cloudformation::preview::StackTarget;
+use countersign_cloudformation::execute::{StackContext, StackTimeouts, execute};
+use countersign_cloudformation::preview::StackTarget;
 use countersign_core::error_chain;
+use countersign_gate::apply::{ExecuteContext, Report};
 use countersign_plan::Plan;
 use serde_json::{Value, json};
 
@@ -114,7 +114,7 @@ impl Rounds {
         let target = StackTarget { target: &target, connector: script.reach().for_apply() };
         if !resume {
             let proposal = self.plan.document().proposal.clone();
-            let again = countersign::observe::plan(proposal, &target).unwrap();
+            let again = countersign_gate::observe::plan(proposal, &target).unwrap();
             assert_eq!(again.digest(), self.plan.digest());
         }
         let lock = locked(&ledger, "main", self.plan.digest(), resume);

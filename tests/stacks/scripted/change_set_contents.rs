@@ -197,7 +197,7 @@ fn a_stack_whose_settings_somebody_changed_is_another_plan() {
         script.says("DescribeStacks", stack("UPDATE_COMPLETE", more));
         let now = allowed(&script);
         let found =
-            countersign::observe::differences(planned.document(), now.document()).join("; ");
+            countersign_gate::observe::differences(planned.document(), now.document()).join("; ");
         assert!(found.contains(told), "{found}");
     }
 }

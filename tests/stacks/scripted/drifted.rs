@@ -2,9 +2,9 @@
 
 use std::process::Command;
 
-use countersign::applied::{AppliedPlan, Drift, DriftKind, Record};
-use countersign::observe::{DriftInput, Preview as _};
-use countersign::targets::cloudformation::preview::{StackTarget, drift_notes};
+use countersign_cloudformation::preview::{StackTarget, drift_notes};
+use countersign_gate::observe::{DriftInput, Preview as _};
+use countersign_ledger::applied::{AppliedPlan, Drift, DriftKind, Record};
 use countersign_plan::Plan;
 use countersign_plan::template::partition;
 use serde_json::{Value, json};
@@ -51,7 +51,7 @@ fn compared(answer: String) -> Drift {
     let (script, plan) = planned(answer);
     script.says("GetTemplate", template(&queue(5)));
     script.says("ListStackResources", resources(&[["Orders", "UPDATE_COMPLETE", "orders"]]));
-    let (mut record, now) = (Record::default(), countersign::clock::now());
+    let (mut record, now) = (Record::default(), countersign_project::clock::now());
     record.add(&AppliedPlan::whole(plan.document(), plan.digest(), now)).unwrap();
     let target = StackTarget { target: &script.target(), connector: script.reach() };
     target.drift(DriftInput { record: &record, mask: &|_| None }).unwrap()

@@ -1,9 +1,9 @@
 //! Express operations complete before resources are ready. Request, response and approval must
 //! agree on the mode and on failure handling, since AWS rolls them back only on request.
 
-use countersign::review::{self, Page, Style};
 use countersign_core::document::statement::Outcome;
 use countersign_core::error_chain;
+use countersign_review::{Page, Style};
 
 use super::attempts::*;
 use super::replies::*;
@@ -52,7 +52,7 @@ fn what_was_not_said_to_be_express_is_not_deployed_so() {
     let (then, mut script) = (planned(&express(EXPRESS)).unwrap(), express(""));
     script.settings = "";
     let now = planned(&script).unwrap();
-    let found = countersign::observe::differences(then.document(), now.document()).join("; ");
+    let found = countersign_gate::observe::differences(then.document(), now.document()).join("; ");
     let says = "its deployment mode is \"STANDARD\", was \"EXPRESS\" when planned";
     assert!(found.contains(says), "{found}");
 }
@@ -73,7 +73,7 @@ fn who_approves_is_told_that_nobody_waits_and_that_nothing_is_rolled_back() {
         notes: &[],
         prerendered: None,
     };
-    let text = review::terminal(&page, Style::default()).text;
+    let text = countersign_review::terminal(&page, Style::default()).text;
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(text.contains("Express mode: it counts as done once"), "{text}");
     assert!(text.contains("If it fails, what was done stays"), "{text}");

@@ -24,14 +24,13 @@ use aws_smithy_runtime_api::client::http::{
 use aws_smithy_runtime_api::client::orchestrator::{HttpRequest, HttpResponse};
 use aws_smithy_runtime_api::http::StatusCode;
 use aws_smithy_types::body::SdkBody;
-use countersign::config::{CloudformationTarget, Config, ConfigError, Target};
-use countersign::custody::vault::Vault;
-use countersign::observe::PlanError;
-use countersign::targets::cloudformation::client::AwsConfig;
-use countersign::targets::cloudformation::preview::AwsConnector;
-use countersign::targets::cloudformation::preview::StackTarget;
+use countersign_cloudformation::client::AwsConfig;
+use countersign_cloudformation::preview::{AwsConnector, StackTarget};
 use countersign_core::document::proposal::Proposal;
+use countersign_gate::observe::PlanError;
 use countersign_plan::Plan;
+use countersign_project::config::{CloudformationTarget, Config, ConfigError, Target};
+use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use crate::support::apply::label;
@@ -135,7 +134,7 @@ impl Script {
     }
 
     fn plan_of(&self, proposal: Proposal) -> Result<Plan, PlanError> {
-        countersign::observe::plan(
+        countersign_gate::observe::plan(
             proposal,
             &StackTarget { target: &self.target(), connector: self.reach() },
         )

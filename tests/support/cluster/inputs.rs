@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use countersign::config::Secret;
-use countersign::custody::masking::MaskingKey;
-use countersign::custody::vault::{SecretSourceContext, Vault, references};
 use countersign_core::document::proposal::Proposal;
+use countersign_project::config::Secret;
+use countersign_project::custody::masking::MaskingKey;
+use countersign_project::custody::vault::{SecretSourceContext, Vault, references};
 use serde_json::{Value, json};
 
 use crate::support::apply::label;

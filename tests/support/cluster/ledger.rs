@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use countersign::ledger::kubernetes::Location;
-use countersign::remote::kubernetes::{
+use countersign_remote::kubernetes::{
     Cluster as Connection, ClusterConfig, ClusterIdentity, Proxies,
 };
+use countersign_remote::ledger::kubernetes::Location;
 
 use super::user::User;
 use super::{Cluster, Namespace, cluster, rights};

@@ -1,25 +1,27 @@
 //! Resolves the commands that deploy files: `kubectl apply -f` and `-k`, `helm upgrade`, `tofu apply`
 //! and `aws cloudformation deploy`.
 
+use countersign_change::intake::Source;
+use countersign_commands::workflow::plan::modules::NamedTarget;
+use countersign_commands::workflow::target_reader::display;
 use countersign_core::document::effect::Renderer;
 use countersign_core::document::ids::{Label, Pointer};
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
 use countersign_plan::manifest::{Limits, emit, object, read};
+use countersign_project::files;
+use countersign_project::secrets::{Detector, Field};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_target::editor;
 use serde_json::{Value, json};
 
 use super::Resolver;
 use super::file_steps::NAME_THE_FILE;
 use super::paths::{list_some, prefer};
+use crate::intake::Cues;
 use crate::intake::command::{
     ClusterChoice, HelmUpgrade, ManifestInput, ManifestVerb, ModuleCommand, StackCommand,
 };
 use crate::intake::edit::yaml;
-use crate::intake::{Cues, Source};
-use crate::secrets::{Detector, Field};
-use crate::workflow::WorkflowError;
-use crate::workflow::plan::modules::NamedTarget;
-use crate::workflow::target_reader::display;
-use crate::{editor, files};
 
 /// A target that a command deploys as a whole.
 pub(super) struct Deployment {

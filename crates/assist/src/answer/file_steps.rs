@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::intake::ensure_complete;
+use countersign_commands::workflow::project_files::strings;
 use countersign_plan::manifest::kustomization::{resolve, split};
 use countersign_plan::manifest::{object, secret_values};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_target::editor::update_file_lists;
 use similar::{ChangeTag, TextDiff};
 
 use super::paths::{list_some, prefer};
 use super::{LooseFile, Resolver};
-use crate::editor::update_file_lists;
 use crate::intake::edit::diff::FileDiff;
 use crate::intake::edit::{EditError, yaml};
-use crate::intake::ensure_complete;
-use crate::workflow::WorkflowError;
-use crate::workflow::project_files::strings;
 
 const BY_HAND: &str = "a model edits only what targets are made from; make this edit by hand";
 pub(super) const NAME_THE_FILE: &str =

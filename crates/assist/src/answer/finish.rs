@@ -1,6 +1,12 @@
 //! Plans what an answer was resolved to, checks that the plan does what the answer says, and
 //! writes it.
 
+use countersign_change::intake::{PATCH_FORMS, Source, patch_between};
+use countersign_commands::workflow::Session;
+use countersign_commands::workflow::plan::{
+    PlanOutcome, PlanRequest, PlanSource, PlanningContext, StackRequest, edits, input,
+    plan_from_input, write,
+};
 use countersign_core::document::effect::{Change, FileChange};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
@@ -8,6 +14,7 @@ use countersign_core::document::operation::{Consent, Patch, ResourceRef};
 use countersign_core::document::proposal::{Intent, Proposal};
 use countersign_plan::Plan;
 use countersign_plan::manifest::{object, subset};
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Map, Value, json};
 
 use super::deploy::{Deployment, DeploymentKind};
@@ -16,12 +23,6 @@ use super::overlay::EDIT_SOURCES;
 use super::{Resolved, private_copy};
 use crate::intake::command::StackCommand;
 use crate::intake::edit::loss::Loss;
-use crate::intake::{PATCH_FORMS, Source, patch_between};
-use crate::workflow::plan::{
-    PlanOutcome, PlanRequest, PlanSource, PlanningContext, StackRequest, edits, input,
-    plan_from_input, write,
-};
-use crate::workflow::{Session, WorkflowError};
 
 pub(super) fn plan(
     resolved: Resolved,
@@ -205,7 +206,7 @@ fn stack_input(command: StackCommand, template: Option<String>) -> (PlanSource, 
     let Some(text) = template else {
         return (
             PlanSource::DeleteStack(name.clone()),
-            crate::workflow::plan::template::deletion_proposal(&name),
+            countersign_commands::workflow::plan::template::deletion_proposal(&name),
         );
     };
     let [parameters, tags] = [parameters, tags]

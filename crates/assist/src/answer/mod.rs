@@ -14,23 +14,27 @@ mod unread;
 
 use std::collections::BTreeSet;
 
+use countersign_change::intake::Source;
+use countersign_commands::workflow::Session;
+use countersign_commands::workflow::plan::input::input_error;
+use countersign_commands::workflow::plan::modules::NamedTarget;
+use countersign_commands::workflow::plan::{
+    PlanOutcome, PlanRequest, PlanSource, PlanningContext, edits,
+};
+use countersign_commands::workflow::project_files::ProjectFiles;
+use countersign_commands::workflow::target_reader::{self, TargetReader};
 use countersign_core::document::effect::{FileChange, Renderer};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::operation::Action;
 use countersign_core::document::proposal::{Intent, Proposal};
 use countersign_plan::manifest::diagnostic::Problem;
+use countersign_project::config::Config;
+use countersign_project::workflow_error::WorkflowError;
 
 use self::deploy::Deployment;
 use self::objects::PendingObject;
-use crate::config::Config;
-use crate::intake::{self, Answer, Change, Cues, Source, Step};
-use crate::workflow::plan::input::input_error;
-use crate::workflow::plan::modules::NamedTarget;
-use crate::workflow::plan::{PlanOutcome, PlanRequest, PlanSource, PlanningContext, edits};
-use crate::workflow::project_files::ProjectFiles;
-use crate::workflow::target_reader::{self, TargetReader};
-use crate::workflow::{Session, WorkflowError};
+use crate::intake::{Answer, Change, Cues, Step, ensure_one_change};
 
 /// Reads the input as an answer; `None` if it is anything else.
 pub(super) fn read(
@@ -79,7 +83,7 @@ pub(super) fn ensure_one_change_each(
     let limits = &planning.trusted.config.limits;
     sources
         .iter()
-        .try_for_each(|source| intake::ensure_one_change(source, limits))
+        .try_for_each(|source| ensure_one_change(source, limits))
         .map_err(|error| input_error(&error))
 }
 

@@ -1,24 +1,25 @@
 //! Resolves `kubectl` commands and manifests into changes of the objects of one target.
 
+use countersign_change::intake::{ensure_complete, steps_between};
+use countersign_change::schema;
+use countersign_commands::workflow::plan::modules::NamedTarget;
+use countersign_commands::workflow::target_reader::{display, has_objects, qualified_kind};
 use countersign_core::document::ids::Label;
 use countersign_core::document::json::text;
 use countersign_core::document::operation::{Action, Patch, ResourceRef};
 use countersign_plan::manifest::{bookkeeping, object};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_target::evidence::{FoundObject, ObjectQuery};
 use serde_json::{Value, json};
 
 use super::Resolver;
 use super::paths::{list_some, prefer};
-use crate::evidence::{FoundObject, ObjectQuery};
+use crate::intake::Cues;
 use crate::intake::command::{
     ClusterChoice, Kubectl, KubectlRequest, ManifestVerb, ObjectChange, Selection,
 };
 use crate::intake::edit::loss::{Loss, Reading};
 use crate::intake::edit::yaml;
-use crate::intake::{Cues, ensure_complete, steps_between};
-use crate::schema;
-use crate::workflow::WorkflowError;
-use crate::workflow::plan::modules::NamedTarget;
-use crate::workflow::target_reader::{display, has_objects, qualified_kind};
 
 /// An object that the answer changes.
 #[derive(Clone)]

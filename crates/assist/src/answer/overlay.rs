@@ -3,22 +3,22 @@
 
 use std::collections::BTreeMap;
 
+use countersign_change::intake::{patch_between, steps_between};
 use countersign_core::document::effect::Renderer;
 use countersign_core::document::json::{list, text};
 use countersign_core::document::operation::{Patch, ResourceRef};
 use countersign_plan::manifest::kustomization::resolve;
 use countersign_plan::manifest::{Limits, emit, object, read};
+use countersign_project::config::DirectoryTarget;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_target::editor::{self, Edit};
+use countersign_target::evidence::FoundObject;
 use serde_json::{Value, json};
 
 use super::Resolver;
 use super::objects::PendingObject;
-use crate::config::DirectoryTarget;
-use crate::editor::{self, Edit};
-use crate::evidence::FoundObject;
 use crate::intake::command::ObjectChange;
 use crate::intake::edit::yaml;
-use crate::intake::{patch_between, steps_between};
-use crate::workflow::WorkflowError;
 
 pub(super) const EDIT_SOURCES: &str = "give a diff of the files that it is built from";
 

@@ -6,23 +6,26 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use countersign_change::request::ModuleChange;
+use countersign_commands::workflow::ledger::open::git_environment;
+use countersign_commands::workflow::plan::{
+    PlanRequest, PlanSource, PlanningContext, edits, write,
+};
+use countersign_commands::workflow::project_files::{GIT_TIMEOUT, ProjectFiles, unignored_files};
+use countersign_commands::workflow::{
+    Session, checkout, external_access, module_files, target_reader,
+};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_plan::manifest::kustomization::is_within;
+use countersign_project::config::Config;
+use countersign_project::files::Scratch;
+use countersign_project::git::{ObjectId, Repository};
+use countersign_project::workflow_error::WorkflowError;
 
 use super::unread;
-use crate::config::Config;
-use crate::files::Scratch;
-use crate::git::{ObjectId, Repository};
-use crate::workflow::ledger::open::git_environment;
-use crate::workflow::plan::{PlanRequest, PlanSource, PlanningContext, edits, write};
-use crate::workflow::project_files::{GIT_TIMEOUT, ProjectFiles, unignored_files};
-use crate::workflow::{
-    Session, WorkflowError, checkout, external_access, module_files, target_reader,
-};
-use countersign_change::request::ModuleChange;
 
 /// A copy with two commits: the work tree as it is, and the edits.
 struct PrivateCopy {

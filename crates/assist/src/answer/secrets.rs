@@ -1,15 +1,15 @@
 //! Keeps secrets out of the operations that an answer is translated to.
 
+use countersign_change::intake::Source;
+use countersign_commands::workflow::plan::secret_input;
+use countersign_commands::workflow::project_files::strings;
+use countersign_project::secrets::{Detector, Field};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
 use super::deploy::DeploymentKind;
 use super::{Resolver, finish};
-use crate::gate::Trusted;
-use crate::intake::Source;
-use crate::secrets::{Detector, Field};
-use crate::workflow::WorkflowError;
-use crate::workflow::plan::secret_input;
-use crate::workflow::project_files::strings;
 
 impl Resolver<'_, '_, '_> {
     /// Refuses a secret from a live object, from an ignored file or from the environment.

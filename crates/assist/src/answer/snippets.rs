@@ -3,18 +3,19 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::intake::{PATCH_FORMS, ensure_complete};
 use countersign_core::document::json::text;
 use countersign_plan::manifest::kustomization::split;
 use countersign_plan::manifest::object;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
 use super::Resolver;
 use super::file_steps::NAME_THE_FILE;
 use super::paths::{list_some, prefer};
+use crate::intake::Snippet;
 use crate::intake::edit::diff::FileDiff;
 use crate::intake::edit::{EditError, Edited, lines, yaml};
-use crate::intake::{PATCH_FORMS, Snippet, ensure_complete};
-use crate::workflow::WorkflowError;
 
 /// Fields that only a kustomization has at its top.
 const KUSTOMIZE_FIELDS: [&str; 10] = [

@@ -3,16 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::modules::is_code;
+use countersign_commands::workflow::plan::edits::EditsToPlan;
+use countersign_commands::workflow::plan::{PlanningContext, modules};
+use countersign_commands::workflow::{Session, connect};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_plan::manifest::kustomization::{is_within, split};
 use countersign_plan::manifest::object::{is_kustomization_name, is_manifest_name};
-
-use crate::config::Target;
-use crate::modules::is_code;
-use crate::workflow::plan::edits::EditsToPlan;
-use crate::workflow::plan::{PlanningContext, modules};
-use crate::workflow::{Session, WorkflowError, connect};
+use countersign_project::config::Target;
+use countersign_project::workflow_error::WorkflowError;
 
 /// Whether the sources of a target are known exactly without building or reading it.
 pub(super) fn has_exact_sources(target: &Target) -> bool {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::custody::masked::Masked;
-use crate::evidence::{Evidence, estimate_tokens};
+use countersign_project::custody::masked::Masked;
+use countersign_target::evidence::{Evidence, estimate_tokens};
+
 use crate::model::{Message, Role};
 
 /// The start of every system prompt.
@@ -79,9 +80,11 @@ impl Conversation {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::intake::{self, Defaults, Source};
+    use countersign_change::intake::{self, Defaults, Source};
     use countersign_core::document::ids::Label;
+
+    use super::*;
+    use crate::intake::requested_evidence_ids;
 
     #[test]
     fn example_proposal_in_the_prompt_is_valid() {
@@ -109,6 +112,6 @@ mod tests {
             let read = intake::read(&[source], &defaults, &Default::default()).unwrap();
             assert_eq!(read.proposal.operations.len(), operations);
         }
-        assert!(intake::requested_evidence_ids(RULES).is_some());
+        assert!(requested_evidence_ids(RULES).is_some());
     }
 }

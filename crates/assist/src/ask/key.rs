@@ -1,13 +1,14 @@
 //! Reads a model's API key and other headers from their sources in the trusted configuration.
 
+use countersign_commands::workflow::{Session, secrets};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::config::{HeaderValue, KeySource, ModelEntry, Secret};
+use countersign_project::custody::vault::read_source;
+use countersign_project::workflow_error::WorkflowError;
 use zeroize::Zeroizing;
 
-use crate::config::{HeaderValue, KeySource, ModelEntry, Secret};
-use crate::custody::vault::read_source;
 use crate::model::Header;
-use crate::workflow::{Session, WorkflowError, secrets};
 
 pub(super) fn read_headers(
     name: &Label,

@@ -3,21 +3,22 @@
 
 use std::path::{Path, PathBuf};
 
+use countersign_commands::workflow::Session;
+use countersign_commands::workflow::plan::modules::NamedTarget;
+use countersign_commands::workflow::target_reader::{TargetReader, has_objects, selected};
 use countersign_core::document::ids::Label;
 use countersign_core::document::json::text;
 use countersign_plan::manifest::object;
+use countersign_project::files;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_target::evidence::{FoundObject, ObjectQuery};
 
-use crate::evidence::{FoundObject, ObjectQuery};
-use crate::files;
-use crate::gate::Trusted;
 use crate::intake::Change;
 use crate::intake::command::{
     ClusterChoice, Destination, Effect, Invocation, Kubectl, KubectlRequest, ManifestInput,
 };
 use crate::intake::edit::yaml;
-use crate::workflow::plan::modules::NamedTarget;
-use crate::workflow::target_reader::{TargetReader, has_objects, selected};
-use crate::workflow::{Session, WorkflowError};
 
 /// Where to plan a command. Without a target, planning finds it or says why it cannot.
 #[derive(Debug, Default)]
@@ -159,7 +160,7 @@ struct Cluster {
     context: String,
     namespace: String,
     #[cfg(feature = "kubernetes")]
-    address: Option<crate::remote::kubernetes::ContextAddress>,
+    address: Option<countersign_remote::kubernetes::ContextAddress>,
 }
 
 #[cfg(feature = "kubernetes")]
@@ -169,7 +170,7 @@ impl Cluster {
         folder: &Path,
         session: &mut Session<'_>,
     ) -> Result<Self, WorkflowError> {
-        let mut config = crate::workflow::connect::cluster_access(
+        let mut config = countersign_commands::workflow::connect::cluster_access(
             choice.context.as_deref().unwrap_or_default(),
             session,
         );
@@ -189,9 +190,13 @@ impl Cluster {
 
     /// A context is only a name: the same server or the pinned authority is the same cluster. One
     /// that no kubeconfig describes could be any.
-    fn is_of(&self, target: &crate::config::KubernetesTarget, session: &mut Session<'_>) -> bool {
+    fn is_of(
+        &self,
+        target: &countersign_project::config::KubernetesTarget,
+        session: &mut Session<'_>,
+    ) -> bool {
         let Some(address) = &self.address else { return true };
-        let own = crate::workflow::connect::cluster_access(&target.context, session)
+        let own = countersign_commands::workflow::connect::cluster_access(&target.context, session)
             .address()
             .ok()
             .flatten();
@@ -214,7 +219,11 @@ impl Cluster {
     }
 
     /// Without a client, no kubeconfig is read.
-    fn is_of(&self, _: &crate::config::KubernetesTarget, _: &mut Session<'_>) -> bool {
+    fn is_of(
+        &self,
+        _: &countersign_project::config::KubernetesTarget,
+        _: &mut Session<'_>,
+    ) -> bool {
         true
     }
 }

@@ -6,17 +6,18 @@ mod aim;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use countersign_commands::workflow::plan::{AgentRequest, PlanRequest, PlanSource};
+use countersign_commands::workflow::{
+    Context, Event, Session, User, masker, no_edits_message, unchanged_message,
+};
 use countersign_core::document::exit_code::Code;
+use countersign_project::custody::masked::{Masked, Masker};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::{Detail, Style};
 
 use self::aim::Aim;
-use crate::custody::masked::{Masked, Masker};
 use crate::intake::command::read_script;
 use crate::plan;
-use crate::review::{self, Detail, Style};
-use crate::workflow::plan::{AgentRequest, PlanRequest, PlanSource};
-use crate::workflow::{
-    Context, Event, Session, User, WorkflowError, masker, no_edits_message, unchanged_message,
-};
 
 /// Agents cut longer messages off. The review is in the plan's folder.
 const MAX_REVIEW_BYTES: usize = 6_000;
@@ -85,7 +86,7 @@ pub fn decide(
         Ok(done) => {
             let places: Vec<PathBuf> =
                 done.plans.iter().map(|one| PathBuf::from(&one.place)).collect();
-            let found = crate::workflow::status(
+            let found = countersign_commands::workflow::status(
                 &places,
                 &mut Session::new(&Arc::new(context.with_empty_cache()), &mut collector),
             )
@@ -101,7 +102,7 @@ pub fn decide(
         Err(error) => {
             format!(
                 "No plan could be made from it.\n{}",
-                review::error_text(&error.masked(&masker), None)
+                countersign_review::error_text(&error.masked(&masker), None)
             )
         }
     };
@@ -117,7 +118,9 @@ struct Collector<'m> {
 impl User for Collector<'_> {
     fn on_event(&mut self, event: Event<'_>) {
         self.texts.extend(match event {
-            Event::Plan(page) => Some(review::masked_text(page, Style::default(), self.masker)),
+            Event::Plan(page) => {
+                Some(countersign_review::masked_text(page, Style::default(), self.masker))
+            }
             Event::Warning(text) => Some(self.masker.mask_message(&format!("{text}\n"))),
             Event::Unchanged(target) => Some(self.masker.mask_message(&unchanged_message(target))),
             Event::Note(_)

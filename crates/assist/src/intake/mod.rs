@@ -7,6 +7,5 @@ mod shell;
 mod steps;
 mod model_answer;
 
-pub use countersign_change::intake::*;
 pub use model_answer::{extract_prose, requested_evidence_ids, writes_placeholder};
 pub use steps::{Answer, Change, Cues, Location, Snippet, Step, ensure_one_change};

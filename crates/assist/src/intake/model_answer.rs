@@ -3,10 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::intake::fenced_block::Blocks;
 use countersign_plan::manifest::{Limits, read};
 use serde_json::Value;
-
-use super::fenced_block::Blocks;
 
 /// Maximum number of ids read from one answer.
 const MAX_IDS: usize = 20;
@@ -44,7 +43,7 @@ pub fn extract_prose(answer: &str) -> Option<String> {
 
 /// Whether a block of an answer has a placeholder, apart from its reasoning.
 pub fn writes_placeholder(answer: &str, is_placeholder: fn(&str) -> bool) -> bool {
-    document_texts(&super::strip_reasoning(answer).unwrap_or_default())
+    document_texts(&countersign_change::intake::strip_reasoning(answer).unwrap_or_default())
         .iter()
         .any(|text| is_placeholder(text))
 }

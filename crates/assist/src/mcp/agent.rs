@@ -1,8 +1,8 @@
 //! Adapts an agent to the workflow `User` trait.
 
-use crate::custody::masked::{Masked, Masker};
-use crate::review::{self, Style};
-use crate::workflow::{self, Event, User};
+use countersign_commands::workflow::{self, Event, User};
+use countersign_project::custody::masked::{Masked, Masker};
+use countersign_review::Style;
 
 /// A non-interactive user that collects output text.
 pub(super) struct Agent<'m> {
@@ -14,10 +14,10 @@ impl User for Agent<'_> {
     fn on_event(&mut self, event: Event<'_>) {
         let masker = self.masker;
         self.output.push(match event {
-            Event::Plan(page) => review::masked_text(page, Style::default(), masker),
-            Event::Note(text) | Event::Warning(text) => {
-                masker.mask_rendered(&review::message("", masker.mask_message(text).as_str(), None))
-            }
+            Event::Plan(page) => countersign_review::masked_text(page, Style::default(), masker),
+            Event::Note(text) | Event::Warning(text) => masker.mask_rendered(
+                &countersign_review::message("", masker.mask_message(text).as_str(), None),
+            ),
             Event::Unchanged(target) => masker.mask_message(&workflow::unchanged_message(target)),
             Event::Progress(_) | Event::Sending { .. } | Event::Signed(_) | Event::Prompting => {
                 return;

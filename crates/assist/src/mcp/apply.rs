@@ -8,16 +8,16 @@ use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use countersign_commands::workflow::Context;
+use countersign_commands::workflow::apply::process;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
+use countersign_project::workflow_error::WorkflowError;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::propose::plan_folder;
 use super::tools::ToolError;
-use crate::review;
-use crate::workflow::apply::process;
-use crate::workflow::{Context, WorkflowError};
 
 /// How long a call waits for the apply. Clients time out after a minute, some after ten seconds.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(8);
@@ -101,7 +101,7 @@ fn command(order: &Order, context: &Context) -> Result<Command, WorkflowError> {
 /// Returns the output of an apply, as an error if it failed.
 fn to_tool_result(output: io::Result<Output>) -> Result<String, String> {
     let Output { status, stdout, stderr } = output.map_err(|error| {
-        review::error_text(&WorkflowError::from_error(Code::Error, &error), None)
+        countersign_review::error_text(&WorkflowError::from_error(Code::Error, &error), None)
     })?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let text = text(&stdout) + &text(&stderr);

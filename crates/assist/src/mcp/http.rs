@@ -7,8 +7,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use countersign_commands::workflow::Context;
+use countersign_commands::workflow::keys::random_hex;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_project::files::Mode;
+use countersign_project::workflow_error::WorkflowError;
 use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
@@ -23,9 +27,6 @@ use tokio::net::TcpListener;
 use tokio::time::timeout;
 
 use super::{Server, runtime};
-use crate::files::Mode;
-use crate::workflow::keys::random_hex;
-use crate::workflow::{Context, WorkflowError};
 
 /// Maximum size of a request body.
 const MAX_REQUEST_BYTES: usize = 1 << 20;

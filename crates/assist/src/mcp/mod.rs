@@ -12,7 +12,9 @@ mod tools;
 
 use std::sync::Arc;
 
+use countersign_commands::workflow::{Context, Session, keys};
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, Implementation, ListToolsResult,
     PaginatedRequestParams, ServerCapabilities, ServerConfig,
@@ -24,7 +26,6 @@ use tokio::sync::Semaphore;
 
 use self::apply::ApplyTracker;
 use self::tools::ToolContext;
-use crate::workflow::{Context, Session, WorkflowError, keys};
 
 pub use http::{HttpEndpoint, serve_http};
 
@@ -142,7 +143,7 @@ impl ServerHandler for Server {
         let (may_run_modules, applies) = (self.may_run_modules, self.applies.clone());
         let context = Arc::new(self.context.for_agent(may_run_modules));
         let done = tokio::task::spawn_blocking(move || {
-            let masker = crate::workflow::masker::for_context(&context);
+            let masker = countersign_commands::workflow::masker::for_context(&context);
             let done = tool.call(
                 call.arguments.unwrap_or_default(),
                 &ToolContext { context, masker, applies, may_run_modules },

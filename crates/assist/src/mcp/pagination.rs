@@ -1,9 +1,8 @@
 //! Splits long text into pages, because clients reject results above about 25,000 tokens.
 
 use countersign_core::document::exit_code::Code;
-
-use crate::custody::masked::{Masked, Masker};
-use crate::workflow::WorkflowError;
+use countersign_project::custody::masked::{Masked, Masker};
+use countersign_project::workflow_error::WorkflowError;
 
 /// About 10,000 tokens.
 const MAX_PAGE_BYTES: usize = 40_000;

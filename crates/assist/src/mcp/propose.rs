@@ -4,9 +4,15 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
+use countersign_commands::workflow::{
+    self, AgentRequest, PlanRequest, PlanSource, Session, StackRequest,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::Intent;
+use countersign_project::custody::masked::Masked;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Detail;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -14,11 +20,6 @@ use super::agent::Agent;
 use super::pagination;
 use super::reply::{Plans, Reply};
 use super::tools::ToolContext;
-use crate::custody::masked::Masked;
-use crate::review::Detail;
-use crate::workflow::{
-    self, AgentRequest, PlanRequest, PlanSource, Session, StackRequest, WorkflowError,
-};
 
 /// Upper limit of the `wait` argument.
 const MAX_WAIT_SECONDS: u32 = 86_400;

@@ -1,7 +1,11 @@
 //! The tools that read objects and source files.
 
+use countersign_commands::workflow::Session;
 use countersign_core::document::ids::Label;
 use countersign_plan::manifest::emit;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::{TextKind, sanitize};
+use countersign_target::evidence::ObjectQuery;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -9,10 +13,7 @@ use serde_json::Value;
 use super::pagination::page;
 use super::reply::{Reply, first_page};
 use super::tools::ToolContext;
-use crate::evidence::ObjectQuery;
 use crate::inspect::{Dependent, Inspector, Lookup, ObjectName, inspect};
-use crate::review::sanitize::{TextKind, sanitize};
-use crate::workflow::{Session, WorkflowError};
 
 /// Entries of a list per page.
 const PAGE_ENTRIES: usize = 150;

@@ -1,14 +1,13 @@
 //! The result of a tool: masked text, and the same as structured content.
 
+use countersign_commands::workflow::PlanStatus;
 use countersign_core::document::ids::Digest;
+use countersign_project::custody::masked::{Masked, Masker};
+use countersign_project::workflow_error::WorkflowError;
 use rmcp::model::{CallToolResult, ContentBlock};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-
-use crate::custody::masked::{Masked, Masker};
-use crate::review;
-use crate::workflow::{PlanStatus, WorkflowError};
 
 /// No arguments, or no members besides the text.
 #[derive(Deserialize, Serialize, JsonSchema)]
@@ -35,7 +34,11 @@ impl Reply {
     pub(super) fn of_error(error: WorkflowError, masker: &Masker) -> Self {
         let error = error.masked(masker);
         let data = json!({"error": {"code": error.code().name(), "message": error.message(), "causes": error.causes(), "hints": error.hints()}});
-        Self::new(masker.mask_rendered(&review::error_text(&error, None)), &data, masker)
+        Self::new(
+            masker.mask_rendered(&countersign_review::error_text(&error, None)),
+            &data,
+            masker,
+        )
     }
 
     /// Some clients show a model only the structured content, so that has the text too.

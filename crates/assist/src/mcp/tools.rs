@@ -3,8 +3,19 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use countersign_change::intake::schema;
+use countersign_commands::workflow::evidence::DEFAULT_TOKENS;
+use countersign_commands::workflow::ledger::selection::LedgerSelection;
+use countersign_commands::workflow::log::log;
+use countersign_commands::workflow::view::PageData;
+use countersign_commands::workflow::{self, Context, EvidenceRequest, ReviewContent, Session};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::custody::masked::{Masked, Masker};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::{TextKind, sanitize};
+use countersign_review::{Detail, Page, Style};
+use countersign_target::evidence::Question;
 use rmcp::model::{CallToolResult, JsonObject, Tool as McpTool, ToolAnnotations};
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
@@ -17,16 +28,6 @@ use super::pagination::page;
 use super::propose::{Proposed, plan_folder, propose, summarize};
 use super::read;
 use super::reply::{Nothing, Plans, Reply, first_page};
-use crate::custody::masked::{Masked, Masker};
-use crate::evidence::Question;
-use crate::intake::schema;
-use crate::review::sanitize::{TextKind, sanitize};
-use crate::review::{self, Detail, Page, Style};
-use crate::workflow::evidence::DEFAULT_TOKENS;
-use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::log::log;
-use crate::workflow::view::PageData;
-use crate::workflow::{self, Context, EvidenceRequest, ReviewContent, Session, WorkflowError};
 
 /// State passed to every tool call.
 pub(super) struct ToolContext {
@@ -283,8 +284,9 @@ fn review_plan(asked: &Review, with: &ToolContext) -> Result<Reply, WorkflowErro
     let ToolContext { context, masker, .. } = with;
     let found = workflow::review(&[plan_folder(&asked.plan)], &mut Session::silent(context))?;
     let detail = if asked.full { Detail::Full } else { Detail::Folded };
-    let draw =
-        |page: &Page<'_>| review::masked_text(page, Style { detail, ..Style::default() }, masker);
+    let draw = |page: &Page<'_>| {
+        countersign_review::masked_text(page, Style { detail, ..Style::default() }, masker)
+    };
     let texts = found.iter().map(|one| match &one.content {
         ReviewContent::Examined(examined) => {
             PageData::for_review(examined, context).with_page(Some(&one.place), draw)

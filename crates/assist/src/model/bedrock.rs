@@ -4,10 +4,9 @@ use std::time::SystemTime;
 
 use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningSettings, sign};
 use aws_sigv4::sign::v4::SigningParams;
+use countersign_project::config::AwsSigning;
+use countersign_remote::aws_credentials::load_credentials;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
-
-use crate::config::AwsSigning;
-use crate::remote::aws_credentials::load_credentials;
 
 /// The headers that sign a request. The error has no part of the credentials.
 pub(super) async fn signature(

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
+use countersign_project::config::{ModelEntry, Wire};
+use countersign_project::custody::masked::Masked;
+use countersign_project::runtime::RequestRuntime;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER};
 use reqwest::redirect::Policy;
 use zeroize::Zeroizing;
@@ -12,9 +15,6 @@ use zeroize::Zeroizing;
 #[cfg(feature = "cloudformation")]
 use super::bedrock::signature;
 use super::{Completion, Message, ModelError, Request, endpoint, wire};
-use crate::config::{ModelEntry, Wire};
-use crate::custody::masked::Masked;
-use countersign_project::runtime::RequestRuntime;
 
 /// Timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -199,7 +199,11 @@ impl Client {
 }
 
 #[cfg(not(feature = "cloudformation"))]
-async fn signature(_: &crate::config::AwsSigning, _: &str, _: &[u8]) -> Result<HeaderMap, String> {
+async fn signature(
+    _: &countersign_project::config::AwsSigning,
+    _: &str,
+    _: &[u8],
+) -> Result<HeaderMap, String> {
     Err("this program was built without `cloudformation`, which has the AWS credentials".to_owned())
 }
 

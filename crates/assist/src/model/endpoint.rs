@@ -1,8 +1,7 @@
 //! Completes a provider's base URL as its official client does.
 
+use countersign_project::config::{ModelEntry, Wire};
 use url::Url;
-
-use crate::config::{ModelEntry, Wire};
 
 /// Ollama's default port.
 const OLLAMA_PORT: u16 = 11_434;

@@ -9,8 +9,7 @@ mod error;
 mod wire;
 
 use countersign_core::document::ids::Digest;
-
-use crate::custody::masked::Masked;
+use countersign_project::custody::masked::Masked;
 
 pub use client::{Client, Header};
 pub use error::ModelError;

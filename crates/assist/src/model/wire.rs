@@ -2,12 +2,12 @@
 //! Anthropic's Messages (github.com/anthropics/anthropic-sdk-python, `types/`) and Ollama.
 
 use countersign_core::document::json::{list, text};
+use countersign_project::config::{ModelEntry, Wire};
+use countersign_project::custody::masked::Masked;
+use countersign_target::evidence::object::number;
 use serde_json::{Map, Value, json};
 
 use super::{Completion, Message, ModelError, Request, Role, endpoint};
-use crate::config::{ModelEntry, Wire};
-use crate::custody::masked::Masked;
-use crate::evidence::object::number;
 
 /// An upper estimate, used to detect servers that silently truncate the prompt.
 const BYTES_PER_TOKEN: u64 = 6;

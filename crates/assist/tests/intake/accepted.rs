@@ -1,6 +1,6 @@
 //! Accepted input formats, which all parse to the same proposal.
 
-use countersign_assist::intake::{Defaults, read};
+use countersign_change::intake::{Defaults, read};
 use countersign_core::document::operation::{Action, Consent, Patch, Propagation, Wait};
 use countersign_plan::manifest::emit;
 use countersign_project::config::Limits;
@@ -160,7 +160,7 @@ proptest! {
                 prop_assert_eq!(&json.proposal, &dense.proposal);
             }
             (Err(yaml), Err(json), Err(dense)) => {
-                let said = |error: &countersign_assist::intake::IntakeError| {
+                let said = |error: &countersign_change::intake::IntakeError| {
                     error.problems.iter().map(|l| l.message.split(';').next().map(str::to_owned)).collect::<Vec<_>>()
                 };
                 prop_assert_eq!(said(&yaml), said(&json));

@@ -1,7 +1,7 @@
 //! Model answers and chat exports: the Proposal is extracted in full, or refused with the ambiguous
 //! line.
 
-use countersign_assist::intake::Intake;
+use countersign_change::intake::Intake;
 use countersign_core::document::operation::{Action, Operation};
 use countersign_plan::manifest::emit;
 use proptest::prelude::*;

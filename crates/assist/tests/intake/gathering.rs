@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use countersign_assist::intake::{GatherError, Input, Source, gather};
+use countersign_change::intake::{GatherError, Input, Source, gather};
 use countersign_project::config::Limits;
 
 fn gathered(path: &Path, limits: &Limits) -> Result<Vec<Source>, GatherError> {

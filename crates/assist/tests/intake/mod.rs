@@ -7,7 +7,7 @@ mod refused;
 mod schema;
 mod stacks;
 
-use countersign_assist::intake::{Defaults, Intake, IntakeError, Source, read};
+use countersign_change::intake::{Defaults, Intake, IntakeError, Source, read};
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_project::config::Limits;
 

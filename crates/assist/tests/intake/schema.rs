@@ -1,6 +1,6 @@
 //! The schema of proposals describes itself.
 
-use countersign_assist::intake::schema;
+use countersign_change::intake::schema;
 use serde_json::{Value, json};
 
 #[test]

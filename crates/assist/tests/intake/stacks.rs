@@ -1,7 +1,7 @@
 //! Templates: as a body or as a file, with their short forms, their parameters in each shape, and what
 //! is refused.
 
-use countersign_assist::intake::{Defaults, Intake, IntakeError, Source, StackOptions, read};
+use countersign_change::intake::{Defaults, Intake, IntakeError, Source, StackOptions, read};
 use countersign_core::document::operation::{Action, Consent, StackBody};
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_project::config::Limits;

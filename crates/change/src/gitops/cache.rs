@@ -8,10 +8,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use countersign_project::files::{self, FileError, Scratch};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use crate::files::{self, FileError, Scratch};
 
 /// Computes each value once. Other threads wait for it.
 pub(super) struct Memo<T>(Mutex<BTreeMap<String, Arc<OnceLock<T>>>>);

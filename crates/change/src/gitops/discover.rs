@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use countersign_core::document::effect::Renderer;
 use countersign_plan::manifest::kustomization::split;
+use countersign_project::config::{DirectoryTarget, HelmOptions, TargetPath};
+use countersign_project::git::ObjectId;
 use serde_json::{Value, json};
 
-use super::RenderError;
 use super::application::{Application, Kind};
 use super::context::Context;
 use super::engine::{Engine, in_parallel};
@@ -19,9 +20,7 @@ use super::kustomize::Place;
 use super::output::Output;
 use super::tree::{Tree, join, locate};
 use super::value::Fields;
-use super::{argocd, flux};
-use crate::config::{DirectoryTarget, HelmOptions, TargetPath};
-use crate::git::ObjectId;
+use super::{RenderError, argocd, flux};
 
 const MAX_APPLICATIONS: usize = 50_000;
 const MAX_DEPTH: usize = 64;

@@ -7,6 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use countersign_core::document::effect::Renderer;
+use countersign_project::clock::Deadline;
+use countersign_project::config::Gitops;
+use countersign_project::files::Scratch;
+use countersign_project::git::{ObjectId, Repository};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -23,10 +27,6 @@ use super::output::Output;
 use super::program::{Invocation, Runner, Tool, executable_identity};
 use super::tree::{Blob, Files, Tree};
 use super::value::{digest, parse, start};
-use crate::clock::Deadline;
-use crate::config::Gitops;
-use crate::files::Scratch;
-use crate::git::{ObjectId, Repository};
 
 /// Without a terminal, each message is a line in a log.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);

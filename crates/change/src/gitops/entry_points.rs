@@ -6,6 +6,8 @@ use std::sync::Arc;
 use countersign_core::document::effect::Renderer;
 use countersign_plan::manifest::kustomization::{is_within, split};
 use countersign_plan::manifest::object;
+use countersign_project::config::{HelmOptions, TargetPath};
+use countersign_project::git::ObjectId;
 
 use super::RenderError;
 use super::application::Kind;
@@ -19,8 +21,6 @@ use super::kustomize::Place;
 use super::tree::{Tree, ancestors, join, locate, relative};
 use super::unknown::declares_applications;
 use super::value::Fields;
-use crate::config::{HelmOptions, TargetPath};
-use crate::git::ObjectId;
 
 /// An entry point, with the result of building it without downloads.
 #[derive(Debug)]
@@ -170,7 +170,7 @@ impl Engine {
         let Some((url, _)) = best else { return false };
         let known = &mut self.setup.settings.repositories;
         if !known.iter().any(|one| address::is_same_repository(one, url)) {
-            known.push(crate::git::redact_urls(url));
+            known.push(countersign_project::git::redact_urls(url));
         }
         survey.repositories.clone_from(known);
         self.overlays = Memo::default();

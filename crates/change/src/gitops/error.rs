@@ -7,11 +7,10 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::error_chain;
 use countersign_plan::manifest::diagnostic::Problem;
+use countersign_project::files::FileError;
+use countersign_project::git::GitError;
 use countersign_project::workflow_error::WorkflowError;
 use thiserror::Error;
-
-use crate::files::FileError;
-use crate::git::GitError;
 
 /// Why manifests could not be rendered.
 #[derive(Debug, Error)]

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_plan::OBJECTS_LISTED;
 use countersign_plan::manifest::emit;
+use countersign_project::config::{Config, DirectoryTarget};
 use serde_json::{Value, json};
 
 use super::RenderError;
@@ -18,7 +19,6 @@ use super::reads::Reads;
 use super::reinstall::uninstalled;
 use super::tree::ancestors;
 use super::value::{Fields, digest, merge, parse};
-use crate::config::{Config, DirectoryTarget};
 
 /// What a target deploys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

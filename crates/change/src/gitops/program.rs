@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use countersign_core::document::effect::Renderer;
+use countersign_project::subprocess::{self, Limits, RunError};
 use serde_json::Value;
 
 use super::RenderError;
 use super::tree::Files;
-use crate::subprocess::{self, Limits, RunError};
 
 /// The time limit for one run.
 const TIMEOUT: Duration = Duration::from_secs(60);

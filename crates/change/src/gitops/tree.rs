@@ -6,11 +6,11 @@ use std::sync::{Arc, OnceLock};
 use countersign_core::document::ids::Digest;
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
 use countersign_plan::manifest::object;
+use countersign_project::git::{EntryKind, GitError, ObjectId, Repository};
 use serde::{Serialize, Serializer};
 
 use super::failure::{Built, Failure};
 use super::inputs::Inputs;
-use crate::git::{EntryKind, GitError, ObjectId, Repository};
 
 /// The maximum number of symlinks followed for one path or folder.
 const MAX_SYMLINKS: usize = 256;

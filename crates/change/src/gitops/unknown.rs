@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use countersign_plan::manifest::kustomization::is_within;
+use countersign_project::config::TargetPath;
 use regex::bytes::Regex;
 
 use super::discover::Node;
@@ -10,7 +11,6 @@ use super::download::Revision;
 use super::engine::Engine;
 use super::tree::{Blob, Tree};
 use super::value::{Fields, digest};
-use crate::config::TargetPath;
 
 /// Matches a manifest or template of an application that can deploy any folder.
 static DECLARATION: LazyLock<Option<Regex>> = LazyLock::new(|| {

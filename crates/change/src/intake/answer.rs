@@ -8,12 +8,12 @@ use countersign_core::document::merge_conflict;
 use countersign_plan::manifest::cloudformation_tags::Dialect;
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::{object, read};
+use countersign_project::config::Limits;
 
 use super::fenced_block::{Block, Blocks};
 use super::source_text::{Report, SourceText};
 use super::typography::{self, is_blank, is_quote};
 use super::{object_body, operation, patch, proposal, stack, strip_reasoning};
-use crate::config::Limits;
 
 /// Maximum number of blocks listed in one message.
 const MAX_LISTED_BLOCKS: usize = 5;

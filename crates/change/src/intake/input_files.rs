@@ -5,11 +5,11 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use countersign_plan::manifest::object;
+use countersign_project::config::Limits;
+use countersign_project::files::{self, FileError, Folder};
 use thiserror::Error;
 
 use super::Source;
-use crate::config::Limits;
-use crate::files::{self, FileError, Folder};
 
 /// An argument of `-f`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,11 +5,11 @@ use countersign_core::document::operation::{Action, Patch};
 use countersign_plan::manifest::cloudformation_tags::Dialect;
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::text;
+use countersign_project::config::Limits;
 
 use super::operation::{DraftOperation, OperationSubject};
 use super::source_text::{Report, below};
 use super::{Defaults, ParsedInput, Source, source_texts};
-use crate::config::Limits;
 
 /// Adds a source position to each problem, from its object and pointer. `sources` must be the input
 /// of [`super::read()`]. Problems whose object is not found are returned unchanged.

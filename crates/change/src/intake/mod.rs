@@ -34,9 +34,8 @@ use countersign_core::document::proposal::{Intent, Proposal};
 use countersign_plan::manifest::cloudformation_tags::Dialect;
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::{object, read, text};
+use countersign_project::config::Limits;
 use thiserror::Error;
-
-use crate::config::Limits;
 
 pub use difference::{patch_between, steps_between};
 pub use input_files::{GatherError, Input, gather};

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use countersign_core::document::ids::Pointer;
 use countersign_core::document::operation::{Action, ModuleBody};
 use countersign_plan::mask::reference;
+use countersign_project::secrets::{Detector, Field};
 use serde_json::Value;
 
 use super::operation::OperationSubject;
 use super::proposal::Members;
 use super::secret;
 use super::source_text::DocumentReporter;
-use crate::secrets::{Detector, Field};
 
 /// Members of a module.
 pub(super) const MODULE_FIELDS: [&str; 6] =

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use countersign_core::document::ids::Pointer;
 use countersign_plan::manifest::cloudformation_tags::Dialect;
 use countersign_plan::manifest::diagnostic::Problem;
+use countersign_project::config::Limits;
 use serde_json::Value;
 
 use super::proposal::Members;
 use super::source_text::{DocumentReporter, Report, SourceText, describe_type};
 use super::stack::{StackOptions, parse_parameters, parse_tags};
-use crate::config::Limits;
 
 /// The fields of a parameter in the AWS CLI format.
 const PARAMETER_FIELDS: [&str; 4] =

@@ -9,11 +9,10 @@ use std::collections::BTreeMap;
 use countersign_core::document::operation::{Consent, Propagation};
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::statement::Receipt;
+use countersign_project::config::Config;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde_json::{Map, Value};
-
-use crate::config::Config;
 
 /// The Proposal schema, with subschemas inlined so that it can be given to a model directly.
 pub fn proposal() -> Value {

@@ -4,10 +4,10 @@
 
 use countersign_core::document::ids::Pointer;
 use countersign_core::document::operation::{ResourceRef, SECRET_REF_KEY};
+use countersign_project::secrets::values::is_sops_ciphertext;
 use serde_json::Value;
 
 use super::source_text::{DocumentReporter, describe_type};
-use crate::secrets::values::is_sops_ciphertext;
 pub(super) use countersign_plan::mask::SECRET_DATA_FIELDS;
 use countersign_plan::mask::reference;
 

@@ -9,10 +9,10 @@ use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::read::{self, Document, ParseOutput};
 use countersign_plan::manifest::span::Node;
 use countersign_plan::manifest::{self, text};
+use countersign_project::config;
 use serde_json::Value;
 
 use super::{IntakeError, MAX_PROBLEMS};
-use crate::config;
 
 /// Maximum number of dropped fields listed in a note.
 const MAX_LISTED_FIELDS: usize = 6;

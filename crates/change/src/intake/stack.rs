@@ -7,6 +7,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_core::document::operation::{Action, Consent, StackBody};
 use countersign_plan::manifest::nearest::nearest;
 use countersign_plan::template::unpinned;
+use countersign_project::secrets::stack::Secrets;
 use serde_json::Value;
 
 use super::operation::OperationSubject;
@@ -14,7 +15,6 @@ use super::parameters_file::ParametersFile;
 use super::proposal::Members;
 use super::source_text::{DocumentReporter, below, describe_type};
 use super::{object_body, secret};
-use crate::secrets::stack::Secrets;
 
 /// Members of a stack.
 pub(super) const STACK_FIELDS: [&str; 5] =

@@ -7,11 +7,11 @@ use countersign_core::document::ids::Label;
 use countersign_core::document::operation::{Action, Operation, Wait};
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::nearest::nearest;
+use countersign_project::config::Limits;
 
 use super::operation::{DraftOperation, OperationSubject};
 use super::proposal::Member;
 use super::source_text::{InputPosition, Report, SourceText};
-use crate::config::Limits;
 
 /// Validates the drafts and assigns default ids. The result is meaningful only if no problem was
 /// reported.

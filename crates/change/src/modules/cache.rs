@@ -5,13 +5,14 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
+use countersign_project::config::OpentofuTarget;
+use countersign_project::git::Repository;
+
 use super::checkout::Checkout;
 use super::error::SourceError;
 use super::listing::Listing;
 use super::sources::Sources;
 use super::tree_files::TreeFiles;
-use crate::config::OpentofuTarget;
-use crate::git::Repository;
 
 /// Bounds the memory of a server that sees many configurations.
 const KEPT_ANALYSES: usize = 1_000;

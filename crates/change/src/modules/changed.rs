@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use countersign_plan::manifest::kustomization::{is_within, resolve};
+use countersign_project::config::{Limits, OpentofuTarget, Target};
+use countersign_project::git::{Difference, GitError, ObjectId, Repository};
 
 use super::listing::{Destination, Listing};
-use crate::config::{Limits, OpentofuTarget, Target};
-use crate::git::{Difference, GitError, ObjectId, Repository};
 
 /// The part of a change that concerns one root module.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use countersign_plan::manifest::kustomization::is_within;
+use countersign_project::config::TargetPath;
+use countersign_project::files::{self, ResolvedFile, join_path};
 
 use super::code::PathPattern;
 use super::error::SourceError;
-use crate::config::TargetPath;
-use crate::files::{self, ResolvedFile, join_path};
 
 /// Where the files of a repository are: in a work tree, or in a Git tree. All paths are relative to
 /// its top.

@@ -1,9 +1,8 @@
 //! Errors from reading a module's files.
 
+use countersign_project::files::FileError;
+use countersign_project::git::GitError;
 use thiserror::Error;
-
-use crate::files::FileError;
-use crate::git::GitError;
 
 /// Why the files of a module are not known.
 #[derive(Debug, Error)]

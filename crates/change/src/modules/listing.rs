@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
 use countersign_plan::manifest::kustomization::split;
-
-use crate::files::join_path;
-use crate::git::{EntryKind, GitError, ObjectId, Repository};
+use countersign_project::files::join_path;
+use countersign_project::git::{EntryKind, GitError, ObjectId, Repository};
 
 /// Linux follows as many symlinks for one path.
 const MAX_SYMLINKS: usize = 40;

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Digest;
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
+use countersign_project::config::OpentofuTarget;
+use countersign_project::files::join_path;
 
 use super::checkout::{Checkout, Storage, is_state};
 use super::code::{
@@ -11,8 +13,6 @@ use super::code::{
     is_configuration,
 };
 use super::error::SourceError;
-use crate::config::OpentofuTarget;
-use crate::files::join_path;
 
 /// The dependency lock file, which holds the provider checksums.
 pub const LOCK_FILE: &str = ".terraform.lock.hcl";

@@ -5,11 +5,12 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::rc::Rc;
 
+use countersign_project::files::{FileError, ResolvedFile};
+use countersign_project::git::{GitError, ObjectId, Repository};
+
 use super::checkout::Storage;
 use super::error::SourceError;
 use super::listing::{Destination, Listing, Node, missing_blob};
-use crate::files::{FileError, ResolvedFile};
-use crate::git::{GitError, ObjectId, Repository};
 
 /// The files of a tree.
 #[derive(Debug)]

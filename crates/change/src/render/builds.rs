@@ -7,12 +7,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use countersign_core::document::effect::Renderer;
 use countersign_core::document::ids::Label;
 use countersign_core::document::tracking::Release;
+use countersign_project::config::{Config, Gitops, Limits};
+use countersign_project::files::Scratch;
+use countersign_project::git::{ObjectId, Repository};
 
 use super::folder::FolderTarget;
 use super::{Chart, Manifests, RenderError};
-use crate::config::{Config, Gitops, Limits};
-use crate::files::Scratch;
-use crate::git::{ObjectId, Repository};
 use crate::gitops::{Destinations, Engine, EntryPoint, FolderSources, Setup, Survey};
 
 /// What builds need from their surroundings.

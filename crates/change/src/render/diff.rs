@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::thread;
 
 use countersign_core::document::ids::Label;
+use countersign_project::config::Config;
+use countersign_project::git::ObjectId;
 
 use super::builds::Recipe;
 use super::folder::FolderTarget;
 use super::{BUILD_INPUTS_FILE, Builds, Manifests, Reads, RenderError};
-use crate::config::Config;
-use crate::git::ObjectId;
 use crate::gitops::{Comparison, Destinations, Engine, EntryPoint};
 
 /// How a change affects one target.

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Label;
 use countersign_core::document::tracking::{HookPhase, Release, ReleaseAction};
+use countersign_project::config::{Config, RenderSettings};
+use countersign_project::git::ObjectId;
 
 use super::release::SecretPlaces;
 use super::{Chart, Manifests, RenderError, objects};
-use crate::config::{Config, RenderSettings};
-use crate::git::ObjectId;
 use crate::gitops::{Engine, FolderJob, FolderSources, has_varying_value};
 
 /// A target with `render = "kustomize"` or `"helm"`.

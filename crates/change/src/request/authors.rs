@@ -3,15 +3,15 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use countersign_core::document::edited_file;
-use countersign_core::document::ids::{Label, ResourceId};
+use countersign_core::document::effect::TargetIdentity;
+use countersign_core::document::ids::Label;
+use countersign_project::config::Config;
+use countersign_project::git::{AuthoredCommit, GitError, ObjectId, Repository};
 use countersign_project::trusted::Trusted;
 use serde::Deserialize;
 
 use super::pushes::{Graph, Head, PushRecord, PushRecords};
 use super::{ChangeSet, TargetName, owners};
-use crate::config::Config;
-use crate::git::{AuthoredCommit, GitError, ObjectId, Repository};
 
 /// Who edited which paths, in some commits.
 #[derive(Clone, Debug, Default)]
@@ -188,12 +188,7 @@ struct TargetHeader {
 #[derive(Deserialize)]
 struct EffectHeader {
     files: Vec<FileHeader>,
-    changes: Vec<ChangeHeader>,
-}
-
-#[derive(Deserialize)]
-struct ChangeHeader {
-    id: ResourceId,
+    target: TargetIdentity,
 }
 
 #[derive(Deserialize)]
@@ -237,8 +232,8 @@ impl ChangeSet {
         let others =
             texts.map(|text| &text.paths).chain(self.built.get(&name).map(|built| &built.sources));
         let sources = proposal.sources.into_iter().map(|source| source.path);
-        let unbuilt = effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id));
-        let unbuilt = unbuilt.filter(|_| files.is_empty());
+        // A plan of text names its files from the root of the repository.
+        let unbuilt = files.iter().filter(|_| effect.target.source_scope().is_some()).cloned();
         plain.chain(others.flatten().cloned()).chain(sources).chain(unbuilt).collect()
     }
 }

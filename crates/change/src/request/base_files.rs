@@ -1,12 +1,13 @@
 //! Exports a commit's trusted side (configuration, trust root, policies and standing approvals) to a
 //! scratch folder, so that the commit need not be checked out.
 
+use countersign_project::config::{Config, ConfigError};
+use countersign_project::files::{Scratch, read_path};
+use countersign_project::git::ObjectId;
+use countersign_project::standing;
+
 use super::WorkTree;
 use super::error::RequestError;
-use crate::config::{Config, ConfigError};
-use crate::files::{Scratch, read_path};
-use crate::git::ObjectId;
-use countersign_project::standing;
 
 /// Maximum number of bytes read for each exported path.
 const MAX_BYTES: u64 = 64 << 20;

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use countersign_core::document::effect::{FileChange, SourceScope};
 use countersign_core::document::exit_code::Code;
 use countersign_plan::manifest::{Limits, read};
+use countersign_project::config::Config;
+use countersign_project::git::Difference;
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
 use super::text_change::read_contents;
 use super::{ChangeSet, ChangedFile, RequestError, TargetName, TextChange, WorkTree};
-use crate::config::Config;
-use crate::git::Difference;
 use crate::gitops;
 use crate::render::{BuildDiff, BuildFailure, Builds, Reads};
 

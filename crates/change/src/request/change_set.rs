@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Label;
+use countersign_project::config::Config;
+use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -14,8 +16,6 @@ use super::plain_files::{self, ChangedFile};
 use super::plan_records::split_plan_path;
 use super::sources::ChangedSource;
 use super::{TextChange, WorkTree};
-use crate::config::Config;
-use crate::git::{Difference, ObjectId};
 use crate::render::Builds;
 
 /// An environment and one of its targets.

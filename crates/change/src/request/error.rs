@@ -4,11 +4,10 @@ use std::path::PathBuf;
 
 use countersign_core::document::exit_code::Code;
 use countersign_plan::manifest::secret_values::SecretError;
+use countersign_project::files::FileError;
+use countersign_project::git::GitError;
 use countersign_project::workflow_error::WorkflowError;
 use thiserror::Error;
-
-use crate::files::FileError;
-use crate::git::GitError;
 
 /// Why edits cannot be planned, or a pull request cannot be checked.
 #[derive(Debug, Error)]

@@ -1,9 +1,10 @@
 //! Finds the tree that merging a pull request gives.
 
+use countersign_project::git::{MergeOutcome, ObjectId, Repository};
+
 use super::WorkTree;
 use super::error::RequestError;
 use super::plain_files::{ensure_content_change, find_manifests};
-use crate::git::{MergeOutcome, ObjectId, Repository};
 
 /// Maximum total size of the files in a pull request that only fixes rules.
 const MAX_RULES_SIZE: u64 = 64 << 20;

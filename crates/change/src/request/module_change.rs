@@ -8,11 +8,11 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::root_module::{self, RootModule};
 use countersign_plan::check::source::file_digest;
 use countersign_plan::manifest::kustomization::{resolve, split};
+use countersign_project::config::{Config, Target, TargetPath};
+use countersign_project::git::{Difference, ObjectId};
 use regex::bytes::Regex;
 
 use super::{ChangeSet, RequestError, TextChange, WorkTree};
-use crate::config::{Config, Target, TargetPath};
-use crate::git::{Difference, ObjectId};
 use crate::modules::{self, ChangedInputs, is_code};
 
 /// The changed inputs of a root module.

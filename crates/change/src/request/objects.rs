@@ -9,12 +9,12 @@ use countersign_core::document::operation::{Action, Operation, ResourceRef};
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::check::directory::edited_objects;
 use countersign_plan::manifest::{object, secret_values};
+use countersign_project::config::Limits;
 use serde_json::{Value, json};
 
 use super::annotations::apply_annotations;
 use super::error::RequestError;
 use super::proposal::ProposalMetadata;
-use crate::config::Limits;
 use crate::intake::{self, Defaults, Source};
 use crate::render::ascii_json;
 

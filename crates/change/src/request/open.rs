@@ -1,7 +1,8 @@
 //! Finds pull requests by the refs of the remote `origin`, so that no forge's API or token is needed.
 
+use countersign_project::git::{ObjectId, RefName, Remote, RemoteRefs};
+
 use super::{RequestError, WorkTree};
-use crate::git::{ObjectId, RefName, Remote, RemoteRefs};
 
 /// Where forges publish the newest commit of request N: GitHub and Gitea, then GitLab.
 const REQUEST_REFS: [&str; 2] = ["refs/pull/*/head", "refs/merge-requests/*/head"];

@@ -11,11 +11,11 @@ use countersign_core::document::source_edit::SourceKind;
 use countersign_plan::check::directory::{EditedObject, edited_objects};
 use countersign_plan::manifest::kustomization::first_document;
 use countersign_plan::manifest::secret_values;
+use countersign_project::config::Config;
 
 use super::sources::ChangedSource;
 use super::target_edits::is_plain_cluster;
 use super::{ChangeSet, TargetName, TextChange};
-use crate::config::Config;
 
 /// The name that the plans of these edits have in place of a target.
 pub const OTHER_FILES_TARGET: &str = "other-files";

@@ -4,9 +4,9 @@ use countersign_core::document::edited_file;
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Label;
 use countersign_plan::check::directory::edited_objects;
+use countersign_project::config::{Config, TargetPath};
 
 use super::TargetName;
-use crate::config::{Config, TargetPath};
 
 /// A target that a file belongs to.
 #[derive(Clone, Debug)]

@@ -6,14 +6,14 @@ use countersign_core::document::effect::FileChange;
 use countersign_plan::check::directory::edited_objects;
 use countersign_plan::manifest::read::{self, Document};
 use countersign_plan::manifest::{Limits, object, secret_values};
+use countersign_project::config::{Config, TargetPath};
+use countersign_project::git::{Difference, Entry, EntryKind, ObjectId, Repository};
 
 use super::WorkTree;
 use super::error::RequestError;
 use super::owner::owners;
 use super::plan_records::is_plan_record;
 use super::rules::is_only_rule;
-use crate::config::{Config, TargetPath};
-use crate::git::{Difference, Entry, EntryKind, ObjectId, Repository};
 
 /// A changed file of a target.
 #[derive(Clone, Debug, PartialEq, Eq)]

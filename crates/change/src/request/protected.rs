@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_plan::manifest::text;
+use countersign_project::config::Config;
+use countersign_project::git::{ObjectId, RefName};
 
 use super::WorkTree;
 use super::error::RequestError;
-use crate::config::Config;
-use crate::git::{ObjectId, RefName};
 
 /// Maximum size of the configuration, in bytes.
 const MAX_CONFIG_SIZE: u64 = 1 << 20;

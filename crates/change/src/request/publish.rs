@@ -1,14 +1,15 @@
 //! Commits plan folders with their signatures and pushes them to their branch. The rest of the work
 //! tree and the index is left untouched.
 
-use super::WorkTree;
-use super::error::RequestError;
-use super::protected::is_protected;
-use crate::files;
-use crate::git::{
+use countersign_project::files;
+use countersign_project::git::{
     CommitAuthor, CreatedCommit, Edit, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate,
     Remote, Repository,
 };
+
+use super::WorkTree;
+use super::error::RequestError;
+use super::protected::is_protected;
 
 /// Maximum size of a file in a plan's folder, in bytes.
 const MAX_FILE_SIZE: u64 = 1 << 30;

@@ -9,12 +9,12 @@ use countersign_core::document::proposal::Proposal;
 use countersign_core::document::tracking::{Hook, HookPhase, Release, ReleaseAction};
 use countersign_plan::manifest::path::FieldPath;
 use countersign_plan::manifest::{bookkeeping, object};
+use countersign_project::config::Limits;
 use serde_json::{Value, json};
 
 use super::annotations::apply_annotations;
 use super::objects::operations_proposal;
 use super::{ProposalMetadata, RequestError};
-use crate::config::Limits;
 use crate::render::{Chart, ChartHook};
 
 /// The name under which Helm owns fields.

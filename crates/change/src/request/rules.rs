@@ -2,14 +2,14 @@
 
 use countersign_core::document::effect::{Class, FileChange, SourceScope};
 use countersign_core::document::ids::Label;
+use countersign_project::config::{Config, TargetPath};
+use countersign_project::git::{Difference, ObjectId};
+use countersign_project::trusted::Trusted;
 use serde_json::Value;
 
 use super::owner::Owner;
 use super::protected::config_at;
 use super::{RequestError, TextChange, WorkTree};
-use crate::config::{Config, TargetPath};
-use crate::git::{Difference, ObjectId};
-use countersign_project::trusted::Trusted;
 
 /// Folders and files that configure CI pipelines.
 const WORKFLOW_FOLDERS: [&str; 4] = [".github/", ".gitlab/", ".gitea/", ".forgejo/"];

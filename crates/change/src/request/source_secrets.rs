@@ -5,11 +5,10 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 use countersign_plan::manifest::{Limits, read, secret_values};
+use countersign_project::config::Config;
+use countersign_project::secrets::{Detector, Field, Genre, text, values};
 use regex::Regex;
 use serde_json::Value;
-
-use crate::config::Config;
-use crate::secrets::{Detector, Field, Genre, text, values};
 
 /// What counts as a secret in the sources of one change.
 #[derive(Default)]

@@ -9,14 +9,14 @@ use std::sync::Arc;
 use countersign_core::document::ids::Label;
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::source_edit::{SourceEdit, SourceKind};
+use countersign_project::config::Config;
+use countersign_project::git::{Difference, Entry, EntryKind};
 use countersign_project::trusted::Trusted;
 
 use super::source_change::{SourceChange, Version};
 use super::target_edits::is_plain_cluster;
 use super::text_change::read_contents;
 use super::{ChangeSet, ChangedFile, RequestError, TargetName, WorkTree, owners};
-use crate::config::Config;
-use crate::git::{Difference, Entry, EntryKind};
 
 /// The unchanged lines around a hunk. With one, any edit that Git can merge with it leaves it as it is.
 const CONTEXT: usize = 1;

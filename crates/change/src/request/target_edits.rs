@@ -6,11 +6,11 @@ use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_plan::manifest::object;
+use countersign_project::config::{Config, Target};
 
 use super::owner::{owners, retain_in_scope};
 use super::plain_files::{changes_no_object, ensure_content_change};
 use super::{ChangeSet, ChangedFile, RequestError, TargetName};
-use crate::config::{Config, Target};
 
 /// The edits to one target.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,16 +13,15 @@ use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::source_edit::SourceEdit;
-use countersign_plan::check::FileTexts;
-use countersign_plan::check::Observed;
 use countersign_plan::check::directory::edited_objects;
+use countersign_plan::check::{FileTexts, Observed};
 use countersign_plan::manifest::{object, secret_values};
 use countersign_plan::objects::observed::{ObservedChange, RelatedObjects};
+use countersign_project::config::Config;
+use countersign_project::git::{Difference, Entry, EntryKind};
 use serde_json::{Value, json};
 
 use super::{RequestError, WorkTree};
-use crate::config::Config;
-use crate::git::{Difference, Entry, EntryKind};
 
 /// Larger files are bound by their digest, without their text.
 pub(super) const MAX_TEXT_BYTES: usize = 4 << 20;

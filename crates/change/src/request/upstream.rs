@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use countersign_project::git::{Depth, ObjectId, Refspec};
+
 use super::WorkTree;
 use super::error::RequestError;
 use super::publish::Destination;
-use crate::git::{Depth, ObjectId, Refspec};
 
 /// The local ref that the remote branch is fetched into.
 const UPSTREAM_REF: &str = "refs/countersign/upstream";

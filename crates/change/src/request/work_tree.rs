@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use countersign_project::config::Config;
+use countersign_project::git::{GitEnvironment, ObjectId, Repository, WorkTreeLocation};
+
 use super::error::RequestError;
-use crate::config::Config;
-use crate::git::{GitEnvironment, ObjectId, Repository, WorkTreeLocation};
 
 /// The Git checkout that contains a project.
 #[derive(Clone, Debug)]

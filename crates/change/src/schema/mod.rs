@@ -311,7 +311,7 @@ fn describe_type(form: FieldType) -> &'static str {
 fn describe_value(value: &Value) -> String {
     let short = |text: String| match text.chars().count() {
         // Once it is cut off, a secret is no longer recognized.
-        _ if crate::secrets::text::contains_secret(&text) => "(secret)".to_owned(),
+        _ if countersign_project::secrets::text::contains_secret(&text) => "(secret)".to_owned(),
         0..=40 => text,
         _ => text.chars().take(40).chain("...".chars()).collect(),
     };

@@ -12,14 +12,14 @@ use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::Proposal;
 use countersign_core::error_chain;
 use countersign_core::instant::Instant;
-use countersign_target::Connection;
-
-use super::directory::preview::Directory;
-use super::unreachable::UnreachableTarget;
-use crate::config::{
+use countersign_directory::preview::Directory;
+use countersign_project::config::{
     CloudformationTarget, Config, DirectoryTarget, KubernetesTarget, OpentofuTarget, Target,
 };
-use crate::custody::vault::Vault;
+use countersign_project::custody::vault::Vault;
+use countersign_target::Connection;
+
+use super::unreachable::UnreachableTarget;
 
 /// Timeout for a single API response.
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -103,8 +103,8 @@ fn cluster<'a>(
     name: Label,
     context: Context<'a, '_>,
 ) -> Box<dyn Connection + 'a> {
-    use super::kubernetes::preview::{ClusterConnection, ClusterTarget};
-    use crate::remote::kubernetes::ClusterConfig;
+    use countersign_kubernetes::preview::{ClusterConnection, ClusterTarget};
+    use countersign_remote::kubernetes::ClusterConfig;
 
     let Context { environment, directory, vault, namespace, .. } = context;
     let access = ClusterConfig::from_env(&target.context, environment, directory, RESPONSE_TIMEOUT);
@@ -123,8 +123,8 @@ fn account<'a>(
     name: Label,
     context: Context<'a, '_>,
 ) -> Box<dyn Connection + 'a> {
-    use super::cloudformation::client::AwsConfig;
-    use super::cloudformation::preview::{AwsConnector, StackTarget};
+    use countersign_cloudformation::client::AwsConfig;
+    use countersign_cloudformation::preview::{AwsConnector, StackTarget};
 
     let (profile, endpoint) = (target.profile.clone(), target.endpoint.clone());
     let access = AwsConfig::new(profile, &target.region, endpoint, RESPONSE_TIMEOUT);
@@ -146,7 +146,7 @@ fn module<'a>(
     config: &Config,
     context: Context<'a, '_>,
 ) -> Box<dyn Connection + 'a> {
-    use super::opentofu::preview::ModuleTarget;
+    use countersign_opentofu::preview::ModuleTarget;
 
     let Context { project, environment, vault, interrupted, executes, private, sandboxed, .. } =
         context;

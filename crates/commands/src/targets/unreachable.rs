@@ -2,14 +2,13 @@
 
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::statement::ApprovalId;
+use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
+use countersign_gate::observe::{ObserveError, Preview, UnreachableError};
+use countersign_ledger::Ledger;
 use countersign_plan::Plan;
 use countersign_plan::check::Observed;
 use countersign_target::Inspect;
-
-use crate::apply::{Execute, ExecuteContext, Report, StopReason};
-use crate::evidence::{FactSet, Question};
-use crate::ledger::Ledger;
-use crate::observe::{ObserveError, Preview, UnreachableError};
+use countersign_target::evidence::{FactSet, Question};
 
 /// Fails every operation with the reason why there is no connection.
 #[derive(Debug)]

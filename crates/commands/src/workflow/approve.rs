@@ -18,16 +18,17 @@ use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purpose, Statement};
 use countersign_core::instant::Instant;
 use countersign_core::trust::sshsig;
+use countersign_gate::approval::ApprovalError;
+use countersign_gate::{OfflineChecks, Refusal, Submission};
+use countersign_project::files;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::keys::{self, Person};
 use super::ledger::selection::LedgerSelection;
 use super::plan_folder::{self, PlanFolder};
 use super::rule_history::rules_before;
-use super::{Event, Session, WorkflowError, drift, protected_rules, validity};
-use crate::files;
-use crate::gate::approval::ApprovalError;
-use crate::gate::{OfflineChecks, Refusal, Submission, Trusted};
-use crate::review;
+use super::{Event, Session, drift, protected_rules, validity};
 
 pub(crate) use confirm::show_signing_key;
 pub use confirm::{Question, questions};
@@ -332,7 +333,7 @@ fn build_decision(
         expires_at: now.plus_seconds(seconds),
         policy_digest: reviewed.trusted.bundle.digest(),
         trust_version: reviewed.trusted.root.version().to_string(),
-        renderer: review::RENDERER.to_owned(),
+        renderer: countersign_review::RENDERER.to_owned(),
         reason: reason.to_owned(),
         withdraws: future_dated_decisions(reviewed, person, opposite, now),
     })
@@ -424,7 +425,7 @@ fn sign(
     let (file, sign, next) = if prepare {
         let name = format!("{}.json", file_name(person, &id));
         let written = reviewed.folder.add_file("approvals", &name, &bytes)?;
-        let shown = review::shell_quote(&written);
+        let shown = countersign_review::shell_quote(&written);
         let command = format!("ssh-keygen -Y sign -n {} -f KEY {shown}", sshsig::NAMESPACE);
         (written, Some(command), String::new())
     } else {

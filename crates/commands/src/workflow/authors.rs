@@ -1,9 +1,9 @@
 //! Fetches what the jobs of requests have recorded about their pushers.
 
+use countersign_change::request::{WorkTree, fetch_records};
 use countersign_core::error_chain;
 
 use super::Session;
-use crate::request::{WorkTree, fetch_records};
 
 /// Records only add to what the commits say, so a remote that cannot be reached stops nothing.
 pub fn fetch_push_records(tree: &WorkTree, session: &mut Session<'_>) {

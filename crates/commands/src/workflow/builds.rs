@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use countersign_change::render::{BuildSetup, Builds, Manifests};
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::ApprovalId;
+use countersign_project::config::Config;
+use countersign_project::git::{ObjectId, Repository};
+use countersign_project::workflow_error::WorkflowError;
 
-use super::{Session, WorkflowError, checkout, external_access, keys};
-use crate::config::Config;
-use crate::git::{ObjectId, Repository};
-use crate::render::{BuildSetup, Builds, Manifests};
+use super::{Session, checkout, external_access, keys};
 
 /// The subfolder of the state folder with downloads and the builds of applications.
 const CACHE: &str = "gitops-cache";

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use countersign_change::request::{WorkTree, export_trusted_side};
 use countersign_core::document::statement::ApprovalId;
+use countersign_project::files::Scratch;
+use countersign_project::git::ObjectId;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::keys;
 use super::ledger::open::git_environment;
-use crate::files::Scratch;
-use crate::git::ObjectId;
-use crate::request::{WorkTree, export_trusted_side};
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::Session;
 
 /// How long each Git command may take that reads only the checkout.
 pub const LOCAL_TIMEOUT: Duration = Duration::from_secs(60);

@@ -6,19 +6,20 @@ use std::sync::Arc;
 use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::Proposal;
+use countersign_directory::preview::RenderedDirectory;
+use countersign_project::config::Target;
+use countersign_project::custody::vault::Vault;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+#[cfg(feature = "kube-client")]
+use countersign_remote::kubernetes::ClusterConfig;
 use countersign_target::Connection;
 
 use super::{builds, external_access, module_files, secrets};
-use crate::config::Target;
-use crate::custody::vault::Vault;
-use crate::gate::Trusted;
-use crate::git::ObjectId;
-#[cfg(feature = "kube-client")]
-use crate::remote::kubernetes::ClusterConfig;
 use crate::targets::connect::{self, Context};
-use crate::targets::directory::preview::RenderedDirectory;
 use crate::targets::source::execute::MergedText;
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::Session;
 
 /// What the connection is for.
 #[derive(Clone, Copy, Debug, Default)]

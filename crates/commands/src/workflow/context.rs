@@ -8,17 +8,16 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use countersign_change::render::Builds;
+use countersign_change::request::WorkTree;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::instant::Instant;
-
-use super::WorkflowError;
-use crate::config;
-use crate::custody::state_dir::{StateDir, StateError};
-use crate::gate::Trusted;
-use crate::ledger::{Ledger, TargetKey};
-use crate::render::Builds;
-use crate::request::WorkTree;
+use countersign_ledger::{Ledger, TargetKey};
+use countersign_project::config;
+use countersign_project::custody::state_dir::{StateDir, StateError};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 /// The environment variable that overrides the state folder.
 const STATE_VARIABLE: &str = "COUNTERSIGN_STATE";
@@ -101,7 +100,7 @@ impl Context {
             program: std::env::current_exe().unwrap_or_default(),
             host: rustix::system::uname().nodename().to_string_lossy().into_owned(),
             attended: false,
-            clock: Arc::new(crate::clock::now),
+            clock: Arc::new(countersign_project::clock::now),
             interrupted: Arc::new(AtomicBool::new(false)),
             cache: Mutex::default(),
         }

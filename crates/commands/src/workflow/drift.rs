@@ -1,9 +1,10 @@
 //! Detects local files that changed after planning. Clusters, stacks and module state are queried
 //! only by `verify --live` and `apply`.
 
-use super::connect;
-use super::connect::ConnectOptions;
-use crate::gate::{self, OfflineChecks, Refusal, Trusted};
+use countersign_gate::{OfflineChecks, Refusal};
+use countersign_project::trusted::Trusted;
+
+use super::connect::{self, ConnectOptions};
 use crate::workflow::Session;
 
 /// Checks the target's files for drift, if they are in this checkout. `resumes` means that an
@@ -22,7 +23,7 @@ pub(crate) fn check_files(
     if target.default_operation().is_some() {
         let project = session.project().ok()?;
         let target = connect::open_files(proposal, (&project, trusted), session).ok()?;
-        return gate::ensure_files_unchanged(examined.plan(), &*target).err();
+        return countersign_gate::ensure_files_unchanged(examined.plan(), &*target).err();
     }
     // Skip rendered targets: reading a plan must not run a program.
     target.as_directory().filter(|folder| folder.render.is_none())?;
@@ -30,6 +31,12 @@ pub(crate) fn check_files(
     session.progress("reading the target");
     let sides = (project.as_path(), trusted);
     let target = connect::open_target(proposal, ConnectOptions::default(), sides, session).ok()?;
-    gate::ensure_no_drift(examined.plan().clone(), trusted, &session.program, &*target, resumes)
-        .err()
+    countersign_gate::ensure_no_drift(
+        examined.plan().clone(),
+        trusted,
+        &session.program,
+        &*target,
+        resumes,
+    )
+    .err()
 }

@@ -6,14 +6,17 @@ use std::sync::Arc;
 use countersign_core::document::basis::Emergency;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::TrustRoot;
+use countersign_gate::emergency;
+use countersign_ledger::{Ledger, StoredPlan};
+use countersign_project::attestations::Attestations;
+use countersign_project::files;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 
+use super::Session;
 use super::ledger::selection::LedgerSelection;
 use super::past::Past;
-use super::{Session, WorkflowError};
-use crate::files;
-use crate::gate::{Attestations, Trusted, emergency};
-use crate::ledger::{Ledger, StoredPlan};
-use crate::review::Untrusted;
 
 /// One line for each emergency that waits for its review. It looks only at the ledgers of
 /// environments that allow emergencies or once did; the audit has all others.

@@ -3,8 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use countersign_change::schema::kind_names;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_project::config::TargetPath;
+use countersign_project::custody::masked::Masker;
+use countersign_project::git::Repository;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_target::evidence::findings::fact_id;
+use countersign_target::evidence::object::{safe_fields, summarize};
+use countersign_target::evidence::{
+    Evidence, EvidenceHeader, Fact, FactIds, FactSet, FoundObject, Inventory, ObjectQuery,
+    Question, Source, Topic,
+};
 
 use super::ledger::selection::LedgerSelection;
 use super::log::log;
@@ -12,18 +24,7 @@ use super::plan::modules::NamedTarget;
 use super::project_files::{ProjectFiles, ignored_paths};
 use super::source_files::masked_source;
 use super::target_reader::{TargetReader, has_objects, select, selected};
-use super::{Session, WorkflowError, masker};
-use crate::config::TargetPath;
-use crate::custody::masked::Masker;
-use crate::evidence::findings::fact_id;
-use crate::evidence::object::{safe_fields, summarize};
-use crate::evidence::{
-    Evidence, EvidenceHeader, Fact, FactIds, FactSet, FoundObject, Inventory, ObjectQuery,
-    Question, Source, Topic,
-};
-use crate::gate::Trusted;
-use crate::git::Repository;
-use crate::schema::kind_names;
+use super::{Session, masker};
 use crate::workflow::ledger::open::git_environment;
 
 /// How many recent commits and receipts to include.

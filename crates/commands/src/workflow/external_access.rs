@@ -3,15 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::request::protected_config;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_project::config::Config;
+use countersign_project::files::{self, Mode};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 
 use super::checkout;
-use crate::config::Config;
-use crate::files::{self, Mode};
-use crate::request::protected_config;
-use crate::review::Untrusted;
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::Session;
 
 /// The subfolder of the state folder that records confirmed settings.
 const CONFIRMED: &str = "confirmed";

@@ -3,15 +3,16 @@
 use std::path::Path;
 use std::time::Duration;
 
+use countersign_change::gitops::Survey;
+use countersign_change::request::WorkTree;
 use countersign_core::document::exit_code::Code;
+use countersign_project::config::Gitops;
+use countersign_project::files;
+use countersign_project::git::{Remote, Repository};
+use countersign_project::workflow_error::WorkflowError;
 
 use super::ledger::open::git_environment;
-use super::{Session, WorkflowError, builds, checkout};
-use crate::config::Gitops;
-use crate::files;
-use crate::git::{Remote, Repository};
-use crate::gitops::Survey;
-use crate::request::WorkTree;
+use super::{Session, builds, checkout};
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 

@@ -11,17 +11,19 @@ use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::statement::{Outcome, Receipt, Statement};
 use countersign_core::error_chain;
 use countersign_core::trust::sign::Sign;
+use countersign_gate::apply::Report;
+use countersign_ledger::applied::{AppliedPlan, Position, Record};
+use countersign_ledger::store::Version;
+use countersign_ledger::{AppliedUpdate, Ledger, StoredReceipt, TargetKey};
 use countersign_plan::Plan;
+use countersign_project::files;
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
+use super::Session;
 use super::ledger::selection::LedgerSelection;
 use super::receipts::verify_receipt;
-use super::{Session, WorkflowError};
-use crate::applied::{AppliedPlan, Position, Record};
-use crate::apply::Report;
-use crate::files::{self, line_endings::crlf_to_lf};
-use crate::gate::Trusted;
-use crate::ledger::store::Version;
-use crate::ledger::{AppliedUpdate, Ledger, StoredReceipt, TargetKey};
 
 /// The most that every kind of ledger takes in one record.
 const MAX_RECORD_BYTES: usize = 64 << 20;

@@ -11,17 +11,18 @@ use countersign_core::trust::fingerprint::Fingerprint;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::principal::{APPLIER, APPROVER};
 use countersign_core::trust::sign::Sign as _;
-use zeroize::Zeroizing;
-
-use crate::custody::key_file::KeyFileError;
-use crate::custody::passphrase::{self, NoPassphrase};
-use crate::custody::random;
-use crate::custody::signer::{
+use countersign_project::custody::key_file::KeyFileError;
+use countersign_project::custody::passphrase::{self, NoPassphrase};
+use countersign_project::custody::random;
+use countersign_project::custody::signer::{
     self, Candidate, KeySearchPaths, KeySpec, KeySpecError, Signer, SignerError,
 };
-use crate::files;
-use crate::gate::Trusted;
-use crate::workflow::{Session, WorkflowError};
+use countersign_project::files;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use zeroize::Zeroizing;
+
+use crate::workflow::Session;
 
 /// A machine principal and its key.
 pub struct Machine {

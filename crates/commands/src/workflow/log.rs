@@ -9,15 +9,16 @@ use countersign_core::document::statement::Receipt;
 use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::TrustRoot;
+use countersign_ledger::{StoredReceipt, TargetKey};
+use countersign_project::config::Config;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Style;
+use countersign_review::approvals::DecisionReason;
+use countersign_review::log::{ChainLink, Entry};
 
 use super::ledger::selection::LedgerSelection;
 use super::past::Past;
-use super::{Session, WorkflowError, plan_folder};
-use crate::config::Config;
-use crate::ledger::{StoredReceipt, TargetKey};
-use crate::review::approvals::DecisionReason;
-use crate::review::log::{ChainLink, Entry};
-use crate::review::{self, Style};
+use super::{Session, plan_folder};
 use reasons::Reasons;
 
 /// The receipts in a ledger.
@@ -110,7 +111,7 @@ impl Log {
     /// Renders the receipts with the reasons for approvals and rejections.
     pub fn text(&self, style: Style, session: &Session<'_>) -> String {
         self.with_entries(session, |entries, rejections| {
-            review::receipts(entries, rejections, style)
+            countersign_review::receipts(entries, rejections, style)
         })
     }
 

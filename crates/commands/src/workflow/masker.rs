@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
+use countersign_project::config::Secret;
+use countersign_project::custody::masked::Masker;
+use countersign_project::files;
+use countersign_project::secrets::{Detector, Field, values};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 use zeroize::Zeroizing;
 
-use super::{Context, WorkflowError};
-use crate::config::Secret;
-use crate::custody::masked::Masker;
-use crate::files;
-use crate::gate::Trusted;
-use crate::secrets::{Detector, Field, values};
+use super::Context;
 
 /// The size limit for a file of secrets.
 const MAX_FILE_BYTES: u64 = 1 << 20;

@@ -1,14 +1,15 @@
 //! Finds the masking key, and explains a plan that was made with another one.
 
 use countersign_core::document::exit_code::Code;
+use countersign_project::custody::masking::{MaskingError, MaskingKey};
+use countersign_project::custody::state_dir::{StateDir, StateError};
+use countersign_project::custody::vault;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 use zeroize::Zeroizing;
 
+use super::external_access;
 use super::secrets::with_sources;
-use super::{WorkflowError, external_access};
-use crate::custody::masking::{MaskingError, MaskingKey};
-use crate::custody::state_dir::{StateDir, StateError};
-use crate::custody::vault;
-use crate::gate::Trusted;
 use crate::workflow::{Session, state_error};
 
 /// The environment variable that overrides every other source.

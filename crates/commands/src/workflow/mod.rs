@@ -50,7 +50,6 @@ pub mod validity;
 pub(crate) mod verify;
 pub mod view;
 
-pub use crate::workflow_error::WorkflowError;
 pub use apply::{AppliedPlan, ApplyRequest, PlanOrigin, apply};
 pub use approve::{
     Acknowledgement, ApproveOutcome, ApproveRequest, PushedBranch, RejectRequest, SignedDecision,

@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use countersign_change::modules::is_code;
 use countersign_core::document::exit_code::Code;
+use countersign_project::config::{Target, TargetPath};
+use countersign_project::files;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::plan::modules::{self, NamedTarget};
 use super::project_files::GIT_TIMEOUT;
-use super::{Session, WorkflowError, checkout, connect};
-use crate::config::{Target, TargetPath};
-use crate::files;
-use crate::gate::Trusted;
-use crate::modules::is_code;
+use super::{Session, checkout, connect};
 
 /// Refuses a module that may have code of an agent, because it is not as it was committed.
 pub(super) fn ensure_committed(

@@ -4,26 +4,28 @@
 use std::path::Path;
 use std::time::Duration;
 
+use countersign_change::request::{
+    Authors, ChangeSet, Destination, Identity, RemoteBranches, RequestBranch, RequestError,
+    WorkTree, editors, export_path, merge_result, push_commit,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
+use countersign_gate::approval::ApprovalError;
+use countersign_gate::request::{Occasion, OfferedPlan, judge};
+use countersign_gate::{OfflineChecks, Submission};
 use countersign_plan::Plan;
+use countersign_project::config::GitLedger;
+use countersign_project::files::Scratch;
+use countersign_project::git::{Edit, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::{Untrusted, shell_quote};
 
 use super::ledger::selection::LedgerSelection;
 use super::plan_folder::{self, PlanFolder};
 use super::rule_history::rules_before;
 use super::status::{PlanState, derive_state};
-use super::{Session, WorkflowError, checkout};
-use crate::config::GitLedger;
-use crate::files::Scratch;
-use crate::gate::approval::ApprovalError;
-use crate::gate::request::{Occasion, OfferedPlan, judge};
-use crate::gate::{OfflineChecks, Submission, Trusted};
-use crate::git::{Edit, ObjectId};
-use crate::request::{
-    Authors, ChangeSet, Destination, Identity, RemoteBranches, RequestBranch, RequestError,
-    WorkTree, editors, export_path, merge_result, push_commit,
-};
-use crate::review::{Untrusted, shell_quote};
+use super::{Session, checkout};
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -310,7 +312,7 @@ fn has_expired_since(plan: &RequestPlan, seconds: i64, session: &mut Session<'_>
 
 /// Whether the project is in a clone that has the remote `origin`.
 pub fn has_origin(project: &Path, session: &mut Session<'_>) -> bool {
-    crate::files::git_work_tree_above(project).is_ok_and(|found| found.is_some())
+    countersign_project::files::git_work_tree_above(project).is_ok_and(|found| found.is_some())
         && checkout::open(GIT_TIMEOUT, session).is_ok_and(|tree| {
             "origin".parse().is_ok_and(|remote| tree.repository().address(&remote).is_ok())
         })

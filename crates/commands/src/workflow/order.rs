@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::proposal::Proposal;
+use countersign_gate::observe::StateLinks;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::plan::{PlanRequest, modules};
-use super::{Session, WorkflowError, connect};
-use crate::gate::Trusted;
-use crate::observe::StateLinks;
+use super::{Session, connect};
 
 /// The dependencies between targets, which are named `ENVIRONMENT/TARGET`. Has no cycles.
 #[derive(Debug, Default)]

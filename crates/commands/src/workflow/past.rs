@@ -7,15 +7,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use countersign_change::request::{
+    RequestError, WorkTree, is_plan_record, protected_tip, split_plan_path,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{MAX_BYTES, TrustRoot};
+use countersign_project::attestations::Attestations;
+use countersign_project::files;
+use countersign_project::git::{Commit, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
-use super::{Context, Session, WorkflowError, checkout};
-use crate::files;
-use crate::gate::{Attestations, Trusted};
-use crate::git::{Commit, ObjectId};
-use crate::request::{RequestError, WorkTree, is_plan_record, protected_tip, split_plan_path};
+use super::{Context, Session, checkout};
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(300);
 const MAX_READ: u64 = 1 << 30;
@@ -42,7 +46,7 @@ fn kept_folder(project: &Label, context: &Context) -> Result<PathBuf, WorkflowEr
 pub fn keep_root(root: &TrustRoot, context: &Context) -> Result<(), WorkflowError> {
     let folder = context.trusted_folder(false)?;
     let (Ok(None), Ok((config, _))) =
-        (files::git_work_tree_above(&folder), crate::gate::read_settings(&folder))
+        (files::git_work_tree_above(&folder), countersign_project::trusted::read_settings(&folder))
     else {
         return Ok(());
     };

@@ -35,27 +35,28 @@ pub(crate) use self::edits::plan_unattended;
 use self::input::ReadProposal;
 pub use self::pull_request::{PullRequestOptions, PullRequestOutcome, plan_pull_request};
 pub use self::request::{AgentRequest, PlanRequest, PlanSource, SetRequest, StackRequest};
-use self::schema::ProposalInput;
-use super::connect::{self, ConnectOptions};
-use super::keys::{self, Machine};
-use super::target_reader::{ensure_known_environment, select, selected};
-use super::unrendered::render_note;
-use super::{Event, Session, WorkflowError};
-use crate::config::Config;
-use crate::files::{self, Folder};
-use crate::gate::{self, Trusted};
-use crate::intake::Source;
-use crate::observe;
-use crate::observe::PlanError;
-use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
-use crate::request::{OTHER_FILES_TARGET, RULES_TARGET, TargetEdits};
-use crate::review::{ApprovalsView, Page, Prerendered, Untrusted};
+use countersign_change::intake::Source;
+use countersign_change::request::{OTHER_FILES_TARGET, RULES_TARGET, TargetEdits};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::Action;
 use countersign_core::document::proposal::Proposal;
+use countersign_gate::observe::{self, PlanError};
+use countersign_gate::policy::evaluate::{WorkerLimits, evaluate_plan};
 use countersign_plan::Plan;
+use countersign_project::config::Config;
+use countersign_project::files::{self, Folder};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::{ApprovalsView, Page, Prerendered, Untrusted};
+
+use self::schema::ProposalInput;
+use super::connect::{self, ConnectOptions};
+use super::keys::{self, Machine};
+use super::target_reader::{ensure_known_environment, select, selected};
+use super::unrendered::render_note;
+use super::{Event, Session};
 
 /// A plan that was made.
 #[derive(Debug)]
@@ -445,7 +446,7 @@ impl<'a> PlanningContext<'a> {
         // Leave existing approvals for `status` to evaluate.
         let standing = match args.detail.is_none() || write::has_decisions(root, &plan) {
             true => None,
-            false => gate::required_quorum(
+            false => countersign_gate::required_quorum(
                 &plan,
                 &super::rule_history::rules_before(plan.bytes(), trusted),
                 &verdict,

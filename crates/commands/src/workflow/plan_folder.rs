@@ -2,14 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
+use countersign_gate::{OfflineChecks, Refusal, Submission, VerifyInputs};
+use countersign_ledger::Ledger;
 use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::files::{self, Folder, Mode};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
-use crate::files::line_endings::crlf_to_lf;
-use crate::files::{self, Folder, Mode};
-use crate::gate::{self, Attestations, OfflineChecks, Refusal, Submission, Trusted, VerifyInputs};
-use crate::ledger::Ledger;
-use crate::review;
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::Session;
 
 /// An open plan folder.
 #[derive(Debug)]
@@ -47,7 +49,7 @@ pub fn open(
         WorkflowError::from(error).hint(hint)
     })?;
     Ok(PlanFolder {
-        display_path: review::shell_quote(&typed),
+        display_path: countersign_review::shell_quote(&typed),
         raw_path: typed,
         folder,
         bytes: crlf_to_lf(bytes),
@@ -90,7 +92,7 @@ impl PlanFolder {
     ) -> Result<OfflineChecks, Refusal> {
         session.progress("examining the plan");
         let worker = session.program.clone();
-        gate::verify_offline(VerifyInputs {
+        countersign_gate::verify_offline(VerifyInputs {
             plan: &self.bytes,
             attestations,
             trusted,

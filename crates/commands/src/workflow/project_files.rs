@@ -5,17 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use countersign_change::request::{WorkTree, is_git_or_ci_config};
 use countersign_core::document::effect::{FileChange, Renderer};
 use countersign_core::document::json::list;
 use countersign_plan::manifest::kustomization::{self, first_document, is_within, resolve, split};
 use countersign_plan::manifest::object::{KUSTOMIZATION_NAMES, is_kustomization_name};
+use countersign_project::config::{Config, Target, TargetPath};
+use countersign_project::files;
+use countersign_project::workflow_error::WorkflowError;
 use ignore::WalkBuilder;
 use serde_json::Value;
 
-use super::{Session, WorkflowError, checkout};
-use crate::config::{Config, Target, TargetPath};
-use crate::files;
-use crate::request::{WorkTree, is_git_or_ci_config};
+use super::{Session, checkout};
 
 /// How long Git may take to list or copy the files of a project.
 pub const GIT_TIMEOUT: Duration = Duration::from_secs(120);

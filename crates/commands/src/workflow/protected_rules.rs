@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
-use super::{Session, checkout};
-use crate::files::Scratch;
-use crate::gate::{Trusted, read_settings};
-use crate::git::ObjectId;
-use crate::request::{
+use countersign_change::request::{
     RemoteBranches, RequestError, WorkTree, is_git_or_ci_config, is_protected, protected_remote_tip,
 };
+use countersign_project::files::Scratch;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::{Trusted, read_settings};
+
+use super::{Session, checkout};
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -7,12 +7,11 @@ use countersign_core::error_chain;
 use countersign_core::trust::envelope::{self, Envelope};
 use countersign_core::trust::principal::APPLIER;
 use countersign_core::trust::root::TrustRoot;
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::files::{FileError, Folder};
+use countersign_review::approvals::IgnoredApproval;
 
 use super::plan_folder::PlanFolder;
-use crate::files::line_endings::crlf_to_lf;
-use crate::files::{FileError, Folder};
-use crate::ledger;
-use crate::review::approvals::IgnoredApproval;
 
 /// The receipts in a plan's folder.
 #[derive(Default)]
@@ -75,7 +74,7 @@ pub(crate) fn was_applied(plan: &Folder) -> Result<bool, FileError> {
         receipts.entries()?.iter().filter(|entry| !entry.folder && is_receipt_name(&entry.name))
     {
         let envelope = receipts.read(&entry.name, envelope::MAX_BYTES as u64)?;
-        if ledger::receipt_outcome(&envelope) != Some(Outcome::FailedClean) {
+        if countersign_ledger::receipt_outcome(&envelope) != Some(Outcome::FailedClean) {
             return Ok(true);
         }
     }
@@ -114,7 +113,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let receipts = root.path().join("receipts");
         std::fs::create_dir(&receipts).unwrap();
-        let plan = crate::files::open_folder(root.path()).unwrap();
+        let plan = countersign_project::files::open_folder(root.path()).unwrap();
         for (name, applied) in [(".gitkeep", false), ("._a.json", false), ("a.json", true)] {
             std::fs::write(receipts.join(name), "").unwrap();
             assert_eq!(was_applied(&plan).unwrap(), applied, "{name}");

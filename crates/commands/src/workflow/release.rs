@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
+use countersign_change::render::{Builds, Chart, RenderError};
+use countersign_change::request::{ChangeSet, is_release_of};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::tracking::{Release, ReleaseAction};
+use countersign_project::config::Config;
+use countersign_project::git::ObjectId;
+use countersign_project::workflow_error::WorkflowError;
 
+use super::Session;
 use super::builds::builds;
-use super::{Session, WorkflowError};
-use crate::config::Config;
-use crate::git::ObjectId;
-use crate::render::{Builds, Chart, RenderError};
-use crate::request::{ChangeSet, is_release_of};
 
 /// The files of a chart: the new ones, or the old ones if a change removes it.
 pub(super) struct ChartSource<'c> {

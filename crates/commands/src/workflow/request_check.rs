@@ -5,23 +5,27 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use countersign_change::render::Builds;
+use countersign_change::request::{
+    ChangeSet, ProposalMetadata, RequestError, TargetEdits, TargetName,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::proposal::Proposal;
 use countersign_core::instant::Instant;
+use countersign_gate::request::{
+    self, CheckInputs, ExaminedPlan, PlanFiles, RequestCheck, Stage, Surroundings,
+};
+use countersign_gate::{OfflineChecks, Refusal};
+use countersign_ledger::Ledger;
 use countersign_plan::Plan;
+use countersign_project::files::Scratch;
+use countersign_project::git::Repository;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::ledger::selection::LedgerSelection;
 use super::{builds, checkout, drift, plan, plan_folder, release};
-use crate::files::Scratch;
-use crate::gate::request::{
-    self, CheckInputs, ExaminedPlan, PlanFiles, RequestCheck, Stage, Surroundings,
-};
-use crate::gate::{OfflineChecks, Refusal, Trusted};
-use crate::git::Repository;
-use crate::ledger::Ledger;
-use crate::render::Builds;
-use crate::request::{ChangeSet, ProposalMetadata, RequestError, TargetEdits, TargetName};
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::Session;
 
 /// The timeout for comparing a pull request with its base.
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);

@@ -1,15 +1,15 @@
 //! Says why the gate does not let a pull request be merged, and what to do about it.
 
 use countersign_core::document::exit_code::Code;
-
-use super::WorkflowError;
-use super::request_check::PullRequestCheck;
-use super::standing::manage;
-use crate::gate::Refusal;
-use crate::gate::request::{
+use countersign_gate::Refusal;
+use countersign_gate::request::{
     AuthorDoubt, ExaminedPlan, Mergeable, Objection, PlanObjection, UncoveredFile,
 };
-use crate::review::{Untrusted, shell_quote};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::{Untrusted, shell_quote};
+
+use super::request_check::PullRequestCheck;
+use super::standing::manage;
 
 impl PullRequestCheck {
     /// The gate's verdict.

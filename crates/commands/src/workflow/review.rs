@@ -2,14 +2,16 @@
 
 use std::path::PathBuf;
 
+use countersign_gate::{OfflineChecks, Submission};
 use countersign_plan::Plan;
+use countersign_project::config::Limits;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
+use super::Session;
 use super::plan_folder::{self, PlanFolder};
 use super::receipts::was_applied;
 use super::rule_history::rules_before;
-use super::{Session, WorkflowError};
-use crate::config::Limits;
-use crate::gate::{OfflineChecks, Submission, Trusted};
 
 /// A plan, with its verdict and approvals if available.
 #[derive(Debug)]

@@ -4,22 +4,25 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use countersign_change::request::{
+    Authors, RULES_TARGET, TextChange, WorkTree, config_at, editors, export_path,
+    is_git_or_ci_config,
+};
 use countersign_core::document::edited_file;
 use countersign_core::document::effect::Class;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::trust::root::TrustRoot;
+use countersign_gate::{Submission, VerifyInputs, approval};
 use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::ledger::selection::LedgerSelection;
-use super::{Session, WorkflowError, checkout, plan_folder};
-use crate::gate::{self, Attestations, Submission, Trusted, VerifyInputs, approval};
-use crate::git::ObjectId;
-use crate::request::{
-    Authors, RULES_TARGET, TextChange, WorkTree, config_at, editors, export_path,
-    is_git_or_ci_config,
-};
+use super::{Session, checkout, plan_folder};
 
 /// The trusted side under which a person reviews and signs a plan. If the plan brings the very trust
 /// root of this checkout, that is the one it replaces. The check and the apply never use this.
@@ -176,7 +179,7 @@ impl Walk<'_> {
                         worker: &session.program,
                         now,
                     };
-                    let Ok(checks) = gate::verify_offline(inputs) else { continue };
+                    let Ok(checks) = countersign_gate::verify_offline(inputs) else { continue };
                     let (digest, plan) = (checks.plan().digest(), checks.plan().document());
                     if checks.refusals().is_empty()
                         && is_plan_of(text, plan, previous)

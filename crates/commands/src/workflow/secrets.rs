@@ -5,14 +5,16 @@ use std::path::Path;
 use countersign_core::document::effect::Effect;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::proposal::Proposal;
+use countersign_project::config::Target;
+use countersign_project::custody::masking::{MaskingError, MaskingKey, PlanMask};
+use countersign_project::custody::random;
+use countersign_project::custody::vault::{
+    self, SECRET_COMMAND_TIMEOUT, SecretSourceContext, Vault, VaultError,
+};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{Session, external_access, masking_key};
-use crate::config::Target;
-use crate::custody::masking::{MaskingError, MaskingKey, PlanMask};
-use crate::custody::random;
-use crate::custody::vault::{self, SECRET_COMMAND_TIMEOUT, SecretSourceContext, Vault, VaultError};
-use crate::gate::Trusted;
-use crate::workflow::WorkflowError;
 
 /// The vault of a proposal, opened for its target. `planned` is the stored plan, if the target will
 /// be compared with one.

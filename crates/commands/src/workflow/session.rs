@@ -5,11 +5,12 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use countersign_core::document::ids::Label;
+use countersign_project::custody::masked::Masked;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Page;
 
+use super::Context;
 use super::approve::SignedDecision;
-use super::{Context, WorkflowError};
-use crate::custody::masked::Masked;
-use crate::review::Page;
 
 /// An event that a workflow reports while it runs.
 #[derive(Debug)]

@@ -2,9 +2,8 @@
 
 use countersign_core::document::effect::FileChange;
 use countersign_plan::manifest::secret_values;
-
-use crate::custody::masked::Masker;
-use crate::review::mask_file;
+use countersign_project::custody::masked::Masker;
+use countersign_review::mask_file;
 
 /// A file without its secrets; `None` if they cannot be found for sure.
 pub fn masked_source(path: &str, source: &str, masker: &Masker) -> Option<String> {

@@ -6,20 +6,22 @@ mod text;
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
+use countersign_change::request::protected_plans;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Outcome, Receipt};
+use countersign_gate::{OfflineChecks, Refusal, Submission};
+use countersign_ledger::{ApplyAttempt, AttemptState};
+use countersign_project::files;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::IgnoredApproval;
 use serde::Serialize;
 
 use super::ledger::selection::LedgerSelection;
 use super::receipts::{self, Receipts};
 use super::rule_history::rules_before;
-use super::{Session, WorkflowError, drift, plan_folder};
-use crate::files;
-use crate::gate::{OfflineChecks, Refusal, Submission, Trusted};
-use crate::ledger::{ApplyAttempt, AttemptState};
-use crate::request::protected_plans;
-use crate::review::{self, IgnoredApproval};
+use super::{Session, drift, plan_folder};
 
 /// The message for a project without plans.
 pub const NO_PLAN: &str = "No plan yet: `countersign plan -f FILE` makes one.\n";
@@ -101,7 +103,7 @@ impl PlanStatus {
     /// A status without details.
     fn new(raw_path: String, state: PlanState) -> Self {
         Self {
-            display_path: review::shell_quote(&raw_path),
+            display_path: countersign_review::shell_quote(&raw_path),
             raw_path,
             state,
             digest: None,
@@ -309,7 +311,7 @@ fn next_step(state: PlanState, edited: bool, faults: &[WorkflowError], plan: &st
         PlanState::Abandoned => "plan the remaining changes again".to_owned(),
         PlanState::Begun => format!("countersign apply {plan} --resume"),
         PlanState::Waiting => format!("countersign approve {plan}"),
-        PlanState::Ready if edited => review::status::MERGE_HINT.to_owned(),
+        PlanState::Ready if edited => countersign_review::status::MERGE_HINT.to_owned(),
         PlanState::Ready => format!("countersign apply {plan}"),
         PlanState::Refused | PlanState::Stale | PlanState::Broken => {
             faults.first().and_then(|fault| fault.hints().first()).cloned().unwrap_or_default()

@@ -1,13 +1,15 @@
 //! Puts plans into the ledger if a standing or emergency approval allows them, and gets them out.
 
+use countersign_change::request::is_plan_record;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_gate::ClearedPlan;
+use countersign_ledger::{Ledger, MAX_STORED_BYTES, StoredPlan};
+use countersign_project::attestations::Attestations;
+use countersign_project::files::{self, Mode};
+use countersign_project::workflow_error::WorkflowError;
 
-use super::{Session, WorkflowError, log};
-use crate::files::{self, Mode};
-use crate::gate::{self, Attestations, ClearedPlan};
-use crate::ledger::{Ledger, MAX_STORED_BYTES, StoredPlan};
-use crate::request::is_plan_record;
+use super::{Session, log};
 
 /// Stores a plan before its apply, unless the usual quorum signed it.
 ///
@@ -28,7 +30,7 @@ pub(super) fn store(
     let stored = StoredPlan {
         plan: plan.digest(),
         name: plan.document().proposal.name.clone(),
-        target: gate::target_key(plan),
+        target: countersign_gate::target_key(plan),
         basis: basis.clone(),
         files: files
             .into_iter()

@@ -11,18 +11,20 @@ use countersign_core::document::operation::Action;
 use countersign_core::document::proposal::Proposal;
 
 pub use self::report::{DriftState, FieldReport, ItemReport, TargetReport};
+use countersign_gate::observe::DriftInput;
+use countersign_ledger::applied::{Drift, MODULE_KEY, Record, State};
+use countersign_project::config::{Config, DirectoryTarget};
+use countersign_project::custody::masking::MaskingKey;
+use countersign_project::custody::random;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
 use super::connect::{self, ConnectOptions};
 use super::history::History;
 use super::plan::modules::{NamedTarget, base_proposal};
 use super::plan::restore;
 use super::target_reader::{metadata, select};
-use super::{Session, WorkflowError, checkout, masker, masking_key};
-use crate::applied::{Drift, MODULE_KEY, Record, State};
-use crate::config::{Config, DirectoryTarget};
-use crate::custody::masking::MaskingKey;
-use crate::custody::random;
-use crate::gate::Trusted;
-use crate::observe::DriftInput;
+use super::{Session, checkout, masker, masking_key};
 use crate::workflow::ledger::selection::LedgerSelection;
 
 /// For how many items of a folder git is asked.

@@ -4,19 +4,20 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use countersign_change::request::ProposalMetadata;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::nearest::nearest;
+use countersign_project::config::{Config, Target, join_names};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 use countersign_target::Connection;
+use countersign_target::evidence::{Inventory, ObjectQuery};
 
+use super::Session;
 use super::connect::{self, ConnectOptions};
 use super::plan::modules::NamedTarget;
-use super::{Session, WorkflowError};
-use crate::config::{Config, Target, join_names};
-use crate::evidence::{Inventory, ObjectQuery};
-use crate::gate::Trusted;
-use crate::request::ProposalMetadata;
 
 /// The targets that match `--env` and `--target`.
 pub fn selected<'c>(

@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use countersign_change::request::RULES_TARGET;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Outcome;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::ledger::selection::LedgerSelection;
-use super::{Session, WorkflowError, plan_folder, receipts, status};
-use crate::gate::Trusted;
-use crate::request::RULES_TARGET;
+use super::{Session, plan_folder, receipts, status};
 
 /// The plans of the checkout for which neither a receipt nor a ledger shows a completed apply.
 ///

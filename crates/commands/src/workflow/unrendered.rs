@@ -9,11 +9,11 @@ use countersign_plan::manifest::kustomization::{
     first_document, is_within, resolve, revert_file_entries, split, transforms,
 };
 use countersign_plan::manifest::object;
+use countersign_project::files::{self, Folder, join_path};
+use countersign_project::trusted::read_settings;
 use serde_json::Value;
 
 use super::Context;
-use crate::files::{self, Folder, join_path};
-use crate::gate::read_settings;
 
 /// Larger kustomizations are not read.
 const MAX_FILE_BYTES: u64 = 4 << 20;

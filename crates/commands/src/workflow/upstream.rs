@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use super::{Session, WorkflowError, checkout};
-use crate::request::{UpstreamChanges, fast_forward, fetch_upstream_changes};
+use countersign_change::request::{UpstreamChanges, fast_forward, fetch_upstream_changes};
+use countersign_project::workflow_error::WorkflowError;
+
+use super::{Session, checkout};
 
 /// How long the remote may take.
 const GIT_TIMEOUT: Duration = Duration::from_secs(30);

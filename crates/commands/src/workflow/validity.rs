@@ -2,8 +2,7 @@
 
 use countersign_core::instant::Instant;
 use countersign_core::trust::root::TrustRoot;
-
-use crate::gate::Trusted;
+use countersign_project::trusted::Trusted;
 
 /// The validity of an approval in a project that configures none, in hours.
 const DEFAULT_APPROVAL_HOURS: u32 = 8;

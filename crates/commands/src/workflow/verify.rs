@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 
 use countersign_core::document::ids::Digest;
+use countersign_gate::ClearedPlan;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Page;
 
 use super::connect::{self, ConnectOptions};
 use super::ledger::selection::LedgerSelection;
 use super::view::with_page;
-use super::{Session, WorkflowError, plan_folder};
-use crate::gate::{self, ClearedPlan};
-use crate::review::Page;
+use super::{Session, plan_folder};
 
 /// The options of a verification.
 #[derive(Clone, Debug, Default)]
@@ -62,7 +63,13 @@ pub fn verify<T>(
         unchecked.push("whether the live target still gives this plan: use `--live`");
     }
     let examined = folder
-        .check_offline(&papers, &trusted, &gate::Submission::direct(), ledger.as_deref(), session)
+        .check_offline(
+            &papers,
+            &trusted,
+            &countersign_gate::Submission::direct(),
+            ledger.as_deref(),
+            session,
+        )
         .map_err(|refusal| refusal.to_error(&folder.display_path))?;
     let page = with_page(&examined, Some(&folder.display_path), show);
     // Check even if the plan is already refused, to report all refusals at once.
@@ -76,7 +83,7 @@ pub fn verify<T>(
                 ConnectOptions { planned: Some(&document.effect), ..ConnectOptions::default() };
             let sides = (project.as_path(), &trusted);
             let target = connect::open_target(&document.proposal, purpose, sides, session)?;
-            gate::ensure_no_drift(
+            countersign_gate::ensure_no_drift(
                 examined.plan().clone(),
                 &trusted,
                 &session.program,

@@ -2,14 +2,15 @@
 
 use countersign_core::document::basis::Basis;
 use countersign_core::document::statement::{Decision, PlannerPredicate};
+use countersign_gate::{CheckedApproval, OfflineChecks};
 use countersign_plan::Plan;
+use countersign_project::trusted::Trusted;
+use countersign_review::approvals::{DecisionReason, IgnoredApproval};
+use countersign_review::html::PolicySources;
+use countersign_review::{ApprovalsView, Page};
 
 use super::Context;
 use super::unrendered::render_note;
-use crate::gate::{CheckedApproval, OfflineChecks, Trusted};
-use crate::review::approvals::{DecisionReason, IgnoredApproval};
-use crate::review::html::PolicySources;
-use crate::review::{ApprovalsView, Page};
 
 /// Owns the data that a page borrows.
 pub struct PageData<'e> {

@@ -13,12 +13,13 @@ use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::Receipt;
 use countersign_core::trust::quorum::QuorumStatus;
+use countersign_ledger::store::BranchUpdate;
 use countersign_plan::Plan;
-
-use crate::files::{self, failpoints};
-use crate::git::{CommitAuthor, Edit, GitError, NewCommit, ObjectId, RefName, Repository};
-use crate::ledger::store::BranchUpdate;
-use crate::secrets::manifest_files;
+use countersign_project::files::{self, failpoints};
+use countersign_project::git::{
+    CommitAuthor, Edit, GitError, NewCommit, ObjectId, RefName, Repository,
+};
+use countersign_project::secrets::manifest_files;
 
 /// The commit to build on, which is both HEAD and the tip of the remote branch.
 #[derive(Debug)]

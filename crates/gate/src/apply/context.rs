@@ -1,9 +1,9 @@
 //! The context shared by all executors, and the checks they run before each write.
 
 use countersign_core::instant::Instant;
+use countersign_ledger::{Ledger, Spent};
 
 use super::report::StopReason;
-use crate::ledger::{Ledger, Spent};
 
 /// What an executor needs besides the plan.
 pub struct ExecuteContext<'a> {

@@ -3,10 +3,9 @@
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::StatementError;
 use countersign_core::trust::envelope::SealError;
+use countersign_ledger::LedgerError;
+use countersign_project::git::GitError;
 use thiserror::Error;
-
-use crate::git::GitError;
-use crate::ledger::LedgerError;
 
 /// Why there is no receipt. The ledger's journal shows what was already done to the target.
 #[derive(Debug, Error)]

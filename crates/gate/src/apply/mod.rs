@@ -13,13 +13,11 @@ use countersign_core::error_chain;
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::QuorumStatus;
 use countersign_core::trust::sign::Sign;
-use countersign_plan::Plan;
-use countersign_plan::check;
+use countersign_ledger::{AppliedUpdate, Holder, Ledger, LedgerError, Spent};
+use countersign_plan::{Plan, check};
 
 use crate::gate::{Authorized, AuthorizedParts};
-use crate::ledger::{AppliedUpdate, Holder, Ledger, LedgerError, Spent};
-use crate::observe::Preview;
-use crate::observe::RiskMonitor;
+use crate::observe::{Preview, RiskMonitor};
 use receipt::{ReceiptDetails, sign_receipt};
 
 pub use context::ExecuteContext;

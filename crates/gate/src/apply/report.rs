@@ -8,11 +8,10 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Fate, Outcome, ReceiptItem};
 use countersign_core::error_chain;
 use countersign_core::instant::Instant;
+use countersign_ledger::LedgerError;
+use countersign_ledger::applied::WrittenObject;
+use countersign_project::files::FileError;
 use thiserror::Error;
-
-use crate::applied::WrittenObject;
-use crate::files::FileError;
-use crate::ledger::LedgerError;
 
 /// Why an apply stopped.
 #[derive(Debug, Error)]

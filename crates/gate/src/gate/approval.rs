@@ -13,9 +13,8 @@ use countersign_core::trust::fingerprint::Fingerprint;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::TrustRoot;
 use countersign_core::trust::sshsig::{self, SshsigError};
+use countersign_project::attestations::ApprovalFile;
 use thiserror::Error;
-
-use super::attestations::ApprovalFile;
 
 /// Allowed clock skew between two machines, in seconds.
 pub const CLOCK_SKEW_SECONDS: i64 = 300;

@@ -11,16 +11,16 @@ use countersign_core::instant::Instant;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::principal::{APPLIER, Principal};
 use countersign_core::trust::quorum::QuorumStatus;
+use countersign_ledger::{
+    ApplyAttempt, ApprovalUse, Holder, Ledger, LedgerError, Lock, SpendRequest, Spent, TargetKey,
+};
 use countersign_plan::Plan;
+use countersign_project::trusted::Trusted;
 
 use super::approval;
 use super::drift::ensure_no_drift;
 use super::refusal::Refusal;
-use super::trusted::Trusted;
 use super::verify::ClearedPlan;
-use crate::ledger::{
-    ApplyAttempt, ApprovalUse, Holder, Ledger, LedgerError, Lock, SpendRequest, Spent, TargetKey,
-};
 use crate::observe::Preview;
 
 /// The inputs for the gate's online checks.

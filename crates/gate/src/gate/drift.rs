@@ -7,11 +7,11 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::proposal::Proposal;
 use countersign_core::error_chain::to_line;
 use countersign_plan::Plan;
+use countersign_project::trusted::Trusted;
 use flate2::Compression;
 use flate2::read::{ZlibDecoder, ZlibEncoder};
 
 use super::refusal::Refusal;
-use super::trusted::Trusted;
 use crate::observe::{self, ObserveError, PlanError, Preview, RiskIncrease, RiskMonitor};
 use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
 

@@ -12,9 +12,9 @@ use countersign_core::trust::quorum::{
 };
 use countersign_core::trust::root::TrustRoot;
 use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
 
 use super::approval::{ApprovalError, authenticate};
-use super::attestations::Attestations;
 use super::verify::Exception;
 
 /// The longest that an emergency approval is valid.

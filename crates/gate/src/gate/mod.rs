@@ -16,13 +16,9 @@ mod refusal;
 pub mod request;
 mod submission;
 
-use countersign_project::{attestations, trusted};
-
-pub use attestations::{ApprovalFile, Attestations, AttestationsError};
 pub use authorize::{
     AuthorizeInputs, Authorized, AuthorizedParts, authorize, find_applier, target_key,
 };
-pub use countersign_project::workflow_error::short_digest;
 pub use drift::{ensure_files_unchanged, ensure_no_drift};
 pub use pipeline::is_shared_planner;
 pub use planner::verify_planner;
@@ -30,7 +26,6 @@ pub use quorum::required_quorum;
 pub use refusal::{Refusal, Refusals};
 pub use scope::check_trust_root;
 pub use submission::{Author, Submission};
-pub use trusted::{Trusted, TrustedError, read_settings};
 pub use verify::{
     CheckedApproval, ClearedPlan, OfflineChecks, PastInputs, UncountedApproval, VerifyInputs,
     verify_offline, verify_past,

@@ -5,8 +5,8 @@ use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::principal::PLANNER;
 use countersign_core::trust::root::TrustRoot;
 use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
 
-use super::attestations::Attestations;
 use super::refusal::Refusal;
 
 /// Verifies and returns the planner's statement. This is step 3 alone and grants no permission.

@@ -13,13 +13,13 @@ use countersign_core::trust::quorum::{
 };
 use countersign_plan::Plan;
 use countersign_policy::verdict::Verdict;
+use countersign_project::attestations::Attestations;
+use countersign_project::trusted::Trusted;
 
 use super::approval::{self, ApprovalContext, ApprovalError};
-use super::attestations::Attestations;
 use super::emergency;
 use super::refusal::Refusal;
 use super::submission::{Author, Submission};
-use super::trusted::Trusted;
 use super::verify::{CheckedApproval, UncountedApproval};
 
 /// The approval files of a plan. Reviews of an emergency allow nothing, and are left out.

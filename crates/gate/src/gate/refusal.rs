@@ -7,15 +7,15 @@ use countersign_core::document::statement::StatementError;
 use countersign_core::instant::Instant;
 use countersign_core::trust::envelope::EnvelopeError;
 use countersign_core::trust::quorum::{QuorumError, QuorumStatus};
+use countersign_ledger::LedgerError;
 use countersign_plan::OpenError;
 use countersign_plan::manifest::object;
 use countersign_policy::verdict::Finding;
+use countersign_project::config::ConfigError;
+use countersign_project::trusted::TrustedError;
 use countersign_project::workflow_error::{WorkflowError, short_digest};
 use thiserror::Error;
 
-use super::trusted::TrustedError;
-use crate::config::ConfigError;
-use crate::ledger::LedgerError;
 use crate::policy::evaluate::PolicyError;
 
 /// A reason to refuse a plan.

@@ -6,13 +6,13 @@ use countersign_core::document::effect::PreviewState;
 use countersign_core::document::ids::ResourceId;
 use countersign_core::instant::Instant;
 use countersign_core::trust::root::TrustRoot;
+use countersign_ledger::Ledger;
 use countersign_plan::Plan;
 use countersign_plan::manifest::object;
+use countersign_project::config::describe_planned;
+use countersign_project::trusted::Trusted;
 
 use super::refusal::Refusal;
-use super::trusted::Trusted;
-use crate::config::describe_planned;
-use crate::ledger::Ledger;
 
 /// Checks a loaded trust root for expiry, rollback and forks. This is one part of step 2 and grants
 /// no permission.

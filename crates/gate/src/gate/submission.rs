@@ -6,8 +6,7 @@ use std::path::PathBuf;
 
 use countersign_core::document::basis::Merge;
 use countersign_core::document::ids::Label;
-
-use super::trusted::Trusted;
+use countersign_project::trusted::Trusted;
 
 /// How a plan comes before the gate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

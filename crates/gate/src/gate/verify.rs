@@ -11,11 +11,13 @@ use countersign_core::document::ids::Label;
 use countersign_core::document::statement::{Approval, ApprovalId, Decision, PlannerPredicate};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{QuorumError, QuorumStatus};
+use countersign_ledger::{ApprovalUse, Ledger};
 use countersign_plan::Plan;
 use countersign_policy::verdict::Verdict;
+use countersign_project::attestations::Attestations;
+use countersign_project::trusted::Trusted;
 
 use super::approval::ApprovalError;
-use super::attestations::Attestations;
 use super::planner::verify_planner;
 use super::quorum::{
     check_approvals, count_quorum, quorum_class, quorum_refusals, raised_by, recorded_quorum_class,
@@ -23,9 +25,7 @@ use super::quorum::{
 use super::refusal::{Refusal, Refusals};
 use super::scope::{check_target, check_trust_root};
 use super::submission::Submission;
-use super::trusted::Trusted;
 use super::{emergency, standing};
-use crate::ledger::{ApprovalUse, Ledger};
 use crate::policy::evaluate::{WorkerLimits, evaluate_plan};
 
 /// The inputs for the offline checks.

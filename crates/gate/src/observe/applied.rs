@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::operation::ResourceRef;
 use countersign_core::error_chain;
+use countersign_ledger::applied::{Record, RecordError};
+use countersign_project::custody::masking::PlanMask;
 use serde_json::Value;
 
 use super::{ObserveError, TargetError};
-use crate::applied::{Record, RecordError};
-use crate::custody::masking::PlanMask;
 
 /// What a target is compared with.
 #[derive(Clone, Copy)]

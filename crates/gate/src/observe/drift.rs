@@ -225,12 +225,12 @@ fn format_value(value: Option<&Value>) -> String {
 
 /// The differing fields without committed secrets, because messages reach agents and comments.
 fn masked_fields(a: &Value, b: &Value) -> Vec<FieldChange> {
-    let masker = crate::custody::masked::Masker::with_secrets([]);
+    let masker = countersign_project::custody::masked::Masker::with_secrets([]);
     diff::fields(&masker.mask_value(a), &masker.mask_value(b))
 }
 
 fn truncate_value(value: &Value) -> String {
-    let text = crate::secrets::text::abbreviate_masks(&value.to_string());
+    let text = countersign_project::secrets::text::abbreviate_masks(&value.to_string());
     match text.char_indices().nth(60) {
         Some((at, _)) => format!("{}… ({} bytes)", text.get(..at).unwrap_or_default(), text.len()),
         None => text,

@@ -14,14 +14,13 @@ use std::sync::Arc;
 use countersign_core::document::effect::{Effect, FileChange};
 use countersign_core::document::ids::ResourceId;
 use countersign_core::document::proposal::Proposal;
+use countersign_ledger::applied::Drift;
 use countersign_plan::check::Observed;
 use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
 
-use crate::applied::Drift;
-
-pub use crate::modules::StateLinks;
 pub use applied::{Capabilities, DriftInput, LiveObjects, reference_to};
 pub use build::{PlanError, plan, plan_from_observed};
+pub use countersign_change::modules::StateLinks;
 pub use drift::{differences, newly_unreadable};
 pub use error::{ObserveError, TargetError, UnreachableError, ok_or_combine};
 pub use recheck::{RiskIncrease, RiskMonitor, risk_increase_for};

@@ -17,11 +17,10 @@ use countersign_policy::protocol::{Request, Task, WorkerResponse, build_request}
 use countersign_policy::test::{TestReport, TestResult};
 use countersign_policy::verdict::Verdict;
 use countersign_policy::{builtin, worker};
+use countersign_project::subprocess::{self, Limits, RunError};
 use countersign_project::workflow_error::WorkflowError;
 use rustix::process::Signal;
 use thiserror::Error;
-
-use crate::subprocess::{self, Limits, RunError};
 
 /// Maximum size of a worker's response.
 const MAX_RESPONSE_BYTES: u64 = 256 << 20;

@@ -2,5 +2,3 @@
 
 pub mod check;
 pub mod evaluate;
-
-pub use countersign_project::policy::folders;

@@ -12,15 +12,15 @@ use countersign_plan::manifest::{Limits, read, secret_values};
 use countersign_plan::mask;
 use countersign_plan::template::diff::stack_ref;
 use countersign_plan::template::nested;
+use countersign_project::config::Target;
+use countersign_project::custody::masked::Masker;
+use countersign_project::files::line_endings::crlf_to_lf;
 
 use super::object::AppliedChange;
 use super::{
     AppliedModule, AppliedObject, AppliedStack, Entry, Group, MODULE_KEY, Record, RecordError,
     State, WrittenObject,
 };
-use crate::config::Target;
-use crate::custody::masked::Masker;
-use crate::files::line_endings::crlf_to_lf;
 
 /// A plan, and how much of it was applied.
 #[derive(Clone, Debug)]

@@ -9,13 +9,13 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use countersign_core::instant::Instant;
+use countersign_project::clock::MonotonicTime;
 use serde::{Deserialize, Serialize};
 
 use super::lock::{Holder, Lock, LockView};
 use super::record::{self, LockRecord, TargetKey};
 use super::store::{Change, Put, Store, StoreError, Version};
 use super::{Ledger, LedgerError, encode};
-use crate::clock::MonotonicTime;
 
 /// The longest lease to wait for. Matches the limit in the configuration.
 const MAX_LEASE: Duration = Duration::from_secs(3600);

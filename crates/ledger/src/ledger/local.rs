@@ -14,13 +14,13 @@
 use std::path::{Path, PathBuf};
 
 use countersign_core::document::ids::Digest;
+use countersign_project::files::{
+    AppendFile, FileError, FileLock, Folder, Mode, open_folder, open_or_create_folder,
+};
 
 use super::store::{
     Change, Journal, Journals, Liveness, Name, ProcessLockGuard, ProcessLocks, Put, Store,
     StoreError, StoredRecord, Version,
-};
-use crate::files::{
-    AppendFile, FileError, FileLock, Folder, Mode, open_folder, open_or_create_folder,
 };
 
 /// Largest record that is read, in bytes.

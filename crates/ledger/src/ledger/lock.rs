@@ -7,6 +7,7 @@ use std::time::Duration;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
+use countersign_project::clock::MonotonicTime;
 use serde::{Deserialize, Serialize};
 
 use super::attempts::ensure_not_in_progress;
@@ -16,7 +17,6 @@ use super::receipt_chain::{LatestReceipt, StoredReceipt};
 use super::record::{self, LockRecord, PlanRecord, TargetKey, TrustRecord};
 use super::store::{Change, Liveness, ProcessLockGuard, ProcessLocks, StoreError, Version};
 use super::{Ledger, MAX_TRIES};
-use crate::clock::MonotonicTime;
 
 /// Number of tries for a process lock, and the delay between them, before its holder counts as
 /// alive. Other processes take it briefly just to check for a holder.

@@ -7,13 +7,13 @@ use std::sync::{Mutex, PoisonError};
 
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::ApprovalId;
+use countersign_project::files::{FileError, Folder, Mode};
 use serde::{Deserialize, Serialize};
 
 use super::error::LedgerError;
 use super::record::{PlanRecord, TargetKey, TrustRecord};
 use super::store::Store;
 use super::{decode, encode};
-use crate::files::{FileError, Folder, Mode};
 
 const FORMAT: u32 = 1;
 /// Maximum size of the state file, in bytes.

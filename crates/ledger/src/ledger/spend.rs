@@ -7,6 +7,7 @@ use std::sync::Mutex;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
+use countersign_project::clock::MonotonicTime;
 
 use super::attempts::{ApprovalUse, approval_use_in, ensure_not_in_progress};
 use super::error::LedgerError;
@@ -18,7 +19,6 @@ use super::record::{
 use super::rollback_guard::GuardUpdate;
 use super::store::{Change, Journal, Name, StoreError, Version};
 use super::{Ledger, MAX_TRIES, trust_version};
-use crate::clock::MonotonicTime;
 
 /// Proof that an apply's approvals are spent and its target is locked. It cannot be cloned,
 /// serialized or constructed elsewhere.

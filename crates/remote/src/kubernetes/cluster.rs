@@ -5,6 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use countersign_project::runtime::RequestRuntime;
 use futures_util::{StreamExt as _, stream};
 use kube::Client;
 use kube::client::ClientBuilder;
@@ -17,7 +18,6 @@ use super::error_text::describe_client_error;
 use super::kubeconfig::{ClusterConfig, ConnectError, PinnedConfig};
 use super::request::{DryRun, ObjectRef, ObjectRequest};
 use super::response::{ApiError, ApiResponse, StatusReason};
-use countersign_project::runtime::RequestRuntime;
 
 /// Identifies a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

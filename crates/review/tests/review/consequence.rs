@@ -1,7 +1,7 @@
 //! The sentence that a review begins with.
 
 use countersign_core::document::plan::PlanDocument;
-use countersign_review::{self as review, Detail, Page, Style};
+use countersign_review::{Detail, Page, Style};
 use pulldown_cmark::{Event, Options, Parser, Tag};
 use serde_json::{Value, json};
 
@@ -14,7 +14,7 @@ fn summary(changes: &[Value], says: &[&str], edges: &[(&str, &str)]) -> String {
     plan["effect"]["impact"]["dependents"] = edges.iter().map(|(from, _)| json!(from)).collect();
     let plan: PlanDocument = serde_json::from_value(plan).unwrap();
     let assessments = judgements(&plan, says);
-    let review = review::json(&Page { assessments: &assessments, ..page(&plan) });
+    let review = countersign_review::json(&Page { assessments: &assessments, ..page(&plan) });
     review["summary"].as_str().unwrap().to_owned()
 }
 
@@ -86,9 +86,11 @@ fn a_dangerous_change_below_the_first_screen_is_told_at_the_top() {
         let plan: PlanDocument =
             serde_json::from_value(directory("x", &[first, open.clone()], &[])).unwrap();
         let assessments = judgements(&plan, &["stops", "is reached from outside"]);
-        let text =
-            review::terminal(&Page { assessments: &assessments, ..page(&plan) }, Style::default())
-                .text;
+        let text = countersign_review::terminal(
+            &Page { assessments: &assessments, ..page(&plan) },
+            Style::default(),
+        )
+        .text;
         let screen = text.lines().take(24).collect::<Vec<_>>().join("\n");
         assert_eq!(screen.matches("is reached from outside").count(), 1, "{text}");
         assert_eq!(

@@ -2,7 +2,7 @@
 
 use countersign_core::document::ids::Digest;
 use countersign_core::document::plan::PlanDocument;
-use countersign_review::{self as review, Detail, Page, Style};
+use countersign_review::{Detail, Page, Style};
 use insta::assert_snapshot;
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 use serde_json::json;
@@ -88,7 +88,7 @@ pub(super) fn assert_harmless(text: &str) {
 
 #[test]
 fn a_hostile_plan_on_a_terminal_is_only_text() {
-    let rendered = with(|page| review::terminal(page, Style::default()));
+    let rendered = with(|page| countersign_review::terminal(page, Style::default()));
     assert_harmless(&rendered.text);
     assert!(!rendered.is_complete, "a line of 10 MB is cut, and that is said");
     assert_snapshot!(rendered.text);
@@ -129,7 +129,7 @@ fn a_hostile_plan_in_markdown_has_nothing_alive() {
 
 #[test]
 fn a_hostile_plan_as_json_is_only_ascii_where_it_matters() {
-    let text = with(|page| review::escape::json(&review::json(page)));
+    let text = with(|page| countersign_review::escape::json(&countersign_review::json(page)));
     assert_harmless(&text);
     let again: serde_json::Value = serde_json::from_str(&text).unwrap();
     assert_eq!(again["next"], "resolve [1], then plan again.");

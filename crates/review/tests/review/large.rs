@@ -3,7 +3,7 @@
 use countersign_core::document::ids::Digest;
 use countersign_core::document::plan::PlanDocument;
 use countersign_policy::verdict::Verdict;
-use countersign_review::{self as review, ApprovalsView, Detail, Page, Style};
+use countersign_review::{ApprovalsView, Detail, Page, Style};
 use serde_json::{Value, json};
 
 use super::plans::{change, directory, standing, verdict};
@@ -54,7 +54,7 @@ fn shown(plan: &PlanDocument, verdict: &Verdict, detail: Detail) -> [String; 2] 
         prerendered: None,
     };
     let style = Style { detail, ..Style::default() };
-    [review::terminal(&page, style).text, super::markdown(&[page], detail)]
+    [countersign_review::terminal(&page, style).text, super::markdown(&[page], detail)]
 }
 
 fn passes() -> Verdict {

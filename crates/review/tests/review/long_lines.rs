@@ -2,7 +2,7 @@
 
 use countersign_core::document::ids::Digest;
 use countersign_core::document::plan::PlanDocument;
-use countersign_review::{self as review, Detail, Page, Style, TerminalPage};
+use countersign_review::{Detail, Page, Style, TerminalPage};
 use serde_json::{Value, json};
 
 use super::plans::{change, directory};
@@ -29,7 +29,7 @@ fn shown(plan: &PlanDocument, detail: Detail) -> TerminalPage {
         prerendered: None,
     };
     let markdown = super::markdown(&[page], detail);
-    let rendered = review::terminal(&page, Style { detail, ..Style::default() });
+    let rendered = countersign_review::terminal(&page, Style { detail, ..Style::default() });
     if detail == Detail::Folded {
         assert!(rendered.text.lines().count() <= 200 && markdown.len() <= 65_000);
     }

@@ -14,8 +14,8 @@ mod structure;
 mod ways;
 
 use countersign_project::custody::masked::Masker;
-use countersign_review::{self as review, Detail, Page};
+use countersign_review::{Detail, Page};
 
 fn markdown(pages: &[Page<'_>], detail: Detail) -> String {
-    review::markdown(pages, detail, &Masker::with_secrets([])).to_string()
+    countersign_review::markdown(pages, detail, &Masker::with_secrets([])).to_string()
 }

@@ -9,7 +9,7 @@ use countersign_core::document::statement::{
 };
 use countersign_review::approvals::{DecisionReason, IgnoredApproval};
 use countersign_review::log::{ChainLink, Entry};
-use countersign_review::{self as review, ApprovalsView, Detail, Page, Style};
+use countersign_review::{ApprovalsView, Detail, Page, Style};
 use insta::assert_snapshot;
 use serde_json::json;
 
@@ -18,7 +18,7 @@ use super::plans::{
 };
 
 fn text(page: &Page<'_>) -> String {
-    review::terminal(page, Style::default()).text
+    countersign_review::terminal(page, Style::default()).text
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn a_plan_that_is_blocked_and_denied() {
     );
     assert_snapshot!(
         "a_plan_that_is_blocked_and_denied_json",
-        review::escape::json(&review::json(&page))
+        countersign_review::escape::json(&countersign_review::json(&page))
     );
 }
 
@@ -99,7 +99,7 @@ fn a_plan_that_waits_for_an_approval() {
     assert_snapshot!(text(&page));
     assert_snapshot!(
         "a_plan_that_waits_for_an_approval_status",
-        review::status(&page, Style::default())
+        countersign_review::status(&page, Style::default())
     );
 }
 
@@ -140,7 +140,7 @@ fn the_digest_is_the_last_line_and_no_line_is_wider_than_the_page() {
     let plan = drop_pg();
     for width in [60, 80, 120] {
         let style = Style { width, ..Style::default() };
-        let text = review::terminal(&page(&plan), style).text;
+        let text = countersign_review::terminal(&page(&plan), style).text;
         let last = format!("sha256 {}", Digest::of(b"plan"));
         assert_eq!(text.lines().last(), Some(last.as_str()));
         for line in text.lines().filter(|line| !line.starts_with("sha256")) {
@@ -155,19 +155,23 @@ fn the_gravest_changes_are_named_once_more() {
     let judgements = judgements(&plan, &DROP_PG_SAYS);
     let page = Page { assessments: &judgements, ..page(&plan) };
     assert_eq!(
-        review::critical_changes(&page, Style::default()),
+        countersign_review::critical_changes(&page, Style::default()),
         "DATA-LOSS: Deletes PersistentVolumeClaim shop/pg-data: the volume may be deleted\n  \
          with its claim (not certain); StatefulSet shop/pg loses it.\n\
          OUTAGE: Replaces Deployment shop/api.\n"
     );
     let plan = scale_web();
-    assert_eq!(review::critical_changes(&Page { plan: &plan, ..page }, Style::default()), "");
+    assert_eq!(
+        countersign_review::critical_changes(&Page { plan: &plan, ..page }, Style::default()),
+        ""
+    );
 }
 
 #[test]
 fn colour_says_nothing_that_words_do_not() {
     let plan = drop_pg();
-    let coloured = review::terminal(&page(&plan), Style { colour: true, ..Style::default() }).text;
+    let coloured =
+        countersign_review::terminal(&page(&plan), Style { colour: true, ..Style::default() }).text;
     assert!(coloured.contains("\u{1b}[1;31mDATA-LOSS\u{1b}[0m"));
     let mut plain = String::new();
     let mut rest = coloured.as_str();
@@ -272,13 +276,16 @@ fn receipts_are_a_chain_that_holds_or_does_not() {
         reasons: reasons.clone(),
     };
     let good = [entry(&applied, ChainLink::First), entry(&partial, ChainLink::Follows)];
-    assert_snapshot!(review::receipts(&good, &[], Style::default()));
+    assert_snapshot!(countersign_review::receipts(&good, &[], Style::default()));
     let bad = [entry(
         &applied,
         ChainLink::Broken("it names another receipt as the one before it".to_owned()),
     )];
-    assert_snapshot!("a_chain_that_is_broken", review::receipts(&bad, &[], Style::default()));
-    assert_eq!(review::receipts(&[], &[], Style::default()), "No receipts.\n");
+    assert_snapshot!(
+        "a_chain_that_is_broken",
+        countersign_review::receipts(&bad, &[], Style::default())
+    );
+    assert_eq!(countersign_review::receipts(&[], &[], Style::default()), "No receipts.\n");
 }
 
 #[test]
@@ -296,7 +303,7 @@ fn ten_thousand_changes_are_all_shown() {
     };
     let plan = build(10_000);
     let full = Style { detail: Detail::Full, ..Style::default() };
-    assert!(review::terminal(&page(&plan), full).text.contains("\n[10000] DISRUPTIVE"));
+    assert!(countersign_review::terminal(&page(&plan), full).text.contains("\n[10000] DISRUPTIVE"));
     assert!(super::markdown(&[page(&plan)], Detail::Full).contains("- [10000] "));
-    assert_eq!(review::json(&page(&plan))["changes"].as_array().unwrap().len(), 10_000);
+    assert_eq!(countersign_review::json(&page(&plan))["changes"].as_array().unwrap().len(), 10_000);
 }

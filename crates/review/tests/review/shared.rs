@@ -2,7 +2,7 @@
 
 use countersign_core::document::plan::PlanDocument;
 use countersign_review::html::{self, Html, HtmlOptions, PolicySources};
-use countersign_review::{self as review, Detail, Style};
+use countersign_review::{Detail, Style};
 use serde_json::{Value, json};
 
 use super::plans::{change, directory, page};
@@ -37,7 +37,11 @@ fn shown(changes: &[Value]) -> [String; 3] {
         _ => part.split_once("</details>").unwrap().1,
     });
     let html = html.collect::<String>().replace("<mark>", "").replace("</mark>", "");
-    [review::terminal(&page, Style::default()).text, super::markdown(&[page], Detail::Folded), html]
+    [
+        countersign_review::terminal(&page, Style::default()).text,
+        super::markdown(&[page], Detail::Folded),
+        html,
+    ]
 }
 
 #[test]

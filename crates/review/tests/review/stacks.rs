@@ -1,7 +1,7 @@
 //! Rendering of stack plans.
 
 use countersign_core::document::stack::Export;
-use countersign_review::{self as review, Detail, Page, Style};
+use countersign_review::{Detail, Page, Style};
 use insta::assert_snapshot;
 use serde_json::{Value, json};
 
@@ -53,9 +53,9 @@ fn a_stack_says_what_is_replaced_what_may_be_and_who_depends_on_it() {
         notes: &[],
         prerendered: None,
     };
-    let text = review::terminal(&page, Style::default()).text;
+    let text = countersign_review::terminal(&page, Style::default()).text;
     let markdown = super::markdown(&[page], Detail::Folded);
-    let json = review::json(&page);
+    let json = countersign_review::json(&page);
     let found = json["changes"].as_array().unwrap();
     assert_eq!(found.len(), 3, "{json:#}");
     assert_snapshot!(text);

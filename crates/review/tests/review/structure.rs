@@ -1,13 +1,13 @@
 //! Changes are shown by structure, and what a structure cannot tell is shown as text.
 
 use countersign_core::document::plan::PlanDocument;
-use countersign_review::{self as review, Detail, Style};
+use countersign_review::{Detail, Style};
 use serde_json::{Value, json};
 
 use super::plans::{WEB, change, directory, one_file, page};
 
 fn text(plan: &PlanDocument, detail: Detail) -> String {
-    review::terminal(&page(plan), Style { width: 120, detail, ..Style::default() }).text
+    countersign_review::terminal(&page(plan), Style { width: 120, detail, ..Style::default() }).text
 }
 
 fn update(id: &str, before: Value, after: Value, unknown: &[&str]) -> PlanDocument {

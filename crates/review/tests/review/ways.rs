@@ -2,7 +2,7 @@
 
 use countersign_core::document::ids::Digest;
 use countersign_core::document::plan::PlanDocument;
-use countersign_review::{self as review, Detail, Page, Style};
+use countersign_review::{Detail, Page, Style};
 use insta::assert_snapshot;
 use serde_json::{Value, json};
 
@@ -43,7 +43,7 @@ fn text(plan: &PlanDocument) -> String {
         notes: &[],
         prerendered: None,
     };
-    review::terminal(&page, Style::default()).text
+    countersign_review::terminal(&page, Style::default()).text
 }
 
 /// The sentences that say how the plan reaches what is not next to a change.

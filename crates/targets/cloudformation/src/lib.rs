@@ -5,15 +5,3 @@
 pub mod client;
 pub mod preview;
 pub mod execute;
-
-use countersign_gate::{apply, observe};
-use countersign_ledger as ledger;
-use countersign_ledger::applied;
-use countersign_project::{clock, config, custody, secrets};
-use countersign_remote as remote;
-use countersign_target::evidence;
-
-mod targets {
-    pub(crate) use crate as cloudformation;
-    pub(crate) use countersign_target::values;
-}

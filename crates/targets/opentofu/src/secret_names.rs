@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use countersign_project::secrets::names;
+pub(crate) use countersign_project::secrets::text::contains_secret;
 use serde_json::Value;
-
-use crate::secrets::names;
-pub(crate) use crate::secrets::text::contains_secret;
 
 /// Whether a value is secret by its name.
 pub(crate) fn is_secret(name: &str, value: &Value, plain: &BTreeSet<String>) -> bool {

@@ -8,5 +8,3 @@ pub mod evidence;
 mod connection;
 
 pub use connection::{Connection, Inspect, PROPOSAL_GUIDE};
-use countersign_change::schema;
-use countersign_project::{config, custody};

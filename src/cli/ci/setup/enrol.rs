@@ -1,18 +1,19 @@
 //! The changes to trust.json for a pipeline.
 
+use countersign_commands::workflow::keys;
+use countersign_commands::workflow::ledger::selection::LedgerSelection;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::{APPLIER, PLANNER, PrincipalKind};
 use countersign_core::trust::root::{NewPrincipal, Revocation, RootError, TrustRoot};
+use countersign_project::config;
+use countersign_project::custody::state_dir::StateDir;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use crate::cli::init::scaffold;
 use crate::cli::session::Session;
-use crate::config;
-use crate::custody::state_dir::StateDir;
-use crate::gate::Trusted;
 use crate::pipeline::{APPLIER_NAME, PLANNER_NAME};
-use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::{WorkflowError, keys};
 
 fn root_error(error: &RootError) -> WorkflowError {
     WorkflowError::from_error(Code::TrustInvalid, error)

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
-use countersign_plan::manifest::{Limits, read::documents};
+use countersign_change::request::COMMIT_ADDRESS;
+use countersign_plan::manifest::Limits;
+use countersign_plan::manifest::read::documents;
+use countersign_project::config::Config;
 
 use super::{Files, ensure_plain, read};
-use crate::config::Config;
 use crate::pipeline::{Forge, GITLAB_FILE, RENOVATE_SETTING, code_owners, renovate_config};
-use crate::request::COMMIT_ADDRESS;
 
 const GITLAB_MAIN: &str = ".gitlab-ci.yml";
 

@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use countersign_change::request::{COMMIT_ADDRESS, WorkTree};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_project::git::{
+    CommitAuthor, Edit, NewCommit, RefName, RefPushStatus, RefUpdate, Remote,
+};
+use countersign_project::subprocess::{self, Limits};
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{SetupArgs, ensure_plain};
 use crate::cli::session::Session;
-use crate::git::{CommitAuthor, Edit, NewCommit, RefName, RefPushStatus, RefUpdate, Remote};
 use crate::pipeline::{Needs, PROGRAM_REFS, Program, Tool, pinned};
-use crate::request::{COMMIT_ADDRESS, WorkTree};
-use crate::subprocess::{self, Limits};
-use crate::workflow::WorkflowError;
 
 const OTHER_BUILD: &str =
     "name a release build for Linux with --program, or a page of releases with --releases";
@@ -33,7 +35,8 @@ pub(super) fn choose(
         ));
     }
     let path = session.path(args.program.as_ref().unwrap_or(&session.program));
-    let bytes = crate::files::read_path(&path.canonicalize().unwrap_or(path), 1 << 30)?;
+    let bytes =
+        countersign_project::files::read_path(&path.canonicalize().unwrap_or(path), 1 << 30)?;
     if !bytes.starts_with(b"\x7fELF") && !bytes.starts_with(b"#!") {
         return Err(
             WorkflowError::new(Code::Error, "this program does not run on Linux").hint(OTHER_BUILD)

@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
+use countersign_review::sanitize::sanitize_prose;
+use countersign_review::shell_quote;
 use serde_json::json;
 
 use super::Files;
 use crate::cli::session::Session;
 use crate::pipeline::{Forge, Job, Pipeline};
-use crate::review::sanitize::sanitize_prose;
-use crate::review::shell_quote;
 
 pub(super) struct Report {
     pub(super) pipeline: Pipeline,

@@ -1,13 +1,14 @@
 //! Adapts countersign.toml to a pipeline, keeping its comments, and creates the ledgers that it names.
 
+use countersign_commands::workflow::external_access;
+use countersign_commands::workflow::ledger::open::{OpenMode, open};
 use countersign_core::document::exit_code::Code;
+use countersign_ledger::LedgerError;
+use countersign_project::config::{Config, Ledger};
+use countersign_project::workflow_error::WorkflowError;
 
 use crate::cli::session::Session;
-use crate::config::{Config, Ledger};
-use crate::ledger::LedgerError;
 use crate::pipeline::ledgers;
-use crate::workflow::ledger::open::{OpenMode, open};
-use crate::workflow::{WorkflowError, external_access};
 
 /// The configuration with a shared ledger and these bots, as text and parsed.
 pub(super) fn for_pipeline(text: &str, bots: &[String]) -> Result<(String, Config), WorkflowError> {

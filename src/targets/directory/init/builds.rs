@@ -3,16 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::gitops::source_prefix;
 use countersign_core::document::effect::Renderer;
 use countersign_core::document::ids::Label;
 use countersign_core::document::json::{list, text};
 use countersign_plan::manifest::kustomization::{self, is_within, resolve, split};
 use countersign_plan::manifest::object;
+use countersign_project::config::TargetPath;
 use serde_json::{Value, json};
 
 use super::charts::{Chart, find_charts};
-use crate::config::TargetPath;
-use crate::gitops::source_prefix;
 use crate::targets::init::environment_in;
 use crate::targets::init::repository::{RepositoryFiles, ancestors};
 

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::gitops::source_prefix;
 use countersign_core::document::effect::Renderer;
 use countersign_core::document::json::{list, text};
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
+use countersign_project::config::TargetPath;
 use serde_json::{Value, json};
 
 use super::builds::Build;
-use crate::config::TargetPath;
-use crate::gitops::source_prefix;
 use crate::targets::init::label;
 use crate::targets::init::repository::{RepositoryFiles, ancestors};
 

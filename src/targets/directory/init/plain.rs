@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Label;
+use countersign_directory::preview::{InventoryObject, ManifestInventory};
 use countersign_plan::manifest::kustomization::is_within;
 use countersign_plan::manifest::object;
+use countersign_project::config::TargetPath;
 use serde_json::json;
 
 use super::DEFAULT_NAMESPACE;
-use crate::config::TargetPath;
-use crate::targets::directory::preview::{InventoryObject, ManifestInventory};
 
 /// Conventional names of manifest folders.
 const COMMON_FOLDERS: [&str; 5] = ["manifests", "k8s", "kubernetes", "deploy", "base"];

@@ -10,21 +10,19 @@ use std::sync::Arc;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::proposal::{Intent, Proposal};
+use countersign_gate::observe::TargetError as _;
+use countersign_opentofu::preview::{
+    ModuleSurvey, ModuleTarget, ObserveError, StateSummary, inspect_state, survey,
+};
+use countersign_project::config::{Limits, OpentofuTarget, Program, TargetPath};
+use countersign_project::custody::vault::Vault;
+use countersign_project::files;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize;
 use regex::Regex;
 use serde_json::{Value, json};
 
-use crate::config::{Limits, OpentofuTarget, Program, TargetPath};
-use crate::custody::vault::Vault;
-use crate::files;
-use crate::observe::TargetError as _;
-use crate::review::sanitize;
-use crate::targets::init::label;
-use crate::targets::init::{DiscoveredTarget, MAIN};
-use crate::targets::init::{Host, Message};
-use crate::targets::opentofu::preview::{
-    ModuleSurvey, ModuleTarget, ObserveError, StateSummary, inspect_state, survey,
-};
-use crate::workflow_error::WorkflowError;
+use crate::targets::init::{DiscoveredTarget, Host, MAIN, Message, label};
 
 /// Credential variables of providers and backends that do not follow the `NAME_*` convention.
 const CREDENTIAL_VARIABLES: [(&str, &[&str]); 8] = [

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use countersign_opentofu::preview::StateSummary;
+use countersign_project::config::{OpentofuTarget, TargetPath};
+use countersign_project::workflow_error::WorkflowError;
+
 use super::{Module, has_code};
-use crate::config::{OpentofuTarget, TargetPath};
-use crate::targets::opentofu::preview::StateSummary;
-use crate::workflow_error::WorkflowError;
 
 /// Words in paths that do not tell environments apart.
 const GENERIC_WORDS: [&str; 26] = [

@@ -1,5 +1,6 @@
 //! Translates `kubectl`. Source: `kubectl help` of version 1.34.
 
+use countersign_change::schema::kind_names;
 use countersign_plan::manifest::{Limits, read};
 use serde_json::{Value, json};
 
@@ -8,7 +9,6 @@ use super::{
     Call, ClusterChoice, Destination, ObjectChange, ShellState, Translation, kubectl_create,
 };
 use crate::intake::steps::Change;
-use crate::schema::kind_names;
 
 const FORMS: &str = "`kubectl apply`, `create`, `delete`, `patch`, `scale`, `set image|env|resources|serviceaccount`, `label`, `annotate` and `rollout restart|pause|resume` are translated; for anything else, give the manifest";
 

@@ -1,12 +1,11 @@
 //! What `kubectl`'s imperative verbs do to an object.
 
+use countersign_change::schema::strategic;
 use countersign_core::document::json::text;
 use countersign_core::document::operation::{Action, Patch, PatchBody, ResourceRef};
 use countersign_core::instant::Instant;
 use countersign_plan::check::directory::{PatchBudget, evaluate_action};
 use serde_json::{Value, json};
-
-use crate::schema::strategic;
 
 /// Keys with their new values; `None` removes.
 type Entries = Vec<(String, Option<String>)>;

@@ -1,11 +1,11 @@
 //! Parses unified diffs, Codex's `*** Begin Patch` and `<<<<<<< SEARCH` blocks into hunks. Counts
 //! in headers are ignored, because models get them wrong.
 
+use countersign_change::intake::ensure_complete;
 use countersign_plan::manifest::diagnostic::Problem;
 
 use super::hunk::{Hunk, Line};
 use super::{EditError, join_lines};
-use crate::intake::ensure_complete;
 use crate::intake::steps::Location;
 use crate::intake::steps::prose::only_path;
 

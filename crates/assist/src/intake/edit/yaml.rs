@@ -1,16 +1,17 @@
 //! Applies a YAML snippet to a YAML file: as the whole file, as some of its objects, or as a part.
 
+use countersign_change::schema;
 use countersign_core::document::json::text;
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::read::{self, Document};
 use countersign_plan::manifest::{Limits, emit, object};
+use countersign_target::editor;
 use serde_json::{Value, json};
 
 use super::loss::{Loss, Reading};
 use super::yaml_merge::{self, Placement};
 use super::{EditError, Edited, indent, reindent};
 use crate::intake::Cues;
-use crate::{editor, schema};
 
 /// Parses a snippet at any indentation; `None` unless it consists of maps or lists.
 pub fn parse(snippet: &str) -> Option<Vec<Value>> {

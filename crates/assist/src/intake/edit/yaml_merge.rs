@@ -1,12 +1,12 @@
 //! Merges a part of a YAML document into the place that it fits.
 
+use countersign_change::schema;
 use countersign_core::document::ids::Pointer;
 use countersign_plan::manifest::object;
 use serde_json::Value;
 
 use super::EditError;
 use crate::intake::Cues;
-use crate::schema;
 
 /// Members that identify an item of a list.
 const ITEM_KEYS: [&str; 3] = ["mountPath", "name", "topologyKey"];

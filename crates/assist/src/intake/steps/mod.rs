@@ -8,11 +8,14 @@ use countersign_core::document::proposal::Intent;
 use countersign_plan::manifest::diagnostic::Problem;
 
 pub use self::prose::Cues;
+use countersign_change::intake::fenced_block::{Block, Blocks};
+use countersign_change::intake::{
+    IntakeError, MAX_PROBLEMS, Source, answer, decode_source, strip_reasoning,
+};
+use countersign_project::config::Limits;
+
 use super::command::{self, Effect, HelmUpgrade, Invocation, Kubectl, ModuleCommand, StackCommand};
 use super::edit::diff::{self, FileDiff};
-use super::fenced_block::{Block, Blocks};
-use super::{IntakeError, MAX_PROBLEMS, Source, answer, decode_source, strip_reasoning};
-use crate::config::Limits;
 
 const MAX_STEPS: usize = 200;
 

@@ -1,6 +1,6 @@
 //! Invalid operations and proposals, and size limits.
 
-use countersign_assist::intake::{MAX_PROBLEMS, read};
+use countersign_change::intake::{MAX_PROBLEMS, read};
 use countersign_project::config::Limits;
 
 use super::super::{defaults, filled, problems, proposal, source, take};
@@ -216,7 +216,7 @@ fn a_proposal_cannot_be_mixed_with_other_input() {
             "/apiVersion",
         ),
     ]);
-    let kustomization = countersign_assist::intake::Source {
+    let kustomization = countersign_change::intake::Source {
         name: "app/kustomization.yaml".to_owned(),
         bytes: b"resources: [a.yaml]\n".to_vec(),
     };

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use countersign_project::config::GitopsCluster;
 use serde_json::Value;
 
-use crate::config::GitopsCluster;
 use crate::gitops::context::{Context, data_of};
 use crate::gitops::value::{Fields, UNKNOWN, plain, unknown};
 

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_plan::manifest::kustomization::split;
+use countersign_project::config::GitopsCluster;
 use serde_json::{Value, json};
 
 use super::template::Syntax;
 use super::{Wildcard, clusters, fixed_part, glob};
-use crate::config::GitopsCluster;
 use crate::gitops::application::Application;
 use crate::gitops::context::Context;
 use crate::gitops::download::Revision;

@@ -1,9 +1,8 @@
 //! Compares URLs, and decides which may be contacted.
 
 use countersign_plan::manifest::object;
+use countersign_project::config::Gitops;
 use url::Url;
-
-use crate::config::Gitops;
 
 /// A remote base of Kustomize.
 #[derive(Debug, PartialEq, Eq)]

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use countersign_core::error_chain;
+use countersign_project::git::{GitEnvironment, GitError, ObjectId, Remote, Repository};
 
 use super::{Fetched, Revision, address, http};
-use crate::git::{GitEnvironment, GitError, ObjectId, Remote, Repository};
 use crate::gitops::engine::Engine;
 use crate::gitops::failure::Built;
 use crate::gitops::inputs::{Download, Inputs};

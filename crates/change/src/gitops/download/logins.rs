@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use countersign_project::subprocess::{self, Limits};
 use serde_json::Value;
 use url::Url;
 
 use super::address;
 use crate::gitops::engine::Engine;
 use crate::gitops::value::{Fields, parse};
-use crate::subprocess::{self, Limits};
 
 const HELPER_TIMEOUT: Duration = Duration::from_secs(30);
 

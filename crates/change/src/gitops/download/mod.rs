@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use countersign_core::document::ids::Digest;
+use countersign_project::git::redact_urls;
 use serde_json::Value;
 
 use super::cache::Memo;
@@ -25,7 +26,6 @@ use super::failure::{Built, Failure};
 use super::inputs::{Download, Inputs};
 use super::tree::{Blob, Files, Tree};
 use super::value::{Fields, parse, plain};
-use crate::git::redact_urls;
 
 /// The error says why a download failed, for display.
 type Fetched<T> = Result<T, String>;

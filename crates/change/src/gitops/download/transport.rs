@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use countersign_core::error_chain;
+use countersign_project::runtime::RequestRuntime;
 use futures_util::future::{Either, select};
 use reqwest::{Client, RequestBuilder, redirect};
 use url::Url;
@@ -12,7 +13,6 @@ use super::http::{Response, too_large};
 use super::{Fetched, address};
 use crate::gitops::cache::Memo;
 use crate::gitops::engine::Engine;
-use countersign_project::runtime::RequestRuntime;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const INTERRUPT_INTERVAL: Duration = Duration::from_millis(100);

@@ -10,6 +10,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_core::document::effect::Renderer;
+use countersign_project::config::HelmOptions;
+use countersign_project::git::ObjectId;
 use serde_json::json;
 
 use super::RenderError;
@@ -22,8 +24,6 @@ use super::manifests::record;
 use super::program::Tool;
 use super::reads::Reads;
 use super::value::digest;
-use crate::config::HelmOptions;
-use crate::git::ObjectId;
 use crate::schema::plan::VARYING_VALUE;
 use plannable::Rewriter;
 

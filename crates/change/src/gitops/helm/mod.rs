@@ -12,6 +12,8 @@ use serde_json::Value;
 pub(super) use chart::{Chart, is_side_values_file};
 pub(super) use varying::{Variation, mask_value, placeholder};
 
+use countersign_project::config::HelmOptions;
+
 use super::engine::Engine;
 use super::failure::Built;
 use super::inputs::Inputs;
@@ -19,7 +21,6 @@ use super::output::{Output, parse_documents};
 use super::program::{Invocation, Tool};
 use super::tree::{Blob, Files};
 use super::value::Fields;
-use crate::config::HelmOptions;
 
 /// Everything besides the chart that decides what Helm renders.
 #[derive(Clone, Debug, Default, Serialize)]

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use countersign_plan::manifest::kustomization::split;
+use countersign_project::config::OpentofuTarget;
+use countersign_project::files::join_path;
 use hcl_edit::expr::{Expression, FuncCall};
 use hcl_edit::structure::Body;
 use hcl_edit::visit::{self, Visit};
@@ -14,8 +16,6 @@ use super::evaluate::Select;
 use super::parse::{json_expression, parse};
 use super::pattern::{ANY, PathPattern, TOP, is_known, to_path};
 use super::{Code, Content, Module, Role, attribute, label};
-use crate::config::OpentofuTarget;
-use crate::files::join_path;
 
 /// The file that makes a folder a Terragrunt unit.
 pub const TERRAGRUNT_FILE: &str = "terragrunt.hcl";

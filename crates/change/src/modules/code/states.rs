@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use countersign_project::config::OpentofuTarget;
 use hcl_edit::expr::{Traversal, TraversalOperator};
 use hcl_edit::structure::Block;
 use hcl_edit::visit::{self, Visit};
@@ -12,7 +13,6 @@ use super::evaluate::{Binding, Select};
 use super::parse::parse;
 use super::pattern::{ANY, Texts, concatenate, to_path, unknown};
 use super::{Code, TERRAGRUNT_FILE, attribute, label};
-use crate::config::OpentofuTarget;
 use crate::modules::StateLinks;
 
 /// The settings that locate a state, by backend.

@@ -4,11 +4,12 @@
 //! then the job of their push was skipped or cancelled, or their record is gone. Such edits stay
 //! unclaimed, and anybody may be their author, until a person answers for them.
 
+use countersign_project::config::Requests;
+use countersign_project::git::{ObjectId, Repository};
+
 use super::RequestId;
 use super::record::{Edits, Head, Push, PushRecord};
 use super::versions::Version;
-use crate::config::Requests;
-use crate::git::{ObjectId, Repository};
 use crate::request::{RequestError, WorkTree};
 
 /// What a forge tells a job about a pull request.

@@ -2,8 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
+use countersign_project::git::{AuthoredCommit, ObjectId};
+
 use super::record::{Head, PushRecord};
-use crate::git::{AuthoredCommit, ObjectId};
 
 /// Some commits, by what identifies them in a record.
 pub(in crate::request) struct Graph<'c> {

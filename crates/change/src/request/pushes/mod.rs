@@ -24,11 +24,12 @@ pub(super) use graph::Graph;
 pub(super) use record::Head;
 pub use record::PushRecord;
 
-use super::{COMMIT_ADDRESS, RequestError, WorkTree};
-use crate::git::{
+use countersign_project::git::{
     CommitAuthor, Depth, GitError, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate, Refspec,
     Remote, Repository,
 };
+
+use super::{COMMIT_ADDRESS, RequestError, WorkTree};
 
 /// Each request has one ref below this.
 const REFS: &str = "refs/countersign-pushes";

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use countersign_project::git::{Entry, GitError, ObjectId};
+
 use super::record::{Edit, Edits, Push};
-use crate::git::{Entry, GitError, ObjectId};
 use crate::request::{RequestError, WorkTree, is_plan_record};
 
 /// A request at one of its commits.

@@ -1,16 +1,16 @@
 //! Resolves the remote, branch and base commit for `apply --commit`.
 
 use countersign_core::document::exit_code::Code;
+use countersign_directory::commit::{CommitError, CommitOptions};
+use countersign_gate::apply::commit::CommitBase;
 use countersign_plan::Plan;
+use countersign_project::config::{self, DirectoryTarget, GitLedger, Target};
+use countersign_project::git::{GitError, RefName, Remote};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::ApplyRequest;
-use crate::apply::commit::CommitBase;
-use crate::config::{self, DirectoryTarget, GitLedger, Target};
-use crate::gate::Trusted;
-use crate::git::{GitError, RefName, Remote};
-use crate::targets::directory::commit::{CommitError, CommitOptions};
 use crate::workflow::Session;
-use crate::workflow::WorkflowError;
 use crate::workflow::ledger::open;
 use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::plan_folder::PlanFolder;
@@ -78,5 +78,5 @@ pub(crate) fn find_base(
     };
     let fault =
         |error: CommitError| WorkflowError::from_error(error.code(), &error).hint(error.hint());
-    crate::targets::directory::commit::find_base(plan, &asked).map(Some).map_err(fault)
+    countersign_directory::commit::find_base(plan, &asked).map(Some).map_err(fault)
 }

@@ -15,20 +15,22 @@ use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::Receipt;
 use countersign_core::error_chain;
 use countersign_core::trust::sign::Sign as _;
+use countersign_gate::apply::{
+    self as writer, AbandonRequest, ApplyContext, ApplyError, ApplyResult, Report,
+};
+use countersign_gate::{AuthorizeInputs, Submission};
+use countersign_ledger::LedgerError;
 use countersign_plan::Plan;
+use countersign_project::files::{self, Mode};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
 
 use self::recovery::recover_finished_apply;
 use super::connect::{self, ConnectOptions};
 use super::history::History;
 use super::ledger::selection::LedgerSelection;
 use super::plan_folder::{self, PlanFolder};
-use super::{Session, WorkflowError, keys, stored_plans};
-use crate::apply::Report;
-use crate::apply::{self as writer, AbandonRequest, ApplyContext, ApplyError, ApplyResult};
-use crate::files::{self, Mode};
-use crate::gate::{self, AuthorizeInputs, Submission};
-use crate::ledger::LedgerError;
-use crate::review::shell_quote;
+use super::{Session, keys, stored_plans};
 
 /// Verify a plan, apply exactly the approved bytes, and sign a receipt
 ///
@@ -186,7 +188,7 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     }
     let papers = folder.attestations(&args.approvals, session)?;
     let shown = folder.display_path.clone();
-    let refused = |refused: gate::Refusals| refused.to_error(&shown);
+    let refused = |refused: countersign_gate::Refusals| refused.to_error(&shown);
     let examined = folder
         .check_offline(&papers, &trusted, &submission, Some(&ledger), session)
         .map_err(|refusal| refusal.to_error(&shown))?;
@@ -209,7 +211,7 @@ pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPl
     session.progress("locking the target, and observing it again");
     let host = session.host.clone();
     session.mark_apply_started();
-    let authorized = gate::authorize(
+    let authorized = countersign_gate::authorize(
         cleared,
         AuthorizeInputs {
             trusted: &trusted,

@@ -5,8 +5,9 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use countersign_core::document::ids::Digest;
+use countersign_project::workflow_error::WorkflowError;
 
-use crate::workflow::{Context, WorkflowError};
+use crate::workflow::Context;
 
 /// Builds the command that applies `plan` if it still has `digest`. With `refuse_exposed`,
 /// approvals by people whose key this user can read do not count.

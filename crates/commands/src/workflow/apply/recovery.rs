@@ -4,15 +4,16 @@
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Outcome;
+use countersign_gate::apply::{self, ApplyResult};
+use countersign_ledger::{Holder, Ledger};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::ApplyRequest;
-use crate::apply::{self, ApplyResult};
-use crate::gate::{self, Trusted};
-use crate::ledger::{Holder, Ledger};
-use crate::workflow::keys::Machine;
+use crate::workflow::Session;
+use crate::workflow::keys::{self, Machine};
 use crate::workflow::plan_folder::PlanFolder;
 use crate::workflow::receipts::verify_receipt;
-use crate::workflow::{Session, WorkflowError, keys};
 
 /// Returns the result of an earlier apply if it already did what `--resume` or `--abandon` asks
 /// for, and `None` otherwise.
@@ -33,7 +34,8 @@ pub(crate) fn recover_finished_apply(
         pid: std::process::id(),
         since: session.now(),
     };
-    let found = ledger.conclude(&gate::target_key(&document), plan, keys::random_id()?, holder);
+    let found =
+        ledger.conclude(&countersign_gate::target_key(&document), plan, keys::random_id()?, holder);
     let Some(found) = found? else { return Ok(None) };
     let receipt = verify_receipt(&found.envelope, plan, &trusted.root).map_err(|because| {
         WorkflowError::new(

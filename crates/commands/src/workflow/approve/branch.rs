@@ -2,20 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
+use countersign_change::request::merged_plans;
 use countersign_core::document::exit_code::Code;
+use countersign_project::files;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{
     ApproveRequest, PlanUnderReview, SignedDecision, Unsigned, build_approval, confirm,
     drift_error, ensure_approvable, ensure_approval_counts, load_for_review, sign,
 };
-use crate::files;
-use crate::gate::Trusted;
-use crate::request::merged_plans;
-use crate::review;
 use crate::workflow::keys::{self, Person};
 use crate::workflow::receipts::was_applied;
 use crate::workflow::status::applied;
-use crate::workflow::{Session, WorkflowError, checkout};
+use crate::workflow::{Session, checkout};
 
 /// A plan in the batch, with its unsigned approval.
 pub(super) struct PendingApproval<'t> {
@@ -34,7 +34,7 @@ pub(crate) fn approve_pending(
     let tree = checkout::open(checkout::LOCAL_TIMEOUT, session).ok();
     let merged = tree.and_then(|tree| merged_plans(&tree).ok()).unwrap_or_default();
     for typed in applied::split(trusted, session)?.open {
-        let shown = review::shell_quote(&typed.display().to_string());
+        let shown = countersign_review::shell_quote(&typed.display().to_string());
         let plan = files::open_folder(&session.path(&typed));
         if plan.and_then(|plan| was_applied(&plan)).unwrap_or_default() {
             continue;

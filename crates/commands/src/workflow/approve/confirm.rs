@@ -5,11 +5,12 @@ use countersign_core::document::effect::{Change, Class, Flag};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::Plan;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{Acknowledgement, ApproveRequest, PlanUnderReview};
+use crate::workflow::Session;
 use crate::workflow::keys::Person;
 use crate::workflow::view::PageData;
-use crate::workflow::{Session, WorkflowError};
 
 /// A confirmation prompt.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,7 +80,7 @@ pub(super) fn show_plan(
     let whole = view.with_page(Some(place).filter(|_| !is_copy), |page| session.review(page));
     if let Some(emergency) = &reviewed.applied_in {
         let (signer, reason) =
-            (&emergency.signer, crate::review::Untrusted::value(&emergency.reason));
+            (&emergency.signer, countersign_review::Untrusted::value(&emergency.reason));
         session.warn(&format!("This plan was applied in an emergency, which {signer} approved alone: {reason}. Your signature reviews that, and allows no apply."));
     }
     let count = reviewed.examined.plan().document().effect.changes.len();

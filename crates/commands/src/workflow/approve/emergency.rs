@@ -3,11 +3,11 @@
 use countersign_core::document::basis::Emergency;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Approval, Purpose};
+use countersign_gate::{OfflineChecks, Refusal, emergency};
+use countersign_ledger::{ApplyAttempt, Ledger};
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{PlanUnderReview, Unsigned};
-use crate::gate::{OfflineChecks, Refusal, emergency};
-use crate::ledger::{ApplyAttempt, Ledger};
-use crate::workflow::WorkflowError;
 
 /// The emergency in which a plan was applied, if its `last` apply has ended.
 pub(super) fn applied_in(

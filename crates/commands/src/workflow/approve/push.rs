@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use countersign_change::request::{Destination, Identity, publish};
 use countersign_core::document::exit_code::Code;
+use countersign_project::workflow_error::WorkflowError;
 
-use crate::request::{Destination, Identity, publish};
-use crate::workflow::{Session, WorkflowError, checkout};
+use crate::workflow::{Session, checkout};
 
 /// The timeout for each Git command.
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);

@@ -3,21 +3,22 @@
 
 use std::borrow::Cow;
 
+use countersign_change::request::RequestError;
 use countersign_core::document::exit_code::Code;
+use countersign_project::files::Scratch;
+use countersign_project::git::Edit;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 
 use super::branch::{PendingApproval, confirm_and_sign, has_signed};
 use super::{
     ApproveOutcome, ApproveRequest, PlanUnderReview, PushedBranch, SignedDecision, build_approval,
     build_rejection, confirm, ensure_approvable, ensure_approval_counts, examine_for_review, sign,
 };
-use crate::files::Scratch;
-use crate::gate::Trusted;
-use crate::git::Edit;
-use crate::request::RequestError;
-use crate::review::Untrusted;
+use crate::workflow::Session;
 use crate::workflow::keys::{self, Person};
 use crate::workflow::open_requests::{Origin, RequestPlan, RequestPlans};
-use crate::workflow::{Session, WorkflowError};
 
 /// How often the signatures are pushed while others push to the same branch.
 const MAX_PUSHES: usize = 3;
@@ -158,10 +159,11 @@ fn push(
     for SignedDecision { file, .. } in signed {
         // A security key writes its signature to a second file.
         for name in [file.clone(), format!("{file}.sig")] {
-            let bytes = match crate::files::read_path(&files.path().join(&name), 1 << 20) {
-                Err(error) if error.is_absent() && name != *file => continue,
-                read => read?,
-            };
+            let bytes =
+                match countersign_project::files::read_path(&files.path().join(&name), 1 << 20) {
+                    Err(error) if error.is_absent() && name != *file => continue,
+                    read => read?,
+                };
             edits.push(Edit::Put {
                 path: format!("{}{name}", origin.tree.prefix()),
                 bytes,
@@ -185,7 +187,7 @@ fn push(
         requests.retain(|newer| {
             let only_signatures = |path: &str| {
                 path.contains("/approvals/")
-                    && crate::request::is_plan_record(origin.tree.prefix(), path)
+                    && countersign_change::request::is_plan_record(origin.tree.prefix(), path)
             };
             let changed = origin.tree.repository().differences(&request.head, &newer.head);
             newer.branch == request.branch

@@ -3,10 +3,11 @@
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::trust::envelope;
+use countersign_project::custody::security_key;
+use countersign_project::workflow_error::WorkflowError;
 
-use crate::custody::security_key;
+use crate::workflow::Session;
 use crate::workflow::keys::{Person, PersonSigner};
-use crate::workflow::{Session, WorkflowError};
 
 /// Signs a statement. Returns the name and content of its file, and of its signature if that is separate.
 pub(in crate::workflow) fn signature_files(

@@ -4,13 +4,16 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Digest;
 use countersign_core::instant::Instant;
+use countersign_gate::{Submission, emergency};
+use countersign_project::attestations::Attestations;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::plans::{self, Examined, Examiner, Files};
 use super::receipts::Entry;
 use super::row::{Kind, Review, Row};
 use super::walk::{BATCH, BATCH_BYTES, Snapshot, Walk};
-use crate::gate::{Attestations, Submission, Trusted, emergency};
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::Session;
 
 impl Walk<'_> {
     /// Returns all rows, with one for each apply that no change of the branch accounts for.

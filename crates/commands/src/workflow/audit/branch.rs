@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, HashSet};
 use std::time::UNIX_EPOCH;
 
+use countersign_change::request::{WorkTree, is_plan_record};
 use countersign_core::instant::Instant;
-
-use crate::git::{AuthoredCommit, Commit, Difference, GitError, ObjectId};
-use crate::request::{WorkTree, is_plan_record};
+use countersign_project::git::{AuthoredCommit, Commit, Difference, GitError, ObjectId};
 
 /// One commit of the branch.
 #[derive(Debug)]

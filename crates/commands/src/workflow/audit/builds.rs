@@ -3,15 +3,16 @@
 
 use std::ops::RangeInclusive;
 
+use countersign_change::request::{ChangeSet, TargetName};
 use countersign_core::document::plan::PlanDocument;
+use countersign_gate::request::OfferedPlan;
+use countersign_project::config::{Config, Target, TargetPath};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::plans::Examined;
 use super::walk::Walk;
-use crate::config::{Config, Target, TargetPath};
-use crate::gate::Trusted;
-use crate::gate::request::OfferedPlan;
-use crate::request::{ChangeSet, TargetName};
-use crate::workflow::{Session, WorkflowError, builds, release};
+use crate::workflow::{Session, builds, release};
 
 /// What is known about the targets whose manifests are built.
 #[derive(Debug, PartialEq, Eq)]

@@ -3,20 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use countersign_change::request::{
+    Authors, ChangeSet, TextChange, editors, is_plan_record, split_plan_path,
+};
 use countersign_core::document::effect::SourceScope;
 use countersign_core::document::ids::Label;
+use countersign_gate::Submission;
+use countersign_gate::request::{Occasion, PathState, judge};
+use countersign_project::git::{AuthoredCommit, Difference};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::branch::{self, Step};
 use super::builds::Built;
 use super::plans::{self, Examined, Examiner};
 use super::row::{Kind, Row};
 use super::walk::Walk;
-use crate::gate::request::{Occasion, PathState, judge};
-use crate::gate::{Submission, Trusted};
-use crate::git::{AuthoredCommit, Difference};
-use crate::request::{Authors, ChangeSet, TextChange, editors, is_plan_record, split_plan_path};
+use crate::workflow::Session;
 use crate::workflow::rule_history::{decides, is_plan_of, needs_approval};
-use crate::workflow::{Session, WorkflowError};
 
 /// How many causes an uncovered row names.
 const MAX_CAUSES: usize = 5;

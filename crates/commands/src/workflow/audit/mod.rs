@@ -12,15 +12,16 @@ mod walk;
 
 use std::time::Duration;
 
+use countersign_change::request::{RequestError, WorkTree, protected_tip};
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
+use countersign_project::git::ObjectId;
+use countersign_project::workflow_error::WorkflowError;
 
 use self::branch::Step;
 use self::receipts::Receipts;
 use self::walk::Walk;
-use super::{Session, WorkflowError, checkout};
-use crate::git::ObjectId;
-use crate::request::{RequestError, WorkTree, protected_tip};
+use super::{Session, checkout};
 
 pub use row::{Kind, Review, Row};
 
@@ -113,11 +114,11 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     session.progress("reading the ledger");
     let (receipts, mut not_checked) = Receipts::read(&tree, &steps, session)?;
     let mut walk = Walk::new(&tree, &steps, receipts, args.rebuild);
-    if crate::request::fetch_records(tree.repository()).is_err() {
+    if countersign_change::request::fetch_records(tree.repository()).is_err() {
         let text = "origin cannot be reached, so who pushed the edits of requests is known only as far as this clone has it";
         not_checked.push(text.to_owned());
     }
-    walk.push_records = crate::request::PushRecords::load(tree.repository())?;
+    walk.push_records = countersign_change::request::PushRecords::load(tree.repository())?;
     (walk.period, walk.rules_since) = ((since, until), rules_since);
     walk.run(session)?;
     if walk.rules.is_empty() {

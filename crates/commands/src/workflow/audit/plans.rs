@@ -3,17 +3,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::request::{RequestError, WorkTree, is_plan_record};
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
+use countersign_gate::{OfflineChecks, PastInputs, Submission, approval};
 use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::git::{Difference, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::receipts::{Entry, Receipts};
-use crate::files::line_endings::crlf_to_lf;
-use crate::gate::{self, Attestations, OfflineChecks, PastInputs, Submission, Trusted, approval};
-use crate::git::{Difference, ObjectId};
-use crate::request::{RequestError, WorkTree, is_plan_record};
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::Session;
 
 const MAX_FOLDER_SIZE: u64 = 2 << 30;
 
@@ -118,7 +121,7 @@ impl Examiner<'_> {
                 rules.bundle.accepted_digests().contains(&receipt.policy_digest);
             let worker = (!has_same_policies).then_some(session.program.as_path());
             let at = receipt.started_at;
-            let checks = gate::verify_past(
+            let checks = countersign_gate::verify_past(
                 plan,
                 PastInputs { attestations, trusted: rules, submission, worker, spent, at },
             );
@@ -139,7 +142,7 @@ impl Examiner<'_> {
             statements.map(|one| one.predicate.approved_at).filter(|at| *at <= session.now());
         let at = signed_at.chain(merged_at).max().unwrap_or_else(|| session.now());
         let worker = Some(session.program.as_path());
-        let checks = gate::verify_past(
+        let checks = countersign_gate::verify_past(
             plan,
             PastInputs { attestations, trusted: rules, submission, worker, spent: &is_used, at },
         );

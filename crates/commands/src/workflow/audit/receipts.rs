@@ -3,23 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_change::request::{WorkTree, split_plan_path};
 use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{ApprovalId, Outcome, Receipt};
 use countersign_core::error_chain;
 use countersign_core::trust::root::TrustRoot;
+use countersign_ledger::git::GitStore;
+use countersign_ledger::{Ledger, LedgerBackend, LedgerError, StoredPlan, parse_receipt};
 use countersign_plan::manifest::text;
+use countersign_project::config::{self, Config};
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::git::ObjectId;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::branch::Step;
-use crate::config::{self, Config};
-use crate::files::line_endings::crlf_to_lf;
-use crate::git::ObjectId;
-use crate::ledger::git::GitStore;
-use crate::ledger::{Ledger, LedgerBackend, LedgerError, StoredPlan, parse_receipt};
-use crate::request::{WorkTree, split_plan_path};
 use crate::workflow::ledger::open::{self, OpenMode};
 use crate::workflow::receipts::verify_receipt;
-use crate::workflow::{Session, WorkflowError, log};
+use crate::workflow::{Session, log};
 
 const MAX_READ: u64 = 2 << 30;
 

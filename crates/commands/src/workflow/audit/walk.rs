@@ -3,9 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use countersign_change::request::{
+    PushRecords, WorkTree, is_plan_record, owners, split_plan_path, split_standing_path,
+};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
+use countersign_gate::standing::{StandingFolder, TERMS_FILE};
+use countersign_ledger::StoredPlan;
+use countersign_project::attestations::Attestations;
+use countersign_project::git::{Difference, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::Limit;
 use super::branch::{self, Step};
@@ -13,14 +22,7 @@ use super::change::Judged;
 use super::plans::{self, Listing};
 use super::receipts::Receipts;
 use super::row::{Kind, Row};
-use crate::gate::standing::{StandingFolder, TERMS_FILE};
-use crate::gate::{Attestations, Trusted};
-use crate::git::{Difference, ObjectId};
-use crate::ledger::StoredPlan;
-use crate::request::{
-    PushRecords, WorkTree, is_plan_record, owners, split_plan_path, split_standing_path,
-};
-use crate::workflow::{Session, WorkflowError, checkout};
+use crate::workflow::{Session, checkout};
 
 /// How many commits are read from Git at once, and the most that their files may have, in bytes.
 pub(super) const BATCH: usize = 200;

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use countersign_ledger::store::Store;
+use countersign_project::config::KubernetesLedger;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_remote::kubernetes::ClusterConfig;
+use countersign_remote::ledger::kubernetes::{Location, NamespaceStore};
+
 use super::open::{OpenMode, OpenStoreResult};
-use crate::config::KubernetesLedger;
-use crate::ledger::kubernetes::{Location, NamespaceStore};
-use crate::ledger::store::Store;
-use crate::remote::kubernetes::ClusterConfig;
-use crate::workflow::{Session, WorkflowError, connect, keys};
+use crate::workflow::{Session, connect, keys};
 
 pub(super) fn namespace(
     ledger: &KubernetesLedger,

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use countersign_ledger::store::Store;
+use countersign_project::config::ObjectStoreLedger;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_remote::ledger::object_store::{Bucket, BucketStore};
+
 use super::open::{OpenMode, OpenStoreResult};
-use crate::config::ObjectStoreLedger;
-use crate::ledger::object_store::{Bucket, BucketStore};
-use crate::ledger::store::Store;
-use crate::workflow::{Session, WorkflowError, keys};
+use crate::workflow::{Session, keys};
 
 pub(super) fn bucket(
     ledger: &ObjectStoreLedger,

@@ -9,18 +9,19 @@ use std::time::Duration;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::error_chain;
+use countersign_ledger::git::{GitLocation, GitStore};
+use countersign_ledger::local::LocalStore;
+use countersign_ledger::store::{Store, StoreError};
+use countersign_ledger::{LedgerBackend, LedgerError, RollbackGuard};
+use countersign_project::config::{self, Config, GitLedger, LocalLedger};
+use countersign_project::git::{CommitAuthor, GitEnvironment, Repository};
+use countersign_project::workflow_error::WorkflowError;
 
 #[cfg(feature = "ledger-kubernetes")]
 use super::kubernetes::namespace;
 #[cfg(feature = "ledger-object-store")]
 use super::object_store::bucket;
-use crate::config::{self, Config, GitLedger, LocalLedger};
-use crate::git::{CommitAuthor, GitEnvironment, Repository};
-use crate::ledger::git::{GitLocation, GitStore};
-use crate::ledger::local::LocalStore;
-use crate::ledger::store::{Store, StoreError};
-use crate::ledger::{LedgerBackend, LedgerError, RollbackGuard};
-use crate::workflow::{Session, WorkflowError, external_access, state_error};
+use crate::workflow::{Session, external_access, state_error};
 
 /// Whether to open an existing ledger or create one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,16 +4,16 @@
 use std::sync::Arc;
 
 use clap::Args;
+use countersign_change::request::target_of_plan;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_ledger::{Ledger, LedgerError, TargetKey};
+use countersign_project::config::{self, Config, Target};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::open::{self, OpenMode};
-use crate::config::{self, Config, Target};
-use crate::gate::Trusted;
-use crate::ledger::{Ledger, LedgerError, TargetKey};
-use crate::request::target_of_plan;
-use crate::review;
-use crate::workflow::{Session, WorkflowError, external_access};
+use crate::workflow::{Session, external_access};
 
 /// Selects a ledger. Defaults to the project's.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
@@ -101,7 +101,7 @@ impl LedgerSelection {
             let told = session.with_cache(|known| known.external_access.is_some());
             if let Err(fault) = external_access::ensure_confirmed(&trusted.config, session) {
                 if !told {
-                    session.warn(&review::error_text(&fault, None));
+                    session.warn(&countersign_review::error_text(&fault, None));
                 }
                 return Ok(None);
             }

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{ApprovalId, Decision, Receipt};
+use countersign_gate::approval::read_for_audit;
+use countersign_project::attestations::Attestations;
+use countersign_project::files;
+use countersign_review::approvals::DecisionReason;
 
 use super::{LoggedReceipt, trust_version};
-use crate::files;
-use crate::gate::Attestations;
-use crate::gate::approval::read_for_audit;
-use crate::review::approvals::DecisionReason;
 use crate::workflow::Session;
 use crate::workflow::past::Past;
 

@@ -3,22 +3,23 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use countersign_change::request::{ProposalMetadata, is_planned_as, wait_for};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::{Action, Consent, Operation, Wait};
 use countersign_core::document::proposal::{Intent, Proposal};
+use countersign_gate::observe::LiveObjects;
+use countersign_ledger::applied::{AppliedPlan, Record};
 use countersign_plan::Plan;
+use countersign_project::config::{KubernetesTarget, Target};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{PlanningContext, observe_and_plan};
-use crate::applied::{AppliedPlan, Record};
-use crate::config::{KubernetesTarget, Target};
-use crate::gate::Trusted;
-use crate::observe::LiveObjects;
-use crate::request::{ProposalMetadata, is_planned_as, wait_for};
+use crate::workflow::Session;
 use crate::workflow::connect::{self, ConnectOptions};
 use crate::workflow::history::History;
 use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::{Session, WorkflowError};
 
 /// The configuration of a cluster, and its objects.
 pub(super) type Cluster<'c> = (&'c KubernetesTarget, &'c dyn LiveObjects);

@@ -3,26 +3,27 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use countersign_change::request::{
+    ChangeSet, OTHER_FILES_TARGET, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree,
+    edit_proposal, object_proposal, taken_names,
+};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::Consent;
 use countersign_core::document::proposal::Proposal;
+use countersign_gate::observe::{self, PlanError};
 use countersign_plan::Plan;
+use countersign_project::config::{Config, Target, TargetPath};
+use countersign_project::files;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::sanitize_prose;
 
 use super::{PlanRequest, PlanningContext, existing, kustomize, observe_and_plan};
-use crate::config::{Config, Target, TargetPath};
-use crate::files;
-use crate::gate::Trusted;
-use crate::git::ObjectId;
-use crate::observe::{self, PlanError};
-use crate::request::{
-    ChangeSet, OTHER_FILES_TARGET, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree,
-    edit_proposal, object_proposal, taken_names,
-};
-use crate::review::sanitize::sanitize_prose;
-use crate::workflow::connect::ConnectOptions;
-use crate::workflow::{Session, WorkflowError, builds, checkout, connect};
+use crate::workflow::connect::{self, ConnectOptions};
+use crate::workflow::{Session, builds, checkout};
 
 /// How many failed applications of one target are explained.
 const MAX_NOTES: usize = 10;
@@ -225,7 +226,8 @@ impl EditsToPlan {
             None => kustomize::check(files, folder, context)?,
             // Unknown values and other people's charts need not match the schemas.
             Some(renderer) if renderer.is_controller() => {
-                let wrong = crate::schema::plan::mismatches(plan.document()).into_iter();
+                let wrong =
+                    countersign_change::schema::plan::mismatches(plan.document()).into_iter();
                 wrong.map(|(_, problem)| problem.to_string_with_hint()).collect()
             }
             Some(_) => Vec::new(),

@@ -3,18 +3,18 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::request::TargetEdits;
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+use countersign_project::files;
+use countersign_project::secrets::manifest_files::{as_planned, max_file_size};
 use serde_json::Value;
 
 use super::edits::target_folder;
 use super::{PlanningContext, WorkflowError};
-use crate::files;
-use crate::gate::{self, Attestations};
-use crate::request::TargetEdits;
-use crate::secrets::manifest_files::{as_planned, max_file_size};
 use crate::workflow::{Session, plan_folder};
 
 /// Reads the named plan, if it exists and is readable.
@@ -55,8 +55,12 @@ pub(super) fn valid_plans(
         {
             return None;
         }
-        gate::verify_planner(&plan, &Attestations::read(&folder.folder).ok()?, &trusted.root)
-            .ok()?;
+        countersign_gate::verify_planner(
+            &plan,
+            &Attestations::read(&folder.folder).ok()?,
+            &trusted.root,
+        )
+        .ok()?;
         Some((name, plan))
     };
     let folders = root.folder("plans").and_then(|plans| plans.entries()).unwrap_or_default();

@@ -1,14 +1,13 @@
 //! Builds the operation that gives some fields of an object other values, for undo and restore.
 
+use countersign_change::request::HELM_MANAGER;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::{
     Action, Consent, Operation, Patch, PatchBody, ResourceRef,
 };
+use countersign_ledger::applied::{FieldPath, Group};
 use countersign_plan::mask;
 use serde_json::{Value, json};
-
-use crate::applied::{FieldPath, Group};
-use crate::request::HELM_MANAGER;
 
 /// New values for fields; `None` removes one.
 pub(super) struct FieldEdits<'e> {

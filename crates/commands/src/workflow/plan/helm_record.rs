@@ -8,12 +8,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::operation::ResourceRef;
+use countersign_gate::observe::LiveObjects;
 use countersign_plan::manifest::{Limits, object, read};
+use countersign_project::workflow_error::WorkflowError;
 use flate2::read::GzDecoder;
 use serde_json::Value;
-
-use crate::observe::LiveObjects;
-use crate::workflow::WorkflowError;
 
 /// The size limit for an unpacked record.
 const MAX_BYTES: u64 = 64 << 20;

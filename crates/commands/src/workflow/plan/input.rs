@@ -1,20 +1,21 @@
 //! Reads the input of a plan from files, folders and standard input.
 
+use countersign_change::intake::{self, Defaults, GatherError, Input, Intake, Source};
+use countersign_change::schema::strategic;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::{Action, Patch};
 use countersign_core::document::proposal::{Intent, Proposal};
 use countersign_core::error_chain;
 use countersign_plan::manifest::object;
+use countersign_project::files::FileError;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_target::evidence::ObjectQuery;
 
 use super::schema::ProposalInput;
 use super::{PlanRequest, PlanSource, PlanningContext, target, template, write};
-use crate::evidence::ObjectQuery;
-use crate::files::FileError;
-use crate::intake::{self, Defaults, GatherError, Input, Intake, Source};
-use crate::schema::strategic;
 use crate::workflow::target_reader::{self, TargetReader};
-use crate::workflow::{Session, WorkflowError, masker};
+use crate::workflow::{Session, masker};
 
 /// A proposal that is ready to be planned.
 pub struct ReadProposal {
@@ -82,7 +83,7 @@ pub fn parse(
         requested_by: args.requested_by.clone(),
         stack: template::stack_options(args, session)?,
         has_default_namespace: trusted.config.has_default_namespace(),
-        wait: args.wait.map(crate::request::wait_for),
+        wait: args.wait.map(countersign_change::request::wait_for),
         namespace: args.namespace.clone(),
         not_secret: trusted.config.not_secret(),
     };

@@ -7,10 +7,10 @@ use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_plan::manifest::kustomization::{self, FileListMismatch, split};
 use countersign_plan::manifest::object;
+use countersign_project::config::DirectoryTarget;
+use countersign_project::files::open_folder;
 
 use super::{PlanningContext, WorkflowError};
-use crate::config::DirectoryTarget;
-use crate::files::open_folder;
 
 /// Returns a note for each added file that Kustomize would not build.
 ///

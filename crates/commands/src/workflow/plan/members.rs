@@ -3,20 +3,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::render::annotation;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::operation::{
     Action, DeleteBody, Operation, Propagation, ResourceRef,
 };
+use countersign_gate::observe::{LiveObjects, reference_to};
+use countersign_ledger::applied::{Entry, Group, Record};
 use countersign_plan::Plan;
 use countersign_plan::manifest::object::display_id;
+use countersign_project::config::KubernetesTarget;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
-
-use crate::applied::{Entry, Group, Record};
-use crate::config::KubernetesTarget;
-use crate::observe::{LiveObjects, reference_to};
-use crate::render::annotation;
-use crate::workflow::WorkflowError;
 
 /// The current members of a group.
 #[derive(Default)]

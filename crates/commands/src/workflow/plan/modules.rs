@@ -1,17 +1,17 @@
 //! `plan` without `-f` for root modules, whose changes are computed by OpenTofu or Terraform.
 
+use countersign_change::request::{ChangeSet, ModuleChange, protected_tip};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::{Operation, Wait};
 use countersign_core::document::proposal::Proposal;
+use countersign_project::config::{Config, Target};
+use countersign_project::workflow_error::WorkflowError;
 
-use super::edits::EditsToPlan;
-use super::{PlanOutcome, PlanRequest, PlanningContext, edits, existing, write};
-use crate::config::{Config, Target};
-use crate::request::{ChangeSet, ModuleChange, protected_tip};
-use crate::review;
+use super::edits::{self, EditsToPlan};
+use super::{PlanOutcome, PlanRequest, PlanningContext, existing, write};
+use crate::workflow::Session;
 use crate::workflow::target_reader::{metadata, selected};
-use crate::workflow::{Session, WorkflowError};
 
 /// The maximum length of a plan name, leaving space for a numeric suffix.
 const MAX_NAME_LEN: usize = 58;
@@ -100,9 +100,9 @@ impl PlanningContext<'_> {
                 .and_then(|(plan, notes, input)| self.finish(plan, &notes, input, done, session))
             {
                 Ok(()) => {}
-                Err(error) if failure.is_some() => {
-                    review::error_text(&error, None).lines().for_each(|line| session.warn(line))
-                }
+                Err(error) if failure.is_some() => countersign_review::error_text(&error, None)
+                    .lines()
+                    .for_each(|line| session.warn(line)),
                 Err(error) => failure = Some(error),
             }
         }

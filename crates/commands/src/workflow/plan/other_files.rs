@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::request::{OTHER_FILES_TARGET, TextChange, taken_names};
 use countersign_core::document::ids::Label;
 use countersign_core::document::plan::PlanDocument;
 use countersign_plan::Plan;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::edits::{EditsToPlan, shorten};
 use super::source_text::NamedText;
 use super::{PlanningContext, existing, write};
-use crate::request::{OTHER_FILES_TARGET, TextChange, taken_names};
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::Session;
 
 impl PlanningContext<'_> {
     /// Names the plan of each environment. `has_others` says that the command has made other plans,

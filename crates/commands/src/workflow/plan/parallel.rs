@@ -7,11 +7,12 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::Plan;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{PlanningContext, observe_and_plan};
 use crate::workflow::order::target_name;
 use crate::workflow::session::{Event, User};
-use crate::workflow::{Session, WorkflowError, external_access};
+use crate::workflow::{Session, external_access};
 
 /// Each run mostly waits for the network, but a large provider takes about a gigabyte of memory.
 const MAX_PARALLEL_PLANS: usize = 4;

@@ -2,21 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use countersign_change::request::{TargetEdits, TargetName, changes_nothing};
 use countersign_core::document::ids::Digest;
 use countersign_core::document::plan::PlanDocument;
+use countersign_gate::Author;
+use countersign_gate::observe;
 use countersign_plan::Plan;
+use countersign_project::files;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Detail;
 
-use super::edits::EditsToPlan;
-use super::{
-    PlanOutcome, PlanRequest, PlanningContext, edits, existing, modules, stray_files_message,
-};
-use crate::files;
-use crate::gate::{self, Author};
-use crate::observe;
-use crate::request::{TargetEdits, TargetName, changes_nothing};
-use crate::review::Detail;
+use super::edits::{self, EditsToPlan};
+use super::{PlanOutcome, PlanRequest, PlanningContext, existing, modules, stray_files_message};
 use crate::workflow::connect::{self, ConnectOptions};
-use crate::workflow::{Session, WorkflowError, keys};
+use crate::workflow::{Session, keys};
 
 /// The options for planning a pull request.
 #[derive(Clone, Copy, Debug)]
@@ -163,8 +162,14 @@ impl PlanningContext<'_> {
             let live =
                 connect::open_target(proposal, ConnectOptions::default(), self.sides(), session)
                     .ok()?;
-            if gate::ensure_no_drift(plan.clone(), &self.trusted, &session.program, &*live, true)
-                .is_ok()
+            if countersign_gate::ensure_no_drift(
+                plan.clone(),
+                &self.trusted,
+                &session.program,
+                &*live,
+                true,
+            )
+            .is_ok()
             {
                 effect.files().iter().for_each(|file| _ = open.remove(&file.path));
                 names.push(name.clone());

@@ -3,26 +3,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::render::{Chart, annotation};
+use countersign_change::request::{ProposalMetadata, release_proposal};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::operation::{Consent, ResourceRef};
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::tracking::{Release, ReleaseAction};
+use countersign_gate::observe::Capabilities;
+use countersign_ledger::applied::{Group, Record};
 use countersign_plan::Plan;
 use countersign_plan::manifest::kustomization::first_document;
 use countersign_plan::manifest::object::display_id;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
 use super::cluster::Cluster;
 use super::members::{Members, group_of, is_terminating, uid};
 use super::{PlanningContext, helm_record, observe_and_plan};
-use crate::applied::{Group, Record};
-use crate::observe::Capabilities;
-use crate::render::{Chart, annotation};
-use crate::request::{ProposalMetadata, release_proposal};
 use crate::workflow::release::ChartSource;
-use crate::workflow::{Session, WorkflowError, checkout, history};
+use crate::workflow::{Session, checkout, history};
 
 /// Whether Helm leaves an object in the cluster when it leaves its release.
 pub(super) fn is_kept(object: &Value) -> bool {

@@ -7,15 +7,14 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::Consent;
 use countersign_core::document::proposal::Proposal;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{PlanRequest, PlanSource};
-use crate::gate::Trusted;
-use crate::workflow::Session;
-use crate::workflow::WorkflowError;
 use crate::workflow::history::PlanIndex;
-use crate::workflow::plan_folder;
+use crate::workflow::{Session, plan_folder};
 
 /// The options to replan a proposal that was derived from edited files, a chart or another plan; `None`
 /// for any other proposal.

@@ -4,8 +4,7 @@ use std::path::PathBuf;
 
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::proposal::Intent;
-
-use crate::review::Detail;
+use countersign_review::Detail;
 
 /// What to plan, and how.
 #[derive(Clone, Debug, Default)]

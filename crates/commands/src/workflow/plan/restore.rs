@@ -2,22 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::request::ProposalMetadata;
 use countersign_core::document::canonical;
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::{Action, Consent, Operation, Wait};
 use countersign_core::document::proposal::Proposal;
+use countersign_ledger::applied::{AppliedObject, Drift, DriftKind, DriftedItem, Record, State};
 use countersign_plan::Plan;
+use countersign_project::secrets::manifest_files;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
 use super::field_edits::{FieldEdits, body_from_result, replacing};
 use super::members::{is_terminating, operation_id};
 use super::{PlanOutcome, PlanRequest, PlanningContext, edits, observe_and_plan, undo, write};
-use crate::applied::{AppliedObject, Drift, DriftKind, DriftedItem, Record, State};
-use crate::request::ProposalMetadata;
-use crate::secrets::manifest_files;
-use crate::workflow::{Session, WorkflowError};
+use crate::workflow::Session;
 
 /// The plans that were written for one target.
 #[derive(Default)]

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::intake::{self, Defaults, Source};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::Plan;
+use countersign_project::config::{Limits, Target, TargetPath};
+use countersign_project::trusted::Trusted;
 
 use super::WorkflowError;
-use crate::config::{Limits, Target, TargetPath};
-use crate::gate::Trusted;
-use crate::intake::{self, Defaults, Source};
 
 /// The input that a proposal was read from.
 pub(crate) struct ProposalInput {
@@ -63,7 +63,7 @@ pub(crate) fn check(
     written: Option<&ProposalInput>,
     limits: &Limits,
 ) -> Result<(), WorkflowError> {
-    let wrong = crate::schema::plan::mismatches(plan.document());
+    let wrong = countersign_change::schema::plan::mismatches(plan.document());
     if wrong.is_empty() || plan.document().effect.target.is_entry_point() {
         return Ok(());
     }

@@ -4,15 +4,16 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use countersign_change::intake::Source;
 use countersign_core::document::effect::Effect;
 use countersign_core::document::exit_code::Code;
+use countersign_project::custody::known::KnownSecrets;
+use countersign_project::secrets::{Detector, Field, Genre, text};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
-use crate::custody::known::KnownSecrets;
-use crate::gate::Trusted;
-use crate::intake::Source;
-use crate::secrets::{Detector, Field, Genre, text};
-use crate::workflow::{Session, WorkflowError, checkout, masker};
+use crate::workflow::{Session, checkout, masker};
 
 /// Checks input from ignored files for anything that looks like a secret, and other input from
 /// outside the project, as `envsubst` writes it, for the secrets of the environment.

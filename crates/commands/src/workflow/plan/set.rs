@@ -6,14 +6,15 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::{Action, ResourceRef};
 use countersign_core::document::proposal::Proposal;
+use countersign_ledger::applied::{FieldPath, Group, Record, SET_LABEL};
 use countersign_plan::Plan;
 use countersign_plan::manifest::object;
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Value, json};
 
 use super::members::{Members, group_of};
 use super::{PlanningContext, observe_and_plan};
-use crate::applied::{FieldPath, Group, Record, SET_LABEL};
-use crate::workflow::{Session, WorkflowError, history};
+use crate::workflow::{Session, history};
 
 impl PlanningContext<'_> {
     /// Labels each object in the proposal and adds a deletion for each missing member. Up to

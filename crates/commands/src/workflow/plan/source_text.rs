@@ -1,20 +1,21 @@
 //! Plans source text: rule changes, and edits to targets that cannot be built.
 
+use countersign_change::request::{
+    ChangeSet, ProposalMetadata, RULES_TARGET, TargetEdits, TextChange, config_at, edit_proposal,
+};
 use countersign_core::document::effect::SourceScope;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::Consent;
 use countersign_plan::Plan;
+use countersign_project::custody::masked::Masker;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::edits::{EditsToPlan, branch_label};
 use super::modules::NamedTarget;
 use super::{PlanOutcome, PlanningContext, check_size, existing, write};
-use crate::custody::masked::Masker;
-use crate::gate::Trusted;
-use crate::request::{
-    ChangeSet, ProposalMetadata, RULES_TARGET, TargetEdits, TextChange, config_at, edit_proposal,
-};
-use crate::workflow::{Session, WorkflowError, checkout, module_files};
+use crate::workflow::{Session, checkout, module_files};
 
 /// A change of source text, and the name of its plan.
 pub(super) type NamedText = (Label, TextChange);

@@ -6,11 +6,12 @@ use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::statement::{GENERATOR, PlannerPredicate, Statement};
 use countersign_core::trust::envelope;
 use countersign_plan::Plan;
+use countersign_project::files;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{PlanRequest, PlanningContext};
-use crate::files;
-use crate::gate::{self, Trusted};
-use crate::workflow::{Session, WorkflowError, checkout};
+use crate::workflow::{Session, checkout};
 
 impl PlanningContext<'_> {
     /// The statement in its envelope. `input` is the digest of what was planned.
@@ -35,10 +36,9 @@ impl PlanningContext<'_> {
                     .unwrap_or_default(),
                 input_digest: input,
                 commit: head_commit(session).unwrap_or_default(),
-                request_author: args
-                    .request_author
-                    .clone()
-                    .filter(|_| gate::is_shared_planner(&trusted.root, &planner.principal)),
+                request_author: args.request_author.clone().filter(|_| {
+                    countersign_gate::is_shared_planner(&trusted.root, &planner.principal)
+                }),
             },
         };
         let bytes = statement.to_bytes().map_err(WorkflowError::general)?;

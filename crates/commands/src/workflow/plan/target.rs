@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
+use countersign_change::intake::{self, Defaults, Source};
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::ResourceRef;
+use countersign_directory::preview as directory;
+use countersign_project::config::DirectoryTarget;
+use countersign_project::trusted::Trusted;
 
 use super::PlanRequest;
-use crate::config::DirectoryTarget;
-use crate::gate::Trusted;
-use crate::intake::{self, Defaults, Source};
-use crate::targets::directory::preview as directory;
 use crate::workflow::target_reader::selected;
 
 /// A target with the name of its environment.

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use countersign_change::intake::{Source, StackOptions};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::operation::{Consent, SECRET_REF_KEY};
+use countersign_project::files;
 use serde_json::{Value, json};
 
 use super::{PlanRequest, Session, WorkflowError};
-use crate::files;
-use crate::intake::{Source, StackOptions};
 
 /// The size limit for a parameters file. CloudFormation allows 200 parameters of 4 KiB each.
 const MAX_PARAMETERS_BYTES: u64 = 2 << 20;

@@ -2,21 +2,21 @@
 
 use std::path::Path;
 
+use countersign_change::request::{ProposalMetadata, edit_proposal};
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::operation::Consent;
 use countersign_core::document::plan::PlanDocument;
 use countersign_plan::Plan;
-use countersign_plan::check;
-use countersign_plan::check::Undo;
+use countersign_plan::check::{self, Undo};
+use countersign_project::secrets::manifest_files;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{PlanningContext, write};
-use crate::request::{ProposalMetadata, edit_proposal};
-use crate::secrets::manifest_files;
+use crate::workflow::Session;
 use crate::workflow::connect::{self, ConnectOptions};
 use crate::workflow::status::{PlanState, status};
-use crate::workflow::{Session, WorkflowError};
 
 /// Plans the reversal of the plan at `typed`. Also returns notes on what cannot be restored, and
 /// the original plan's digest.

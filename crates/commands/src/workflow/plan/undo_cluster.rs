@@ -2,24 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::render::annotation;
+use countersign_change::request::ProposalMetadata;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::ResourceId;
 use countersign_core::document::operation::Action;
 use countersign_core::document::proposal::Proposal;
 use countersign_core::document::tracking::ReleaseAction;
+use countersign_ledger::applied::{AppliedPlan, Group, Record};
 use countersign_plan::Plan;
 use countersign_plan::manifest::object::display_id;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::members::{is_terminating, operation_id};
 use super::release::is_kept;
 use super::undo_object::{Findings, Method, UndoneChange};
 use super::{PlanningContext, observe_and_plan};
-use crate::applied::{AppliedPlan, Group, Record};
-use crate::render::annotation;
-use crate::request::ProposalMetadata;
 use crate::workflow::history::History;
 use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::{Session, WorkflowError, target_drift};
+use crate::workflow::{Session, target_drift};
 
 impl PlanningContext<'_> {
     pub(super) fn undo_objects(

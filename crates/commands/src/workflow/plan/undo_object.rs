@@ -4,13 +4,13 @@ use countersign_core::document::effect::{Change, Class, Step};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::{Action, DeleteBody, Operation, Propagation};
 use countersign_core::document::plan::PlanDocument;
+use countersign_ledger::applied::{AppliedObject, DriftedField, Entry, FieldPath, differences};
 use countersign_plan::manifest::object::display_id;
 use countersign_plan::mask;
 use serde_json::Value;
 
 use super::field_edits::{FieldEdits, body_from_result, replacing};
 use super::members::uid;
-use crate::applied::{AppliedObject, DriftedField, Entry, FieldPath, differences};
 
 /// The ways to reverse an update, best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,13 +12,14 @@ use countersign_core::document::proposal::Proposal;
 use countersign_core::trust::envelope;
 use countersign_plan::Plan;
 use countersign_plan::manifest::kustomization::split;
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::files::{self, Folder, Mode};
+use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
 use super::PlanningContext;
-use crate::files::line_endings::crlf_to_lf;
-use crate::files::{self, Folder, Mode};
+use crate::workflow::masking_key;
 use crate::workflow::receipts::was_applied;
-use crate::workflow::{WorkflowError, masking_key};
 
 /// The file beside a plan with the edits that it was made from.
 pub const EDITS_FILE: &str = "edits.patch";

@@ -6,17 +6,18 @@ use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Approval, Decision, Purpose, Statement};
 use countersign_core::instant::Instant;
 use countersign_core::trust::root::Revocation;
-
-use crate::files::{self, Folder, Mode};
-use crate::gate::Trusted;
-use crate::gate::standing::{
+use countersign_gate::standing::{
     FOLDER, Field, FieldChange, MAX_DAYS, Standing, StandingError, StandingFolder, TERMS_FILE,
     Terms,
 };
-use crate::review::{self, Untrusted};
+use countersign_project::files::{self, Folder, Mode};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
+
+use crate::workflow::Session;
 use crate::workflow::approve::{show_signing_key, signature_files};
 use crate::workflow::keys::{self, Person};
-use crate::workflow::{Session, WorkflowError};
 
 /// What to do about a standing approval that is not in force.
 pub fn hint(error: &StandingError, name: &str) -> String {
@@ -216,7 +217,7 @@ fn confirm(
 /// A file cannot be written.
 pub fn revoke(standing: &Standing, session: &Session<'_>) -> Result<(), WorkflowError> {
     let project = project_folder(session)?;
-    let (_, root) = crate::gate::read_settings(project.path())?;
+    let (_, root) = countersign_project::trusted::read_settings(project.path())?;
     if !root.is_revoked_approval(&standing.terms.id) {
         let root = root.revoke(&Revocation::Approval(standing.terms.id.clone()));
         let root = root.map_err(|error| WorkflowError::from_error(Code::TrustInvalid, &error))?;
@@ -241,7 +242,7 @@ fn signature(
         expires_at: terms.expires_at,
         policy_digest: terms.policy_digest,
         trust_version: trusted.root.version().to_string(),
-        renderer: review::RENDERER.to_owned(),
+        renderer: countersign_review::RENDERER.to_owned(),
         reason: String::new(),
         withdraws: Vec::new(),
     };

@@ -6,13 +6,14 @@ use std::path::PathBuf;
 
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Outcome;
+use countersign_ledger::ApplyAttempt;
+use countersign_project::config;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
 
 use super::{attempt_outcome, list_plans};
-use crate::config;
-use crate::gate::Trusted;
-use crate::ledger::ApplyAttempt;
 use crate::workflow::ledger::selection::LedgerSelection;
-use crate::workflow::{Session, WorkflowError, plan_folder, receipts};
+use crate::workflow::{Session, plan_folder, receipts};
 
 /// Up to this many applied plans, `status` examines and shows each of them.
 pub const MAX_EXAMINED: usize = 10;

@@ -1,8 +1,9 @@
 //! Renders the status of a plan as text, for people and agents.
 
+use countersign_ledger::ApplyAttempt;
+use countersign_review::{IgnoredApproval, Style};
+
 use super::{PlanState, PlanStatus};
-use crate::ledger::ApplyAttempt;
-use crate::review::{self, IgnoredApproval, Style};
 use crate::workflow::view::with_page;
 
 impl PlanStatus {
@@ -15,7 +16,7 @@ impl PlanStatus {
         }
         let Some(examined) = &self.examined else {
             lines.extend(self.digest.map(|digest| format!("  sha256 {digest}\n")));
-            lines.extend(refusals.iter().map(review::error_entry));
+            lines.extend(refusals.iter().map(countersign_review::error_entry));
             return lines;
         };
         match state {
@@ -40,18 +41,20 @@ impl PlanStatus {
             }
             PlanState::Waiting | PlanState::Ready | PlanState::Refused => {
                 let place = Some(place.as_str()).filter(|_| !quiet);
-                lines.push_str(&with_page(examined, place, |page| review::status(page, style)));
+                lines.push_str(&with_page(examined, place, |page| {
+                    countersign_review::status(page, style)
+                }));
             }
-            PlanState::Stale => lines.extend(refusals.first().map(review::error_entry)),
-            PlanState::Broken => lines.extend(refusals.iter().map(review::error_entry)),
+            PlanState::Stale => lines.extend(refusals.first().map(countersign_review::error_entry)),
+            PlanState::Broken => lines.extend(refusals.iter().map(countersign_review::error_entry)),
         }
         for IgnoredApproval { file, because } in &self.set_aside {
-            let told = review::sanitize::sanitize_prose(&format!("{file}: {because}"));
+            let told = countersign_review::sanitize::sanitize_prose(&format!("{file}: {because}"));
             lines.push_str(&format!("  Not counted: {told}\n"));
         }
         if let Some(fault) = &self.drift_check_error {
             lines.push_str("  Not checked: whether the folder has changed since it was planned.\n");
-            lines.push_str(&review::error_entry(fault));
+            lines.push_str(&countersign_review::error_entry(fault));
         }
         if !self.has_ledger && self.receipt.is_none() {
             lines.push_str("  Not checked: what is spent or applied; there is no ledger.\n");

@@ -2,13 +2,13 @@
 
 use countersign_core::document::ids::Label;
 use countersign_core::instant::Instant;
+use countersign_ledger::applied::{Drift, DriftKind, DriftedField, Record};
 use countersign_plan::mask;
+use countersign_project::custody::masked::Masker;
+use countersign_project::workflow_error::WorkflowError;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::applied::{Drift, DriftKind, DriftedField, Record};
-use crate::custody::masked::Masker;
-use crate::workflow::WorkflowError;
 use crate::workflow::plan::modules::NamedTarget;
 
 /// Stands for a secret value.

@@ -7,12 +7,12 @@ use countersign_change::request::{
     ChangeSet, ChangedFile, ModuleChange, TextChange, is_plan_record, owners,
 };
 use countersign_core::document::effect::SourceScope;
+use countersign_project::config::Config;
 use serde::Serialize;
 
 use super::cover::{Coverage, CoveredFile, UncoveredFile};
 use super::judge::OfferedPlan;
 use super::signed_sources;
-use crate::config::Config;
 
 /// The state of a changed path, from the least to the most demanding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -2,8 +2,9 @@
 
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::Decision;
+use countersign_project::trusted::Trusted;
 
-use crate::gate::{Author, OfflineChecks, Trusted};
+use crate::gate::{Author, OfflineChecks};
 
 /// An approval that may be the author's.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,9 +4,8 @@ use countersign_change::request::{RequestError, WorkTree};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::trust::root::TrustRoot;
+use countersign_project::git::{Depth, ObjectId, RefName, Refspec, Remote};
 use countersign_project::workflow_error::WorkflowError;
-
-use crate::git::{Depth, ObjectId, RefName, Refspec, Remote};
 
 /// What a job is told about the protected branch, from the most to the least binding.
 #[derive(Clone, Copy, Debug)]

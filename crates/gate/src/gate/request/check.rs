@@ -7,6 +7,8 @@ use countersign_change::request::{
     Authors, ChangeSet, RequestError, WorkTree, editors, export_trusted_side, merge_result,
 };
 use countersign_core::document::ids::Label;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::account::PathState;
@@ -15,8 +17,7 @@ use super::examine::{ExaminedPlan, examine_in_request};
 use super::judge::{Findings, Judgement, Occasion, judge};
 use super::standing;
 use super::surroundings::Surroundings;
-use crate::gate::{Author, Submission, Trusted};
-use crate::git::ObjectId;
+use crate::gate::{Author, Submission};
 use crate::policy::check::check_changed_policies;
 
 /// Where a request is on its way to the protected branch.

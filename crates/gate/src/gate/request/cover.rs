@@ -12,12 +12,12 @@ use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_plan::manifest::{kustomization, object};
+use countersign_project::config::Config;
+use countersign_project::secrets::manifest_files;
 use serde::Serialize;
 
 use super::account::PathState;
 use super::judge::OfferedPlan;
-use crate::config::Config;
-use crate::secrets::manifest_files;
 
 /// A changed file that a plan covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

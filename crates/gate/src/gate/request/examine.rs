@@ -8,15 +8,16 @@ use countersign_core::document::basis::{Basis, StandingUse};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::Outcome;
 use countersign_plan::Plan;
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::git::{GitError, ObjectId};
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::authors::{AuthorDoubt, find_doubt};
 use super::check::{CheckInputs, Stage};
 use super::judge::OfferedPlan;
 use super::surroundings::{PlanFiles, Surroundings};
-use crate::files::line_endings::crlf_to_lf;
-use crate::gate::{OfflineChecks, Refusal, Trusted, VerifyInputs, verify_offline};
-use crate::git::{GitError, ObjectId};
+use crate::gate::{OfflineChecks, Refusal, VerifyInputs, verify_offline};
 
 /// A plan of a pull request, and what stands against it.
 #[derive(Debug)]

@@ -2,12 +2,13 @@
 
 use countersign_change::request::{ChangeSet, TargetName};
 use countersign_plan::Plan;
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::account::account;
 use super::cover::Coverage;
+use crate::gate::OfflineChecks;
 use crate::gate::standing::StandingError;
-use crate::gate::{OfflineChecks, Trusted};
 
 /// A plan that may cover a part of a change.
 #[derive(Clone, Copy, Debug)]

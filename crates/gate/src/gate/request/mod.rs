@@ -21,5 +21,5 @@ pub use base::{NamedBase, choose_base, ensure_repair_keeps_trust, trust_rollback
 pub use check::{CheckInputs, RequestCheck, Stage, check};
 pub use cover::{Coverage, CoveredFile, UncoveredFile};
 pub use examine::{ExaminedPlan, PlanObjection, examine_signed_again};
-pub use judge::{Judgement, Mergeable, Objection, Occasion, OfferedPlan, judge};
+pub use judge::{Findings, Judgement, Mergeable, Objection, Occasion, OfferedPlan, judge};
 pub use surroundings::{PlanFiles, Surroundings};

@@ -9,11 +9,11 @@ use countersign_core::document::effect::SourceScope;
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_plan::manifest::object::display_id;
+use countersign_project::config::Config;
 
 use super::account::PathState;
 use super::cover::{Coverage, CoveredFile, UncoveredFile};
 use super::judge::OfferedPlan;
-use crate::config::Config;
 
 /// The plans of one environment, without those whose diffs are not in the change.
 struct Signed<'p> {
@@ -57,7 +57,8 @@ pub(super) fn account(
 
     // One cause is enough for a path whose objects are uncovered.
     let told: BTreeSet<String> = (coverage.states.iter())
-        .filter_map(|(path, state)| (*state == PathState::Uncovered).then(|| path.clone()))
+        .filter(|(_, state)| **state == PathState::Uncovered)
+        .map(|(path, _)| path.clone())
         .collect();
     for (path, source) in &changes.sources {
         for environment in &source.environments {

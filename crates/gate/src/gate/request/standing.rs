@@ -11,20 +11,19 @@ use countersign_core::document::basis::Merge;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::statement::Outcome;
+use countersign_ledger::Ledger;
 use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+use countersign_project::config::{Config, Target};
+use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::check::{CheckInputs, Stage};
 use super::examine::ExaminedPlan;
 use super::replacements;
 use super::surroundings::Surroundings;
-use crate::config::{Config, Target};
-use crate::files;
 use crate::gate::standing::{FOLDER, Standing, StandingError, StandingFolder, TERMS_FILE};
-use crate::gate::{
-    Attestations, PastInputs, Refusal, Submission, VerifyInputs, verify_offline, verify_past,
-};
-use crate::ledger::Ledger;
+use crate::gate::{PastInputs, Refusal, Submission, VerifyInputs, verify_offline, verify_past};
 
 /// What these plans name as their planner. It is the same before and after the merge, for policies.
 const PLANNER: &str = "standing-approval";

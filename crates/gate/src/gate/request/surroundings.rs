@@ -8,12 +8,13 @@ use countersign_change::render::Builds;
 use countersign_change::request::{ChangeSet, ProposalMetadata, TargetEdits, TargetName};
 use countersign_core::document::proposal::Proposal;
 use countersign_core::instant::Instant;
+use countersign_ledger::Ledger;
 use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+use countersign_project::files::Scratch;
 use countersign_project::workflow_error::WorkflowError;
 
-use crate::files::Scratch;
-use crate::gate::{Attestations, OfflineChecks, Refusal};
-use crate::ledger::Ledger;
+use crate::gate::{OfflineChecks, Refusal};
 
 /// The unverified files of a plan's folder.
 #[derive(Debug)]

@@ -8,14 +8,14 @@ use countersign_core::document::edited_file;
 use countersign_core::document::effect::{Certainty, Change, FileChange, PreviewState, Step};
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::operation::ResourceRef;
+use countersign_ledger::MAX_STORED_BYTES;
 use countersign_plan::check::directory::{EditedObject, edited_objects};
 use countersign_plan::manifest::object::{display_id, with_default_namespace};
 use countersign_plan::{Plan, diff, mask};
+use countersign_project::config::Config;
 use serde_json::Value;
 
 use super::Terms;
-use crate::config::Config;
-use crate::ledger::MAX_STORED_BYTES;
 
 /// Parts of values that stand for something else: masks, placeholders, ciphertext, what a build could
 /// not know, variables and templates.

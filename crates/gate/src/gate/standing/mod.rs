@@ -15,10 +15,10 @@ use countersign_core::trust::quorum::{
     self, QuorumError, QuorumInputs, QuorumStatus, RoleRequirement,
 };
 use countersign_plan::Plan;
+use countersign_project::trusted::Trusted;
 use thiserror::Error;
 
 use super::approval::{self, ApprovalError};
-use super::trusted::Trusted;
 use super::verify::Exception;
 
 pub(super) use changes::is_download_record;

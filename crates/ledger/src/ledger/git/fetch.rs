@@ -3,12 +3,13 @@
 use std::thread::sleep;
 use std::time::Duration;
 
+use countersign_project::clock::Deadline;
+use countersign_project::files::FileLock;
+use countersign_project::files::failpoints::step;
+use countersign_project::git::{Depth, GitError, ObjectId, RefName, Refspec};
+
 use super::super::store::StoreError;
 use super::{Access, GitLedgerError, GitStore, unusable};
-use crate::clock::Deadline;
-use crate::files::FileLock;
-use crate::files::failpoints::step;
-use countersign_project::git::{Depth, GitError, ObjectId, RefName, Refspec};
 
 /// Lock file held while the tracking ref is updated and read.
 const FETCH_LOCK_FILE: &str = "fetch.hold";

@@ -33,12 +33,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use countersign_core::document::ids::Digest;
-
-use super::store::{Change, Liveness, Name, Store, StoreError, StoredRecord, Version};
-use crate::files::Folder;
+use countersign_project::files::Folder;
 use countersign_project::git::{
     CommitAuthor, Depth, GitError, ObjectId, RefName, Remote, Repository, redact_urls,
 };
+
+use super::store::{Change, Liveness, Name, Store, StoreError, StoredRecord, Version};
 use error::GitLedgerError;
 use snapshot::Snapshot;
 
@@ -134,7 +134,7 @@ impl GitStore {
         let key = key.chars().rev().take(16).collect::<String>();
         let tracking = format!("refs/countersign/ledger-{key}").parse();
         let tracking = tracking.map_err(|error: GitError| unusable(&place, error))?;
-        let folder = crate::files::open_folder(repository.common_folder())
+        let folder = countersign_project::files::open_folder(repository.common_folder())
             .and_then(|folder| folder.ensure_folder("countersign"))
             .map_err(|error| unusable(&place, error))?;
         let mut store = Self {

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use countersign_project::git::{EntryKind, ObjectId, TreeEntry};
+
 use super::super::store::{Name, Put, StoreError, StoredRecord, Version};
 use super::GitLedgerError;
-use countersign_project::git::{EntryKind, ObjectId, TreeEntry};
 
 /// Maximum number of bytes read at once.
 pub(super) const MAX_READ: u64 = 256 << 20;

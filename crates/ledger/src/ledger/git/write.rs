@@ -5,14 +5,14 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use countersign_core::error_chain;
-
-use super::super::store::{BranchUpdate, Change, Put, StoreError, Version};
-use super::{GitLedgerError, GitStore, snapshot};
-use crate::clock::Deadline;
-use crate::files::failpoints::step;
+use countersign_project::clock::Deadline;
+use countersign_project::files::failpoints::step;
 use countersign_project::git::{
     CreatedCommit, Edit, NewCommit, ObjectId, PushError, RefName, RefPushStatus, RefUpdate,
 };
+
+use super::super::store::{BranchUpdate, Change, Put, StoreError, Version};
+use super::{GitLedgerError, GitStore, snapshot};
 
 /// Maximum number of consecutive failed pushes while the branch does not move.
 const MAX_STALLED_PUSHES: u32 = 8;

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
+use countersign_ledger::store::{Name, Put, StoreError, StoredRecord, Version};
 use futures_util::{StreamExt as _, stream};
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
 use super::{BackendError, CompareAndSwap, Failure, FailureKind, RETRY_DELAYS};
-use countersign_ledger::store::{Name, Put, StoreError, StoredRecord, Version};
 
 /// The result of a passed self-test.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,11 +6,11 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use countersign_ledger::store::{Change, Liveness, Name, Store, StoreError, StoredRecord, Version};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::Instant;
 
 use super::{BackendError, CompareAndSwap, MAX_CONCURRENT_REQUESTS, write};
-use countersign_ledger::store::{Change, Liveness, Name, Store, StoreError, StoredRecord, Version};
 
 /// An open compare-and-swap store.
 pub struct CasStore<O> {

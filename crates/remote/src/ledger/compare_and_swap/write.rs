@@ -7,12 +7,12 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use countersign_ledger::store::{Change, Put, StoreError, StoredRecord, Version};
+use countersign_project::files::failpoints::step;
 use futures_util::{StreamExt as _, stream};
 use tokio::time::{Instant, sleep};
 
 use super::{BackendError, CompareAndSwap, Failure, FailureKind, MAX_CONCURRENT_REQUESTS};
-use countersign_ledger::store::{Change, Put, StoreError, StoredRecord, Version};
-use countersign_project::files::failpoints::step;
 
 /// Writes the steps in order, and the records of each step concurrently.
 pub(in crate::ledger) async fn write<S: CompareAndSwap>(

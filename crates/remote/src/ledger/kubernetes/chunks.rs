@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Digest;
+use countersign_ledger::store::{Change, Name, Put, StoreError, Version};
 
 use super::NamespaceConnection;
 use super::codec::{Content, is_lock};
 use crate::ledger::compare_and_swap;
-use countersign_ledger::store::{Change, Name, Put, StoreError, Version};
 
 /// Maximum bytes per object. The API server's limit is 1 MiB, including overhead.
 pub(super) const MAX_PART_SIZE: usize = 900_000;

@@ -2,12 +2,11 @@
 
 use countersign_core::document::ids::Digest;
 use countersign_core::instant::Instant;
+use countersign_ledger::store::{Name, Version};
+use countersign_ledger::{Holder, LockRecord, LockView};
 use serde_json::{Map, Value, json};
 
 use crate::kubernetes::Kind;
-use countersign_ledger::LockRecord;
-use countersign_ledger::store::{Name, Version};
-use countersign_ledger::{Holder, LockView};
 
 /// Annotation: the name of the record.
 const NAME_ANNOTATION: &str = "countersign/record";

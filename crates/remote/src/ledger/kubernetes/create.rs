@@ -1,12 +1,12 @@
 //! Prepares a ledger's namespace: checks permissions, creates it if needed, and runs the self-test.
 
+use countersign_ledger::store::{Name, StoreError};
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::{NamespaceConnection, NamespaceError, codec, with_deadline};
 use crate::kubernetes::{Kind, Mutation, ObjectRef, ObjectRequest, Permission, StatusReason};
 use crate::ledger::compare_and_swap::{CompareAndSwap as _, SelfTestReport, run_self_test};
-use countersign_ledger::store::{Name, StoreError};
 
 /// The verbs that every apply needs.
 const VERBS: [&str; 4] = ["get", "list", "create", "update"];

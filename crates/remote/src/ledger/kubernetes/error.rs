@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use countersign_ledger::store::Name;
 use thiserror::Error;
 
 use super::ApiCallError;
 use crate::kubernetes::{ApiError, ConnectError, StatusReason};
-use countersign_ledger::store::Name;
 
 /// Why a namespace cannot be used as a ledger.
 #[derive(Debug, Error)]

@@ -32,6 +32,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use countersign_ledger::store::{Change, Name, StoreError, Version};
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
@@ -39,9 +40,9 @@ use super::compare_and_swap::{
     self, CasConnection, CasStore, CompareAndSwap as _, Failure, FailureKind, SelfTestReport,
     run_blocking,
 };
-use crate::kubernetes as remote;
-use crate::kubernetes::{Cluster, ClusterConfig, ObjectRequest, StatusReason, Writer};
-use countersign_ledger::store::{Change, Name, StoreError, Version};
+use crate::kubernetes::{
+    self as remote, Cluster, ClusterConfig, ObjectRequest, StatusReason, Writer,
+};
 
 pub use error::NamespaceError;
 

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use countersign_ledger::store::{Name, Put, StoreError, StoredRecord, Version};
 use tokio::time::Instant;
 
 use super::codec::{self, Content};
 use super::{NamespaceConnection, NamespaceError, chunks, with_deadline};
 use crate::kubernetes::{Mutation, ObjectRef, ObjectRequest};
 use crate::ledger::compare_and_swap::{BackendError, CompareAndSwap, Failure, FailureKind};
-use countersign_ledger::store::{Name, Put, StoreError, StoredRecord, Version};
 
 const RETRY_DELAYS: [Duration; 10] = [
     Duration::from_millis(50),

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use countersign_plan::template::partition::domain_of_region;
+use countersign_project::files;
+use countersign_project::runtime::RequestRuntime;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3, Checksum, S3ConditionalPut};
 use object_store::azure::{AzureConfigKey as Azure, MicrosoftAzureBuilder};
 use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey as Google};
@@ -16,8 +18,6 @@ use super::BucketConnection;
 use super::error::LocationError;
 use super::response::Connector;
 use crate::aws_credentials::RefreshingCredentials;
-use countersign_project::files;
-use countersign_project::runtime::RequestRuntime;
 
 /// Time limit for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -30,6 +30,8 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use countersign_ledger::store::{Name, StoreError, StoredRecord, Version};
+use countersign_project::runtime::RequestRuntime;
 use futures_util::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectStore};
@@ -39,8 +41,6 @@ use super::compare_and_swap::{
     self, CasConnection, CasStore, CompareAndSwap as _, Failure, FailureKind, RETRY_DELAYS,
     SelfTestReport, run_blocking, run_self_test,
 };
-use countersign_ledger::store::{Name, StoreError, StoredRecord, Version};
-use countersign_project::runtime::RequestRuntime;
 use response::{classify_error, timeout_failure};
 
 pub use bucket::Bucket;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use countersign_ledger::store::{Name, Put, StoredRecord, Version};
 use futures_util::{StreamExt as _, stream};
 use object_store::path::Path;
 use object_store::{PutMode, PutOptions, PutPayload, UpdateVersion};
@@ -10,7 +11,6 @@ use tokio::time::Instant;
 use super::error::{ObjectError, ObjectOperation};
 use super::{BucketConnection, MAX_RECORD};
 use crate::ledger::compare_and_swap::{BackendError, CompareAndSwap, Failure};
-use countersign_ledger::store::{Name, Put, StoredRecord, Version};
 
 impl CompareAndSwap for BucketConnection {
     const DESCRIPTION: &'static str = "a bucket";

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use countersign_core::instant::Instant;
+use countersign_remote::aws_json::{self, AwsEndpoint, Operation};
+use countersign_target::values::{items, str_field};
 use serde_json::{Value, json};
 
 use super::service::AwsClient;
 use super::types::{self, LiveStack};
 use super::{AwsError, AwsErrorKind};
-use crate::remote::aws_json::{self, AwsEndpoint, Operation};
-use crate::targets::values::{items, str_field};
 
 /// The maximum number of pages read from a list.
 const MAX_PAGES: usize = 20;

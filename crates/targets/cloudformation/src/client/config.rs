@@ -8,9 +8,8 @@ use aws_config::retry::RetryConfig;
 use aws_config::timeout::TimeoutConfig;
 use aws_config::{BehaviorVersion, Region};
 use aws_sdk_cloudformation::config::{SharedCredentialsProvider, SharedHttpClient};
+use countersign_remote::aws_credentials::{CredentialsNotFound, load_credentials};
 use thiserror::Error;
-
-use crate::remote::aws_credentials::{CredentialsNotFound, load_credentials};
 
 /// Total attempts for a request that is throttled or fails transiently.
 const MAX_ATTEMPTS: u32 = 8;

@@ -9,14 +9,14 @@ use aws_sdk_cloudformation::config::Builder;
 use aws_sdk_cloudformation::config::retry::RetryConfig;
 use aws_sdk_cloudformation::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_cloudformation::types::{ResourceStatus, TemplateStage};
+use countersign_project::runtime::RequestRuntime;
+use countersign_remote::aws_json::AwsEndpoint;
 
 use super::change_set::{self, ChangeSet, ChangeSetSummary};
 use super::config::{AwsConfig, Clients, ConnectError};
 use super::error::{AwsError, AwsErrorKind, if_found};
 use super::preview_client::PreviewClient;
 use super::types::{self, LiveStack, StackEvent};
-use crate::remote::aws_json::AwsEndpoint;
-use countersign_project::runtime::RequestRuntime;
 
 /// The caller's identity according to STS.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,13 +4,13 @@ use aws_sdk_cloudformation::config::ProvideCredentials as _;
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
 use countersign_plan::template::partition::domain_of_region;
+use countersign_remote::aws_json::AwsEndpoint;
 use object_store::aws::AmazonS3Builder;
 use object_store::path::Path;
 use object_store::{ClientOptions, ObjectStore as _, PutOptions, PutPayload};
 
 use super::error::{AwsError, AwsErrorKind};
 use super::preview_client::PreviewClient;
-use crate::remote::aws_json::AwsEndpoint;
 
 const CALL: &str = "PutObject";
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use crate::targets::cloudformation::client::AwsError;
-use crate::targets::cloudformation::preview::ObserveError;
+use crate::client::AwsError;
+use crate::preview::ObserveError;
 
 /// Why a stack did not reach the planned state.
 #[derive(Debug, Error)]

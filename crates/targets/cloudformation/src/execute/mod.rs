@@ -18,15 +18,13 @@ use std::time::{Duration, Instant};
 use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
+use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
+use countersign_gate::observe::{self, PlanError};
+use countersign_ledger::{JournalLine, Ledger};
 use countersign_plan::Plan;
 
 use super::client::{AwsError, AwsErrorKind, Writer};
 use super::preview::{AccountConnection, ChangeSetGuard, ObserveError, StackTarget, is_busy};
-use crate::apply::{Execute, ExecuteContext};
-use crate::apply::{Report, StopReason};
-use crate::ledger::{JournalLine, Ledger};
-use crate::observe;
-use crate::observe::PlanError;
 use recovery::{RecordedOperations, request_token};
 use stack_events::{EventCursor, OperationState, StackWatcher};
 
@@ -330,7 +328,7 @@ impl<'w> StackExecutor<'w> {
     fn send<'o>(
         &self,
         items: &[&str],
-        order: impl FnOnce(crate::ledger::Recorded) -> Option<Order<'o>>,
+        order: impl FnOnce(countersign_ledger::Recorded) -> Option<Order<'o>>,
         report: &mut Report,
     ) -> Result<(), StopReason> {
         self.run.ensure_may_write()?;

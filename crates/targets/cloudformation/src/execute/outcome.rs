@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::effect::Change;
 use countersign_core::document::operation::ResourceRef;
+use countersign_gate::apply::Report;
 use countersign_plan::Plan;
 use countersign_plan::template::nested;
+use countersign_project::custody::vault::{HIDDEN, Vault};
+use countersign_project::secrets::names;
+use countersign_project::secrets::stack::Secrets;
+use countersign_target::values::{digest, entries};
 
 use super::stack_events::OperationState;
 use super::{StackError, stack_error};
-use crate::apply::Report;
-use crate::custody::vault::{HIDDEN, Vault};
-use crate::secrets::names;
-use crate::secrets::stack::Secrets;
-use crate::targets::cloudformation::client::{LiveStack, Output, StackEvent};
-use crate::targets::values::{digest, entries};
+use crate::client::{LiveStack, Output, StackEvent};
 
 /// Status reasons of resources that failed only because another one did.
 const CASCADED_FAILURES: [&str; 3] = [

@@ -7,8 +7,8 @@ use countersign_core::document::statement::ApprovalId;
 use countersign_plan::Plan;
 
 use super::stack_events::EventCursor;
-use crate::targets::cloudformation::client::{AwsError, StackEvent};
-use crate::targets::cloudformation::preview::AccountConnection;
+use crate::client::{AwsError, StackEvent};
+use crate::preview::AccountConnection;
 
 /// The idempotency token for one attempt to apply a plan.
 pub(super) fn request_token(plan: &Plan, apply_id: &ApprovalId) -> String {

@@ -1,7 +1,8 @@
 //! The only code that changes a stack. Every request requires a matching ledger record.
 
-use crate::ledger::{Recorded, Written};
-use crate::targets::cloudformation::client::{AwsError, Writer};
+use countersign_ledger::{Recorded, Written};
+
+use crate::client::{AwsError, Writer};
 
 /// A write request and the ledger record that permits it.
 #[derive(Debug)]

@@ -2,11 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use countersign_gate::apply::StopReason;
+
 use super::recovery::is_start_status;
 use super::{StackContext, StackError, request_error, stack_error};
-use crate::apply::StopReason;
-use crate::targets::cloudformation::client::{AwsError, AwsErrorKind, LiveStack, StackEvent};
-use crate::targets::cloudformation::preview::{AccountConnection, is_busy};
+use crate::client::{AwsError, AwsErrorKind, LiveStack, StackEvent};
+use crate::preview::{AccountConnection, is_busy};
 
 /// Where the events of an operation begin.
 #[derive(Clone, Debug, PartialEq, Eq)]

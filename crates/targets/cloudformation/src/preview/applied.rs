@@ -6,24 +6,24 @@ use std::thread;
 
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_core::error_chain;
+use countersign_ledger::applied::{
+    AppliedStack, Drift, DriftKind, DriftedField, DriftedItem, Entry, FieldPath, Record, State,
+};
 use countersign_plan::mask;
 use countersign_plan::template::diff::{STACK_TYPE, resource_ref};
+use countersign_project::secrets::stack::Secrets;
+use countersign_target::values::overlaps;
 use serde_json::{Value, json};
 
 use super::deployed::parse_template;
 use super::drift::CONCURRENCY;
 use super::{ObserveError, StackTarget, is_busy, join_thread};
-use crate::applied::{
-    AppliedStack, Drift, DriftKind, DriftedField, DriftedItem, Entry, FieldPath, Record, State,
-};
-use crate::secrets::stack::Secrets;
-use crate::targets::cloudformation::client::{self, AwsClient, LiveStack};
-use crate::targets::values::overlaps;
+use crate::client::{self, AwsClient, LiveStack};
 
 pub(super) fn compare(
     target: &StackTarget<'_>,
     record: &Record,
-) -> Result<Drift, crate::observe::ObserveError> {
+) -> Result<Drift, countersign_gate::observe::ObserveError> {
     let service = &target.connector.connection(target.target)?.service;
     let mut comparison =
         Comparison { target, service, drift: Drift::default(), unchecked: BTreeSet::new() };

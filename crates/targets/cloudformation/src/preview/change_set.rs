@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::targets::cloudformation::client::{AwsClient, AwsError};
+use crate::client::{AwsClient, AwsError};
 
 /// How long to wait for nested change sets to be deleted.
 const DELETE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -7,8 +7,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::stack::{Detail, Said, Stack};
 use countersign_plan::objects::observed::ObservedChange;
-use countersign_plan::template::TemplateResolver;
-use countersign_plan::template::diff;
+use countersign_plan::template::{TemplateResolver, diff};
 use serde_json::{Map, Value};
 
 use super::create::ChangeSetPreview;
@@ -16,7 +15,7 @@ use super::error::ObserveError;
 use super::mask::StackMasker;
 use super::nested::NestedStack;
 use super::readable::ResourceNormalizer;
-use crate::targets::cloudformation::client::{ChangeDetail, ResourceChange};
+use crate::client::{ChangeDetail, ResourceChange};
 
 /// CloudFormation's placeholder for a value that is known only at deploy time.
 pub(super) const KNOWN_AFTER_APPLY: &str = "{{changeSet:KNOWN_AFTER_APPLY}}";

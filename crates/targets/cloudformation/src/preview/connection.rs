@@ -7,14 +7,12 @@ use std::time::Duration;
 
 use countersign_core::document::ids::Label;
 use countersign_core::instant::Instant;
+use countersign_project::config::CloudformationTarget;
+use countersign_project::custody::vault::Vault;
 
 use super::change_set::ChangeSetGuard;
 use super::error::{AccountMismatch, ObserveError};
-use crate::config::CloudformationTarget;
-use crate::custody::vault::Vault;
-use crate::targets::cloudformation::client::{
-    AwsClient, AwsConfig, AwsError, CallerIdentity, LiveStack,
-};
+use crate::client::{AwsClient, AwsConfig, AwsError, CallerIdentity, LiveStack};
 
 /// The age at which one of Countersign's change sets can no longer be in use.
 const CLEANUP_AGE: Duration = Duration::from_secs(15 * 60);

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use countersign_core::document::canonical;
 use countersign_core::error_chain;
 use countersign_plan::template::nested;
+use countersign_project::custody::random;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
@@ -14,8 +15,7 @@ use super::connection::AwsConnector;
 use super::deployed::parse_template;
 use super::desired::DesiredStack;
 use super::error::ObserveError;
-use crate::custody::random;
-use crate::targets::cloudformation::client::{
+use crate::client::{
     AwsClient, AwsError, AwsErrorKind, ChangeSet, ChangeSetSummary, DESCRIPTION, LiveStack,
     NewChangeSet,
 };

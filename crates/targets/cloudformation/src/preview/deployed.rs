@@ -8,6 +8,7 @@ use countersign_plan::manifest::cloudformation_tags::Dialect;
 use countersign_plan::manifest::{Limits, read};
 use countersign_plan::objects::observed::ObservedChange;
 use countersign_plan::template::unpinned;
+use countersign_project::secrets::stack::Secrets;
 use serde_json::Value;
 
 use super::connection::{AccountConnection, AwsConnector};
@@ -15,8 +16,7 @@ use super::desired::{self, NO_ECHO_PLACEHOLDER, STUCK_STATUSES};
 use super::error::ObserveError;
 use super::join_thread;
 use super::mask::StackMasker;
-use crate::secrets::stack::Secrets;
-use crate::targets::cloudformation::client::LiveStack;
+use crate::client::LiveStack;
 
 /// Stack data that `DescribeStacks` does not return.
 pub(super) struct StackDetails {

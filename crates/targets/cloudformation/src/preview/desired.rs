@@ -8,16 +8,16 @@ use countersign_core::document::operation::{Operation, StackBody};
 use countersign_core::document::stack::{Deployed, Export, Stack};
 use countersign_core::error_chain;
 use countersign_plan::template::diff;
+use countersign_project::config::{CloudformationTarget, DeploymentMode, OnFailure};
+use countersign_project::custody::vault::{self, Vault};
+use countersign_project::secrets::stack::Secrets;
+use countersign_target::values::entries;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::error::ObserveError;
 use super::mask::StackMasker;
-use crate::config::{CloudformationTarget, DeploymentMode, OnFailure};
-use crate::custody::vault::{self, Vault};
-use crate::secrets::stack::Secrets;
-use crate::targets::cloudformation::client::{LiveStack, Parameter, Rollback, Trigger};
-use crate::targets::values::entries;
+use crate::client::{LiveStack, Parameter, Rollback, Trigger};
 
 /// Statuses of a stack that can only be deleted, or has to be fixed by hand.
 pub const STUCK_STATUSES: [&str; 7] = [

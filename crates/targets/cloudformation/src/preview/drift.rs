@@ -5,13 +5,13 @@ use std::thread;
 
 use countersign_core::document::effect::{Change, Effect, TargetIdentity};
 use countersign_core::document::ids::Pointer;
+use countersign_project::config::CloudformationTarget;
+use countersign_project::secrets::stack::Secrets;
+use countersign_target::values::overlaps;
 use serde_json::{Value, json};
 
 use super::{AwsConnector, join_thread};
-use crate::config::CloudformationTarget;
-use crate::secrets::stack::Secrets;
-use crate::targets::cloudformation::client::{AwsErrorKind, Drift};
-use crate::targets::values::overlaps;
+use crate::client::{AwsErrorKind, Drift};
 
 /// How many resources are checked in total, and how many concurrently.
 const MAX_RESOURCES: usize = 40;

@@ -5,10 +5,10 @@ use std::time::Duration;
 use countersign_core::document::ids::Label;
 use countersign_core::document::operation::Operation;
 use countersign_core::error_chain;
+use countersign_gate::observe::TargetError;
 use thiserror::Error;
 
-use crate::observe::TargetError;
-use crate::targets::cloudformation::client::{AwsError, AwsErrorKind, ConnectError};
+use crate::client::{AwsError, AwsErrorKind, ConnectError};
 
 /// Why a stack could not be observed.
 #[derive(Debug, Error)]

@@ -1,15 +1,15 @@
 //! Gathers evidence about a target's stacks: status, failures, templates, alarms and cost.
 
 use countersign_plan::manifest::emit;
+use countersign_project::config::CloudformationTarget;
+use countersign_project::secrets::stack::Secrets;
+use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use serde_json::Value;
 
 use super::AwsConnector;
 use super::deployed::parse_template;
 use super::error::ObserveError;
-use crate::config::CloudformationTarget;
-use crate::evidence::{Fact, FactSet, Question, Source, Topic};
-use crate::secrets::stack::Secrets;
-use crate::targets::cloudformation::client::{AwsClient, LiveStack, StackEvent};
+use crate::client::{AwsClient, LiveStack, StackEvent};
 
 /// How many events are reported per stack.
 const MAX_EVENTS: usize = 30;
@@ -159,7 +159,7 @@ fn gather_events(stack: &LiveStack, client: &AwsClient, gathered: &mut FactSet) 
 }
 
 fn gather_cost(client: &AwsClient, gathered: &mut FactSet) {
-    let mut spent = match client.cost_by_service(crate::clock::now()) {
+    let mut spent = match client.cost_by_service(countersign_project::clock::now()) {
         Ok(spent) => spent,
         Err(failure) => return gathered.record_failure("cost", failure.to_string()),
     };

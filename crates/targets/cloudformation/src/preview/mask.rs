@@ -6,12 +6,12 @@ use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_core::document::operation::{Operation, ResourceRef};
 use countersign_core::document::stack::Stack;
 use countersign_core::error_chain;
+use countersign_project::custody::vault::{self, PlanMasker, Vault};
+use countersign_project::secrets::stack::Secrets;
+use countersign_project::secrets::{Field, values};
 use serde_json::{Value, json};
 
 use super::error::ObserveError;
-use crate::custody::vault::{self, PlanMasker, Vault};
-use crate::secrets::stack::Secrets;
-use crate::secrets::{Field, values};
 
 /// The locations of secrets, and the vault that masks them.
 #[derive(Clone, Copy)]

@@ -30,11 +30,11 @@ use countersign_plan::check::Observed;
 use countersign_plan::objects::observed::{ObservedChange, RelatedObjects};
 use countersign_plan::template::diff::{TemplateChange, unreported_changes};
 use countersign_plan::template::unpinned;
+use countersign_project::config::CloudformationTarget;
+use countersign_project::secrets::stack::Secrets;
+use countersign_target::values::has_masks;
 
 use super::client::LiveStack;
-use crate::config::CloudformationTarget;
-use crate::secrets::stack::Secrets;
-use crate::targets::values::has_masks;
 
 pub use change_set::ChangeSetGuard;
 pub use connection::{AccountConnection, AwsConnector};

@@ -7,10 +7,11 @@ use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::ids::ResourceId;
 use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::stack::{Deployed, Stack};
-use countersign_plan::template::diff;
-use countersign_plan::template::diff::STACK_TYPE;
+use countersign_plan::template::diff::{self, STACK_TYPE};
 use countersign_plan::template::nested;
 use countersign_plan::template::references::references;
+use countersign_project::secrets::stack::Secrets;
+use countersign_target::values::entries;
 use serde_json::{Value, json};
 
 use super::changes::KNOWN_AFTER_APPLY;
@@ -23,9 +24,7 @@ use super::error::ObserveError;
 use super::mask::StackMasker;
 use super::readable::GENERATED_PARAMETERS;
 use super::{StackObservation, StackObserver};
-use crate::secrets::stack::Secrets;
-use crate::targets::cloudformation::client::{Parameter, ResourceChange};
-use crate::targets::values::entries;
+use crate::client::{Parameter, ResourceChange};
 
 /// A nested stack as listed in its parent's change set.
 pub(super) struct NestedStack {

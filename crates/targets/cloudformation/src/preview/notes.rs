@@ -6,12 +6,12 @@ use countersign_core::document::effect::{Change, Effect};
 use countersign_core::document::stack::Stack;
 use countersign_plan::check::cloudformation::lost_exports;
 use countersign_plan::template::nested::StackNode;
+use countersign_project::config::CloudformationTarget;
+use countersign_project::secrets::stack::Secrets;
+use countersign_target::values::entries;
 use serde_json::Value;
 
 use super::{AwsConnector, drift_notes};
-use crate::config::CloudformationTarget;
-use crate::secrets::stack::Secrets;
-use crate::targets::values::entries;
 
 pub(super) fn notes(
     effect: &Effect,

@@ -2,14 +2,14 @@
 
 use countersign_core::document::effect::Effect;
 use countersign_core::document::proposal::Proposal;
+use countersign_gate::observe::{DriftInput, ObserveError, Preview};
+use countersign_ledger::applied::Drift;
 use countersign_plan::check::Observed;
+use countersign_project::config::CloudformationTarget;
 use countersign_target::Inspect;
+use countersign_target::evidence::{FactSet, Question};
 
 use super::{AwsConnector, evidence, notes, observe};
-use crate::applied::Drift;
-use crate::config::CloudformationTarget;
-use crate::evidence::{FactSet, Question};
-use crate::observe::{DriftInput, ObserveError, Preview};
 
 /// A set of stacks in one account and region.
 #[derive(Debug)]

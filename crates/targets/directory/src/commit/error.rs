@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use countersign_core::document::exit_code::Code;
+use countersign_project::git::GitError;
 use thiserror::Error;
 
-use crate::git::GitError;
-use crate::targets::directory::preview::ObserveError;
+use crate::preview::ObserveError;
 
 /// Why an apply cannot commit what it would write.
 #[derive(Debug, Error)]

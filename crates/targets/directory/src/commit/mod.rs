@@ -7,17 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 pub use self::error::CommitError;
-use crate::apply::commit::CommitBase;
-use crate::config::{DirectoryTarget, Limits};
-use crate::git::{
-    AutoCrlf, CommitAuthor, EntryKind, NewCommit, ObjectId, RefName, Repository, TreeEntry,
-    WorkTreeLocation,
-};
-use crate::git::{GitEnvironment, Remote};
-use crate::secrets::manifest_files;
-use crate::targets::directory::preview as directory;
 use countersign_core::document::effect::FileChange;
+use countersign_gate::apply::commit::CommitBase;
 use countersign_plan::Plan;
+use countersign_project::config::{DirectoryTarget, Limits};
+use countersign_project::git::{
+    AutoCrlf, CommitAuthor, EntryKind, GitEnvironment, NewCommit, ObjectId, RefName, Remote,
+    Repository, TreeEntry, WorkTreeLocation,
+};
+use countersign_project::secrets::manifest_files;
+
+use crate::preview as directory;
 
 const USER_NAME: &str = "user.name";
 const USER_EMAIL: &str = "user.email";

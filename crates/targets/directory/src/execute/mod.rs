@@ -15,14 +15,13 @@ use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{ApprovalId, Fate};
 use countersign_core::error_chain;
+use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
+use countersign_ledger::Ledger;
 use countersign_plan::Plan;
 use countersign_plan::manifest::kustomization::split;
+use countersign_project::files::{self, FileError, Folder};
 
 use super::preview::Directory;
-use crate::apply::{Execute, ExecuteContext};
-use crate::apply::{Report, StopReason};
-use crate::files::{self, FileError, Folder};
-use crate::ledger::Ledger;
 
 pub use write::{WriteError, write};
 

@@ -3,13 +3,12 @@
 
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::statement::ApprovalId;
+use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
+use countersign_ledger::Ledger;
 use countersign_plan::Plan;
 
 use super::super::preview::RenderedDirectory;
 use super::{digest, new_report, planned_files};
-use crate::apply::{Execute, ExecuteContext};
-use crate::apply::{Report, StopReason};
-use crate::ledger::Ledger;
 
 impl Execute for RenderedDirectory<'_> {
     fn execute(&self, plan: &Plan, _: &ExecuteContext<'_>) -> Report {

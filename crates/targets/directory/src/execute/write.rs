@@ -2,15 +2,15 @@
 
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
+use countersign_gate::apply::StopReason;
+use countersign_ledger::{Recorded, Written};
 use countersign_plan::manifest::kustomization::split;
 use countersign_plan::manifest::secret_values::SecretError;
+use countersign_project::files::{FileError, Folder, Mode};
+use countersign_project::secrets::manifest_files::{self, max_file_size};
 use thiserror::Error;
 
 use super::{digest, file_stop};
-use crate::apply::StopReason;
-use crate::files::{FileError, Folder, Mode};
-use crate::ledger::{Recorded, Written};
-use crate::secrets::manifest_files::{self, max_file_size};
 
 /// Why a file was not written as planned.
 #[derive(Debug, Error)]

@@ -4,18 +4,18 @@ use countersign_core::document::edited_file;
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
+use countersign_gate::observe::ObserveError;
+use countersign_ledger::applied::{Drift, DriftKind, DriftedField, DriftedItem, Record, State};
 use countersign_plan::check::directory::edited_objects;
 use countersign_plan::manifest::object::display_id;
 use countersign_plan::manifest::secret_values::SecretError;
+use countersign_project::config::DirectoryTarget;
+use countersign_project::custody::masked::Masker;
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::files::{self, FileError};
+use countersign_project::secrets::manifest_files;
 
 use super::Directory;
-use crate::applied::{Drift, DriftKind, DriftedField, DriftedItem, Record, State};
-use crate::config::DirectoryTarget;
-use crate::custody::masked::Masker;
-use crate::files::line_endings::crlf_to_lf;
-use crate::files::{self, FileError};
-use crate::observe::ObserveError;
-use crate::secrets::manifest_files;
 
 pub(super) fn compare(folder: &Directory<'_>, record: &Record) -> Result<Drift, ObserveError> {
     let project = files::open_folder(folder.project).map_err(super::ObserveError::from)?;

@@ -5,15 +5,15 @@ use std::path::Path;
 
 use countersign_core::document::effect::FileChange;
 use countersign_core::document::proposal::Proposal;
+use countersign_gate::observe::{DriftInput, ObserveError, PendingObservation, Preview};
+use countersign_ledger::applied::Drift;
 use countersign_plan::check::Observed;
+use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_target::Inspect;
+use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question};
 
 use super::evidence::{gather, inventory};
 use super::{Tree, drifted_files, observe_edits, observe_tree};
-use crate::applied::Drift;
-use crate::config::{DirectoryTarget, Limits};
-use crate::evidence::{FactSet, Inventory, ObjectQuery, Question};
-use crate::observe::{DriftInput, ObserveError, PendingObservation, Preview};
 
 /// A folder of manifests in the project.
 #[derive(Clone, Debug)]

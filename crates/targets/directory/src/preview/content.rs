@@ -8,9 +8,8 @@ use countersign_plan::manifest::object::{self, ObjectError};
 use countersign_plan::manifest::secret_locations::has_generator_literals;
 use countersign_plan::manifest::secret_values::{self, SecretError};
 use countersign_plan::manifest::{self, read, text};
+use countersign_project::secrets::manifest_files;
 use serde_json::Value;
-
-use crate::secrets::manifest_files;
 
 /// The parsed contents of a file.
 #[derive(Clone, Debug, Default)]

@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use countersign_core::document::effect::FileChange;
+use countersign_project::config::DirectoryTarget;
+use countersign_project::files::{self, FileError};
+use countersign_project::secrets::manifest_files;
 
 use super::ObserveError;
-use crate::config::DirectoryTarget;
-use crate::files::{self, FileError};
-use crate::secrets::manifest_files;
 
 /// The paths of files that do not have their old contents. With `written`, the new contents are
 /// accepted too.

@@ -14,8 +14,7 @@ use countersign_plan::check::directory::files::{
 use countersign_plan::manifest::secret_values::{self, SecretError};
 use countersign_plan::manifest::{Limits, object, parallel, read};
 use countersign_plan::objects::assessment::ChangeView;
-
-use crate::editor::{Edit, EditError, edit_documents, update_file_lists};
+use countersign_target::editor::{Edit, EditError, edit_documents, update_file_lists};
 
 /// The edits to one file, keyed by object id as written in the file.
 type Edits<'c> = BTreeMap<ResourceId, Edit<'c>>;

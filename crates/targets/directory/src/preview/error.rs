@@ -2,14 +2,14 @@
 
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::error_chain;
+use countersign_gate::observe::TargetError;
 use countersign_plan::manifest::diagnostic::Problem;
 use countersign_plan::manifest::object;
 use countersign_plan::manifest::secret_values::SecretError;
+use countersign_project::files::FileError;
 use thiserror::Error;
 
 use super::ObjectLocation;
-use crate::files::FileError;
-use crate::observe::TargetError;
 
 /// Why a folder could not be observed.
 #[derive(Debug, Error)]

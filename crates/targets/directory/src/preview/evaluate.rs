@@ -6,11 +6,11 @@ use countersign_core::document::operation::{Action, Operation, ResourceRef};
 use countersign_plan::check::directory::{PatchBudget, evaluate_action};
 use countersign_plan::manifest::object::{self, ObjectError};
 use countersign_plan::objects::observed::ObservedChange;
+use countersign_project::config::DirectoryTarget;
 
 use super::error::format_locations;
 use super::locator::{self, ObjectLocator};
 use super::{ObserveError, Tree, unread};
-use crate::config::DirectoryTarget;
 
 /// Returns an operation's change and the file that contains its object.
 pub(super) fn evaluate_operation<'t>(

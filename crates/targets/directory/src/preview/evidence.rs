@@ -1,15 +1,15 @@
 //! Evidence from a folder: what its manifests declare, not what is running.
 
 use countersign_core::document::ids::IdParts;
-use serde_json::Value;
-
-use super::Tree;
-use crate::config::DirectoryTarget;
-use crate::evidence::object::{describe_containers, safe_fields, summarize, text};
-use crate::evidence::{
+use countersign_project::config::DirectoryTarget;
+use countersign_target::evidence::object::{describe_containers, safe_fields, summarize, text};
+use countersign_target::evidence::{
     Fact, FactSet, FoundObject, Inventory, ObjectQuery, Question, ReadFailure, Source, Topic,
     findings,
 };
+use serde_json::Value;
+
+use super::Tree;
 
 /// The objects of a folder that match a query.
 pub(super) fn inventory(

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::kustomization;
+use countersign_project::config::{DirectoryTarget, Limits, TargetPath};
 
 use super::ObserveError;
 use super::tree::{ManifestFile, Tree};
-use crate::config::{DirectoryTarget, Limits, TargetPath};
 
 /// The manifests of a project.
 #[derive(Clone, Debug, Default)]

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::kustomization::{self, split};
 use countersign_plan::manifest::{builtin_kinds, object};
+use countersign_target::values::join_path;
 
 use super::tree::Tree;
-use crate::targets::values::join_path;
 
 /// How many file names are sampled to detect the naming convention.
 const NAME_SAMPLE_SIZE: usize = 200;

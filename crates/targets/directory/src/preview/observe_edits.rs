@@ -7,6 +7,7 @@ use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::check::FileTexts;
 use countersign_plan::check::directory::edited_objects;
+use countersign_project::config::DirectoryTarget;
 
 use super::tree::{Tree, kind_of};
 use super::word_search::WordMatcher;
@@ -14,7 +15,6 @@ use super::{
     ChangeWithPath, LazyObjects, OWNER_REFERENCES, ObserveError, Observed, ObservedChange,
     check_scopes, observation, ok_or_combine, unread,
 };
-use crate::config::DirectoryTarget;
 
 /// Observes what `edits` change in a tree that was read without them. The proposal has one
 /// operation, which names them.

@@ -3,21 +3,21 @@
 
 use std::sync::Arc;
 
+use countersign_change::render::{BUILD_INPUTS_FILE, Manifests};
 use countersign_core::document::effect::{FileChange, Renderer};
 use countersign_core::document::proposal::Proposal;
 use countersign_core::error_chain;
+use countersign_gate::observe::{DriftInput, ObserveError, Preview, TargetError};
+use countersign_ledger::applied::Drift;
 use countersign_plan::check::Observed;
+use countersign_project::config::{DirectoryTarget, Limits};
+use countersign_project::secrets::manifest_files;
+use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question};
 use countersign_target::{Inspect, PROPOSAL_GUIDE};
 use thiserror::Error;
 
 use super::evidence::{gather, inventory};
 use super::{Tree, applied, observe_edits};
-use crate::applied::Drift;
-use crate::config::{DirectoryTarget, Limits};
-use crate::evidence::{FactSet, Inventory, ObjectQuery, Question};
-use crate::observe::{DriftInput, ObserveError, Preview, TargetError};
-use crate::render::{BUILD_INPUTS_FILE, Manifests};
-use crate::secrets::manifest_files;
 
 /// A directory target whose manifests are rendered from sources.
 #[derive(Debug)]

@@ -9,12 +9,12 @@ use countersign_core::document::effect::FileChange;
 use countersign_core::error_chain;
 use countersign_plan::check::directory::is_manifest_or_kustomization;
 use countersign_plan::manifest::{object, parallel};
+use countersign_project::config::{DirectoryTarget, Limits};
+use countersign_project::files::{self, FileError, Folder, RawEntryKind};
+use countersign_project::secrets::manifest_files;
+use countersign_target::values::join_path;
 
 use super::ObserveError;
-use crate::config::{DirectoryTarget, Limits};
-use crate::files::{self, FileError, Folder, RawEntryKind};
-use crate::secrets::manifest_files;
-use crate::targets::values::join_path;
 
 /// Files per batch when reading in parallel.
 const READ_BATCH_SIZE: usize = 64;

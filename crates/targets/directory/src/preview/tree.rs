@@ -8,6 +8,7 @@ use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::{self, kustomization, object, parallel};
+use countersign_project::config::{DirectoryTarget, Limits};
 use serde_json::Value;
 
 use super::ObserveError;
@@ -15,7 +16,6 @@ use super::content::{ManifestObject, ParsedManifest};
 use super::kind_scope::KindScopes;
 use super::snapshot::{SkippedEntry, Snapshot};
 use super::word_search::WordMatcher;
-use crate::config::{DirectoryTarget, Limits};
 
 /// The file and line of an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,12 +3,12 @@
 //! requested fields. The rest are checked before the write and listed in the receipt.
 
 use countersign_core::document::ids::Pointer;
+use countersign_gate::observe::risk_increase_for;
 use countersign_plan::diff;
 use serde_json::Value;
 
 use super::change_task::ChangeTask;
 use super::compare;
-use crate::observe::risk_increase_for;
 
 impl ChangeTask<'_> {
     /// Describes how an object exceeds the approved risk; `None` if it does not.

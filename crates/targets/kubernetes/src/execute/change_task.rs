@@ -6,20 +6,17 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use countersign_core::document::effect::{Change, Facts, PreviewState, Step};
 use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
 use countersign_core::document::operation::{Action, Operation};
+use countersign_ledger::Recorded;
 use countersign_plan::Plan;
 use countersign_plan::manifest::{object, subset};
+use countersign_remote::kubernetes::{FIELD_MANAGER, ObjectRef, ServedKinds};
+use countersign_target::values::digest;
 use serde_json::Value;
 
-use super::compare;
 use super::error::ClusterError;
-use super::field_managers;
 use super::rollout_status::{Readiness, readiness};
-use crate::ledger::Recorded;
-use crate::remote::kubernetes::{FIELD_MANAGER, ObjectRef, ServedKinds};
-use crate::targets::kubernetes::preview::{
-    Normalizer, is_json_patch, object_ref, overwritten_fields,
-};
-use crate::targets::values::digest;
+use super::{compare, field_managers};
+use crate::preview::{Normalizer, is_json_patch, object_ref, overwritten_fields};
 
 /// What is done to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

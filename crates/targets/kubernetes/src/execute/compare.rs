@@ -2,10 +2,10 @@
 
 use countersign_core::document::ids::Pointer;
 use countersign_plan::diff;
+use countersign_target::values::{digest, list_some};
 use serde_json::Value;
 
-use crate::targets::kubernetes::preview::remove;
-use crate::targets::values::{digest, list_some};
+use crate::preview::remove;
 
 /// How many paths a message lists; the rest are counted.
 const MAX_LISTED_PATHS: usize = 5;

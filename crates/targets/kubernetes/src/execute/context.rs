@@ -1,15 +1,13 @@
 //! Normalizes and masks live objects exactly as planning did.
 
 use countersign_core::document::effect::Change;
+use countersign_project::config::KubernetesTarget;
+use countersign_remote::kubernetes::{ApiError, Cluster};
 use serde_json::Value;
 
 use super::ApplyTimeouts;
 use super::change_task::ChangeTask;
-use crate::config::KubernetesTarget;
-use crate::remote::kubernetes::{ApiError, Cluster};
-use crate::targets::kubernetes::preview::{
-    ClusterConnection, Normalizer, ObjectMasker, REPLICAS, is_aggregated,
-};
+use crate::preview::{ClusterConnection, Normalizer, ObjectMasker, REPLICAS, is_aggregated};
 
 /// A cluster connection and the secrets to send over it.
 #[derive(Clone, Copy)]

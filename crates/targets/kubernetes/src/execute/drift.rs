@@ -3,13 +3,13 @@
 
 use countersign_core::document::effect::Change;
 use countersign_core::document::ids::{Digest, Pointer};
+use countersign_target::values::digest;
 use serde_json::Value;
 
 use super::change_task::{ChangeTask, LastRead, Verb, last_write_time};
 use super::compare;
 use super::context::ClusterContext;
-use crate::targets::kubernetes::preview::{gitops_conflict, is_aggregated, prepare_handover};
-use crate::targets::values::digest;
+use crate::preview::{gitops_conflict, is_aggregated, prepare_handover};
 
 /// What earlier apply attempts may have done.
 #[derive(Clone, Copy, Debug)]

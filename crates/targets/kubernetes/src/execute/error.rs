@@ -3,7 +3,7 @@
 
 use thiserror::Error;
 
-use crate::targets::kubernetes::preview::ObserveError;
+use crate::preview::ObserveError;
 
 /// Why an object was not written as planned.
 #[derive(Debug, Error)]

@@ -6,6 +6,8 @@ use std::time::Instant as Monotonic;
 use countersign_core::document::operation::Propagation;
 use countersign_core::document::tracking::{Hook, HookPhase};
 use countersign_core::error_chain;
+use countersign_gate::apply::{ExecuteContext, Report, StopReason};
+use countersign_remote::kubernetes::{ApiError, ObjectRequest, StatusReason};
 
 use super::PlanExecution;
 use super::change_task::{ChangeTask, uid};
@@ -14,10 +16,7 @@ use super::in_flight::{InFlightRequests, Response};
 use super::preflight::TICK;
 use super::replace::describe_pending_deletion;
 use super::send::{HOOK_DELETED, RecordedWrite};
-use crate::apply::ExecuteContext;
-use crate::apply::{Report, StopReason};
-use crate::remote::kubernetes::{ApiError, ObjectRequest, StatusReason};
-use crate::targets::kubernetes::preview::delete_request;
+use crate::preview::delete_request;
 
 /// The tasks of the hooks that are created in a phase, in order.
 pub(super) fn of_phase(tasks: &[ChangeTask<'_>], phase: HookPhase) -> Vec<usize> {
@@ -142,7 +141,7 @@ fn is_final(failure: &ApiError) -> bool {
 
 /// Sends a deletion, and returns its failure if it has one.
 fn send(
-    recorded: crate::ledger::Recorded,
+    recorded: countersign_ledger::Recorded,
     call: ObjectRequest,
     context: ClusterContext<'_>,
 ) -> Result<Option<ApiError>, String> {

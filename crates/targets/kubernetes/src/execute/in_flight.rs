@@ -4,12 +4,12 @@
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
+use countersign_remote::kubernetes::{
+    ApiError, ApiResponse, Cluster, Kind, ObjectRef, ObjectRequest, Writer,
+};
 use serde_json::Value;
 
 use super::send::{RecordedWrite, WriteResponse, send};
-use crate::remote::kubernetes::{
-    ApiError, ApiResponse, Cluster, Kind, ObjectRef, ObjectRequest, Writer,
-};
 
 /// The result of a request.
 #[derive(Debug)]

@@ -30,18 +30,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant as Monotonic};
 
 use countersign_core::document::ids::Label;
-use countersign_core::document::statement::ApprovalId;
-use countersign_core::document::statement::Fate;
+use countersign_core::document::statement::{ApprovalId, Fate};
 use countersign_core::document::tracking::HookPhase;
+use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
+use countersign_ledger::Ledger;
+use countersign_ledger::applied::WrittenObject;
 use countersign_plan::Plan;
+use countersign_project::config::KubernetesTarget;
+use countersign_remote::kubernetes::{ApiError, Cluster, ServedKinds};
 
 use super::preview::{ClusterConnection, ClusterTarget};
-use crate::applied::WrittenObject;
-use crate::apply::{Execute, ExecuteContext};
-use crate::apply::{Report, StopReason};
-use crate::config::KubernetesTarget;
-use crate::ledger::Ledger;
-use crate::remote::kubernetes::{ApiError, Cluster, ServedKinds};
 use change_task::ChangeTask;
 use context::ClusterContext;
 use drift::EarlierAttempts;

@@ -7,7 +7,11 @@ use std::time::Duration;
 use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_core::document::statement::Fate;
+use countersign_gate::apply::{Report, StopReason};
 use countersign_plan::Plan;
+use countersign_remote::kubernetes::{
+    ApiError, Cluster, CompactObject, Kind, ObjectRef, ServedKinds,
+};
 use serde_json::Value;
 
 use super::change_task::{ChangeTask, TaskState, uid};
@@ -16,8 +20,6 @@ use super::context::ClusterContext;
 use super::drift::{EarlierAttempts, LiveState, classify_live_state};
 use super::error::ClusterError;
 use super::in_flight::{InFlightRequests, Response};
-use crate::apply::{Report, StopReason};
-use crate::remote::kubernetes::{ApiError, Cluster, CompactObject, Kind, ObjectRef, ServedKinds};
 
 /// Maximum number of concurrent reads.
 const MAX_CONCURRENCY: usize = 32;

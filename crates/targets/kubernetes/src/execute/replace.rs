@@ -4,14 +4,13 @@
 use std::time::{Duration, Instant as Monotonic};
 
 use countersign_core::document::json::strings;
+use countersign_ledger::Recorded;
+use countersign_remote::kubernetes::ApiError;
 use serde_json::Value;
 
-use super::change_task::uid;
-use super::change_task::{LastRead, TaskState};
+use super::change_task::{LastRead, TaskState, uid};
 use super::error::WriteError;
 use super::write::{WaveWriter, must_stop};
-use crate::ledger::Recorded;
-use crate::remote::kubernetes::ApiError;
 
 impl WaveWriter<'_, '_, '_> {
     /// Starts polling until a deleted object is gone.

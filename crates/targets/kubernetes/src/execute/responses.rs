@@ -3,25 +3,24 @@
 
 use std::time::{Duration, Instant as Monotonic};
 
+use countersign_gate::apply::StopReason;
+use countersign_ledger::Recorded;
 use countersign_plan::check::kubernetes::yields_to;
+use countersign_remote::kubernetes::{ApiError, ApiResponse, MAX_RETRY_AFTER, StatusReason};
+use countersign_target::values::digest;
 use serde_json::Value;
 
 use super::change_task::{
     ChangeTask, LastRead, NextRequest, TaskState, UnansweredRequest, Verb, uid,
 };
-use super::compare;
 use super::drift::{EarlierAttempts, LiveState, classify_live_state};
 use super::error::WriteError;
-use super::field_managers;
 use super::in_flight::Response;
 use super::rollout_status::Readiness;
 use super::send::WriteResponse;
 use super::write::{WaveWriter, must_stop};
-use crate::apply::StopReason;
-use crate::ledger::Recorded;
-use crate::remote::kubernetes::{ApiError, ApiResponse, MAX_RETRY_AFTER, StatusReason};
-use crate::targets::kubernetes::preview::resolve_conflicts;
-use crate::targets::values::digest;
+use super::{compare, field_managers};
+use crate::preview::resolve_conflicts;
 
 /// How long an API server may keep using an old CRD after accepting the new one.
 const CRD_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(30);

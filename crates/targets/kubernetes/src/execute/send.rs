@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use crate::ledger::Recorded;
-use crate::remote::kubernetes::{
+use countersign_ledger::Recorded;
+use countersign_remote::kubernetes::{
     ApiError, ApiResponse, Mutation, ObjectRef, ObjectRequest, Writer,
 };
 

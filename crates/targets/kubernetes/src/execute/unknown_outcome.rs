@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use countersign_remote::kubernetes::ApiError;
 use serde_json::Value;
 
 use super::change_task::{TaskState, UnansweredRequest, uid};
 use super::drift;
 use super::error::WriteError;
 use super::write::WaveWriter;
-use crate::remote::kubernetes::ApiError;
 
 impl WaveWriter<'_, '_, '_> {
     /// Schedules a read of the object of an unanswered write.

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant as Monotonic};
 
 use countersign_core::document::statement::Fate;
+use countersign_gate::apply::{ExecuteContext, Report, StopReason};
+use countersign_remote::kubernetes::{ApiError, Kind, StatusReason};
 use serde_json::Value;
 
 use super::change_task::{ChangeTask, Verb};
@@ -12,9 +14,6 @@ use super::in_flight::{InFlightRequests, Response};
 use super::preflight::{LIST_THRESHOLD, TICK};
 use super::replace::describe_pending_deletion;
 use super::rollout_status::Readiness;
-use crate::apply::ExecuteContext;
-use crate::apply::{Report, StopReason};
-use crate::remote::kubernetes::{ApiError, Kind, StatusReason};
 
 /// Maximum number of requests in flight.
 const MAX_CONCURRENCY: usize = 16;

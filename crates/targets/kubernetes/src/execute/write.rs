@@ -11,6 +11,10 @@ use std::time::{Duration, Instant as Monotonic};
 
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
+use countersign_gate::apply::{ExecuteContext, Report, StopReason};
+use countersign_ledger::Recorded;
+use countersign_remote::kubernetes::{ObjectRef, ObjectRequest};
+use countersign_target::values::digest;
 use serde_json::{Value, json};
 
 use super::PlanExecution;
@@ -20,12 +24,7 @@ use super::error::{SideEffect, WriteError};
 use super::in_flight::InFlightRequests;
 use super::preflight::{TICK, is_pending};
 use super::send::RecordedWrite;
-use crate::apply::ExecuteContext;
-use crate::apply::{Report, StopReason};
-use crate::ledger::Recorded;
-use crate::remote::kubernetes::{ObjectRef, ObjectRequest};
-use crate::targets::kubernetes::preview::{delete_request, json_patch_request, operation_request};
-use crate::targets::values::digest;
+use crate::preview::{delete_request, json_patch_request, operation_request};
 
 /// Maximum number of requests in flight.
 const MAX_CONCURRENCY: usize = 16;

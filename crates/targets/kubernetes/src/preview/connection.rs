@@ -3,11 +3,11 @@
 use std::sync::{Arc, OnceLock};
 
 use countersign_core::document::ids::Label;
+use countersign_project::config::KubernetesTarget;
+use countersign_project::custody::vault::Vault;
+use countersign_remote::kubernetes::{Cluster, ClusterConfig, StatusReason};
 
 use super::error::{ClusterMismatch, MissingPermissions, ObserveError};
-use crate::config::KubernetesTarget;
-use crate::custody::vault::Vault;
-use crate::remote::kubernetes::{Cluster, ClusterConfig, StatusReason};
 
 /// The connection to a target's cluster, with the vault that masks its secrets.
 #[derive(Debug)]

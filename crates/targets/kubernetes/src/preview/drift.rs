@@ -7,21 +7,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_core::document::operation::{Action, ResourceRef};
+use countersign_gate::observe::{DriftInput, ObserveError, reference_to};
+use countersign_ledger::applied::{
+    AppliedObject, Drift, DriftKind, DriftedField, DriftedItem, Entry, State,
+};
 use countersign_plan::check::kubernetes::is_kubectl;
 use countersign_plan::manifest::object::display_id;
 use countersign_plan::manifest::subset;
 use countersign_plan::mask;
+use countersign_project::config::KubernetesTarget;
+use countersign_project::custody::vault::{Recorded, Vault};
+use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
+use countersign_target::values::{digest, is_blank};
 use serde_json::{Value, json};
 
 use super::mask::ObjectMasker;
 use super::normalize::{ignored_fields, strip_bookkeeping};
 use super::{ClusterTarget, field_path, is_aggregated, objects};
-use crate::applied::{AppliedObject, Drift, DriftKind, DriftedField, DriftedItem, Entry, State};
-use crate::config::KubernetesTarget;
-use crate::custody::vault::{Recorded, Vault};
-use crate::observe::{DriftInput, ObserveError, reference_to};
-use crate::remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
-use crate::targets::values::{digest, is_blank};
 
 /// The field managers of tools for people, besides `kubectl`. Browsers and Lens leave the last two.
 const INTERACTIVE_MANAGERS: [&str; 9] =

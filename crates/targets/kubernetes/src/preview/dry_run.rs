@@ -6,21 +6,18 @@ use std::sync::Arc;
 use countersign_core::document::effect::{Because, Preview, PreviewState};
 use countersign_core::document::ids::Pointer;
 use countersign_core::document::operation::{Action, Consent, Propagation};
+use countersign_gate::observe::TargetError as _;
 use countersign_plan::objects::observed::ObservedChange;
+use countersign_remote::kubernetes::{ObjectRef, ObjectRequest};
 use serde_json::Value;
 
-use super::crd;
 use super::dry_run_result::{self, DryRunResult};
 use super::error::ObserveError;
-use super::kubectl;
 use super::observer::Observer;
-use super::permissions;
 use super::preview_builder::{self, PreviewBuilder, masker_for, plain_change, plain_preview};
-use super::replacement_preview;
 use super::request::{self, NOT_PRESENT};
 use super::resolve::{Deferral, ResolvedOperation};
-use crate::observe::TargetError as _;
-use crate::remote::kubernetes::{ObjectRef, ObjectRequest};
+use super::{crd, kubectl, permissions, replacement_preview};
 
 /// How many times a concurrently modified object is read again.
 const MAX_REREADS: usize = 4;

@@ -2,17 +2,16 @@
 
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_core::document::operation::{Action, Patch};
+use countersign_remote::kubernetes::{
+    ApiError, ApiResponse, ManagedFields, ObjectRef, StatusCause, StatusError, StatusReason,
+};
 use serde_json::Value;
 
-use super::crd;
 use super::error::ObserveError;
-use super::field_path;
 use super::observer::Observer;
 use super::request::{NOT_PRESENT, ObjectVersion, is_json_patch};
 use super::resolve::ResolvedOperation;
-use crate::remote::kubernetes::{
-    ApiError, ApiResponse, ManagedFields, ObjectRef, StatusCause, StatusError, StatusReason,
-};
+use super::{crd, field_path};
 
 /// The outcome of a dry run.
 #[derive(Debug)]

@@ -3,12 +3,11 @@
 
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::error_chain;
+use countersign_gate::observe::TargetError;
 use countersign_plan::manifest::object;
+use countersign_remote::kubernetes::{ApiError, ConnectError, Permission};
+use countersign_target::values::list_some;
 use thiserror::Error;
-
-use crate::observe::TargetError;
-use crate::remote::kubernetes::{ApiError, ConnectError, Permission};
-use crate::targets::values::list_some;
 
 /// Why a cluster could not be observed.
 #[derive(Debug, Error)]

@@ -6,6 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::ids::IdParts;
 use countersign_core::document::json::text;
 use countersign_plan::manifest::object::display_id;
+use countersign_remote::kubernetes::{
+    CompactObject, Kind, ObjectRef, Permission, ServedKinds, StatusReason,
+};
 use serde_json::Value;
 
 use super::error::ObserveError;
@@ -13,9 +16,6 @@ use super::normalize::Normalizer;
 use super::observer::Observer;
 use super::permissions;
 use super::resolve::{ApiAvailability, ResolvedOperation};
-use crate::remote::kubernetes::{
-    CompactObject, Kind, ObjectRef, Permission, ServedKinds, StatusReason,
-};
 
 /// The autoscaler and aggregated API server that affect an object, if any.
 #[derive(Clone, Debug, Default)]

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::Pointer;
 use countersign_core::document::json::list;
 use countersign_core::document::operation::Action;
+use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
+use countersign_target::values::str_field;
 use serde_json::Value;
 
 use super::field_path::{self, FieldPath};
 use super::normalize::Normalizer;
-use crate::remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
-use crate::targets::values::str_field;
 
 /// The sorted paths that we no longer own in the previewed object, but that keep their value
 /// because another manager owns them.

@@ -1,15 +1,15 @@
 //! Looks up objects in the namespaces of a target.
 
+use countersign_change::schema::kind_names;
 use countersign_core::document::operation::ResourceRef;
+use countersign_project::config::KubernetesTarget;
+use countersign_remote::kubernetes::{ApiError, Cluster, Kind, ObjectRef};
+use countersign_target::evidence::{FoundObject, Inventory, ObjectQuery, ReadFailure};
 use serde_json::json;
 
 use super::connection::ClusterConnection;
 use super::error::ObserveError;
 use super::observer::{MAX_CONCURRENCY, Observer};
-use crate::config::KubernetesTarget;
-use crate::evidence::{FoundObject, Inventory, ObjectQuery, ReadFailure};
-use crate::remote::kubernetes::{ApiError, Cluster, Kind, ObjectRef};
-use crate::schema::kind_names;
 
 /// Kinds that are read only when they are named: secret, or records of controllers.
 const ONLY_BY_NAME: [&str; 11] = [

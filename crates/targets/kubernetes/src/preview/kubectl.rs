@@ -12,14 +12,13 @@ use countersign_core::document::ids::Pointer;
 use countersign_core::document::operation::{Action, Consent, Operation};
 use countersign_plan::check::kubernetes::yields_to;
 use countersign_plan::manifest::bookkeeping::is_bookkeeping;
+use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedFields, extract_fields};
+use countersign_target::values::str_field;
 use serde_json::{Map, Value, json};
 
-use crate::remote::kubernetes::{FIELD_MANAGER, ManagedFields, extract_fields};
-use crate::targets::kubernetes::preview::field_path;
-use crate::targets::kubernetes::preview::field_path::{FieldPath, PathStep, value_at};
-use crate::targets::kubernetes::preview::ineffective_removals::{is_our_entry, managed_entries};
-use crate::targets::kubernetes::preview::local_preview;
-use crate::targets::values::str_field;
+use crate::preview::field_path::{self, FieldPath, PathStep, value_at};
+use crate::preview::ineffective_removals::{is_our_entry, managed_entries};
+use crate::preview::local_preview;
 
 /// The last-applied annotation of client-side apply, as a pointer into a `managedFields` entry.
 const LAST_APPLIED: &str =

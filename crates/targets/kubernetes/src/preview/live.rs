@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use countersign_remote::kubernetes::{
+    ApiError, Cluster, CompactObject, Kind, ObjectRef, StatusReason,
+};
 use serde_json::Value;
 
 use super::error::ObserveError;
 use super::observer::{MAX_CONCURRENCY, Observer};
 use super::permissions::{self, OptionalPermissions};
-use crate::remote::kubernetes::{ApiError, Cluster, CompactObject, Kind, ObjectRef, StatusReason};
 
 /// One read.
 #[derive(Clone, Debug)]

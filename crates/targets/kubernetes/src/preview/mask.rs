@@ -11,12 +11,12 @@ use countersign_core::document::ids::Pointer;
 use countersign_core::document::operation::{Action, ResourceRef};
 use countersign_core::error_chain;
 use countersign_plan::mask;
+use countersign_project::custody::known::KnownSecrets;
+use countersign_project::custody::vault::{PlanMasker, Vault, VaultError};
+use countersign_project::secrets::{Detector, Field, values};
 use serde_json::Value;
 
 use super::secrets::requested_body;
-use crate::custody::known::KnownSecrets;
-use crate::custody::vault::{PlanMasker, Vault, VaultError};
-use crate::secrets::{Detector, Field, values};
 
 /// Members that identify objects. The dependency graph needs them.
 const IDENTIFIERS: [&str; 4] = ["apiVersion", "kind", "name", "namespace"];

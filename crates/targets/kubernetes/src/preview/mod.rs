@@ -43,13 +43,12 @@ use countersign_core::document::ids::ResourceId;
 use countersign_core::document::json::text;
 use countersign_core::document::operation::Operation;
 use countersign_core::document::proposal::Proposal;
+use countersign_gate::observe::{TargetError as _, ok_or_combine};
 use countersign_plan::check::Observed;
 use countersign_plan::mask::occurs_in;
 use countersign_plan::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
-
-use crate::config::KubernetesTarget;
-use crate::observe::{TargetError as _, ok_or_combine};
-use crate::remote::kubernetes::{CompactObject, ObjectRef, ServedKinds};
+use countersign_project::config::KubernetesTarget;
+use countersign_remote::kubernetes::{CompactObject, ObjectRef, ServedKinds};
 
 pub use connection::ClusterConnection;
 pub use error::{ClusterMismatch, MissingPermissions, ObserveError};

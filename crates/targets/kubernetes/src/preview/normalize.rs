@@ -4,12 +4,12 @@
 use countersign_core::document::ids::Pointer;
 use countersign_core::document::operation::{Action, ResourceRef};
 use countersign_plan::manifest::bookkeeping::{METADATA, is_annotation};
+use countersign_project::config::KubernetesTarget;
+use countersign_remote::kubernetes::{CompactObject, ManagedFields};
 use serde_json::Value;
 
 use super::field_path::{self, FieldPath};
 use super::ineffective_removals::{self, managed_entries};
-use crate::config::KubernetesTarget;
-use crate::remote::kubernetes::{CompactObject, ManagedFields};
 
 /// Returns an object without the server's bookkeeping fields.
 pub fn strip_bookkeeping(object: &Value) -> Value {

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::ids::ResourceId;
 use countersign_core::document::operation::ResourceRef;
 use countersign_core::error_chain;
+use countersign_gate::observe::{self, Capabilities, LiveObjects};
+use countersign_remote::kubernetes::{CompactObject, Kind, ObjectRef, StatusReason};
 use serde_json::Value;
 
 use super::error::ObserveError;
 use super::observer::Observer;
 use super::permissions::OptionalPermissions;
 use super::{ClusterTarget, live};
-use crate::observe::{self, Capabilities, LiveObjects};
-use crate::remote::kubernetes::{CompactObject, Kind, ObjectRef, StatusReason};
 
 /// More objects of one kind and namespace are listed, if the user may.
 const MAX_SINGLE_READS: usize = 3;

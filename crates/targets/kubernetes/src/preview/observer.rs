@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use countersign_core::document::ids::Label;
+use countersign_project::config::KubernetesTarget;
+use countersign_project::custody::vault::Vault;
+use countersign_remote::kubernetes::{
+    ApiError, Cluster, NoResponseError, ObjectRef, ServedKinds, StatusError,
+};
 use serde_json::Value;
 
 use super::connection::ClusterConnection;
 use super::error::ObserveError;
-use crate::config::KubernetesTarget;
-use crate::custody::vault::Vault;
-use crate::remote::kubernetes::{
-    ApiError, Cluster, NoResponseError, ObjectRef, ServedKinds, StatusError,
-};
 
 /// Maximum number of requests in flight.
 pub(super) const MAX_CONCURRENCY: usize = 16;

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::effect::Forced;
 use countersign_core::document::operation::Action;
+use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
 use serde_json::Value;
 
 use super::field_path;
-use crate::remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
 
 /// Other managers' fields that differ between `before` and `after`, sorted and deduplicated. Empty
 /// unless the action is a patch. Owners are read from `live`; `before` is its form in the plan.

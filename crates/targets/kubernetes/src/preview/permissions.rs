@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::operation::Action;
+use countersign_remote::kubernetes::{Kind, ObjectRef, Permission};
 
 use super::error::{MissingPermissions, ObserveError};
 use super::observer::Observer;
 use super::resolve::ResolvedOperation;
-use crate::remote::kubernetes::{Kind, ObjectRef, Permission};
 
 /// With more objects of one kind and namespace, a list replaces individual reads.
 const MAX_SINGLE_READS: usize = 3;

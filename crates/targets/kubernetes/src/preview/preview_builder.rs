@@ -8,6 +8,8 @@ use countersign_core::document::ids::Pointer;
 use countersign_core::document::operation::{Action, Consent};
 use countersign_plan::check::kubernetes::yields_to;
 use countersign_plan::objects::observed::ObservedChange;
+use countersign_remote::kubernetes::{ManagedFields, ObjectRef};
+use countersign_target::values::list_some;
 use serde_json::Value;
 
 use super::local_preview::estimate_result;
@@ -18,8 +20,6 @@ use super::patch_conflicts::overwritten_fields;
 use super::request::{ABSENT_VERSION, ObjectVersion};
 use super::resolve::ResolvedOperation;
 use super::{ObserveError, field_path, gitops_owner, ineffective_removals, server_generated};
-use crate::remote::kubernetes::{ManagedFields, ObjectRef};
-use crate::targets::values::list_some;
 
 /// The masker for an operation on this live object.
 pub(super) fn masker_for<'s>(

@@ -7,15 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::effect::Change;
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::subset::quantity_in_nanos;
+use countersign_project::config::KubernetesTarget;
+use countersign_remote::kubernetes::{ServedKinds, StatusReason};
+use countersign_target::evidence::object::namespace_and_name;
+use countersign_target::values::to_text;
 use serde_json::Value;
 
 use super::connection::ClusterConnection;
 use super::error::ObserveError;
 use super::observer::Observer;
-use crate::config::KubernetesTarget;
-use crate::evidence::object::namespace_and_name;
-use crate::remote::kubernetes::{ServedKinds, StatusReason};
-use crate::targets::values::to_text;
 
 /// Amounts by quota resource name, in the unit of [`quantity_in_nanos`].
 type Amounts = BTreeMap<String, i128>;

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use countersign_core::document::ids::ResourceId;
 use countersign_core::document::operation::{ResourceRef, is_secret_kind};
 use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
+use countersign_remote::kubernetes::{ApiError, Kind, ServedKinds, StatusReason};
 use serde_json::{Value, json};
 
 use super::error::{ObserveError, qualified_plural};
 use super::normalize::strip_bookkeeping;
 use super::observer::{MAX_CONCURRENCY, Observer};
-use crate::remote::kubernetes::{ApiError, Kind, ServedKinds, StatusReason};
 
 /// Kinds that `*` excludes: they are short-lived, and deleting them loses nothing.
 const EPHEMERAL_KINDS: [(&str, &str); 2] = [("", "Event"), ("events.k8s.io", "Event")];

@@ -6,14 +6,12 @@ use std::collections::BTreeSet;
 use countersign_core::document::effect::Preview;
 use countersign_core::document::ids::Digest;
 use countersign_plan::objects::observed::ObservedChange;
+use countersign_remote::kubernetes::{ApiError, ApiResponse, Mutation, ObjectRequest};
 use serde_json::{Map, Value};
 
 use super::error::ObserveError;
-use super::field_path;
 use super::preview_builder::PreviewBuilder;
-use super::request;
-use super::server_generated;
-use crate::remote::kubernetes::{ApiError, ApiResponse, Mutation, ObjectRequest};
+use super::{field_path, request, server_generated};
 
 /// How many digest digits make the temporary name unique.
 const NAME_DIGEST_LENGTH: usize = 24;

@@ -2,11 +2,11 @@
 //! write use the same request.
 
 use countersign_core::document::operation::{Action, Patch, Propagation, ResourceRef};
+use countersign_project::custody::vault::Vault;
+use countersign_remote::kubernetes::{Mutation, ObjectRef, ObjectRequest};
 use serde_json::{Map, Value, json};
 
 use super::secrets;
-use crate::custody::vault::Vault;
-use crate::remote::kubernetes::{Mutation, ObjectRef, ObjectRequest};
 
 /// The version sent for an object that must not exist. If it does, the server reports a conflict.
 pub(super) const ABSENT_VERSION: &str = "1";

@@ -8,19 +8,18 @@ use countersign_core::document::effect::Because;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::json::list;
 use countersign_core::document::operation::{Action, Operation, ResourceRef};
+use countersign_gate::observe::ok_or_combine;
 use countersign_plan::check::kubernetes::find_omitted_field;
 use countersign_plan::manifest::object;
+use countersign_project::config::KubernetesTarget;
+use countersign_remote::kubernetes::{Kind, ObjectRef, ServedKinds};
 use serde_json::Value;
 
 use super::error::ObserveError;
 use super::external_writers::ExternalWriters;
-use super::field_path;
-use super::normalize;
 use super::observer::Observer;
 use super::request::NO_OBJECT;
-use crate::config::KubernetesTarget;
-use crate::observe::ok_or_combine;
-use crate::remote::kubernetes::{Kind, ObjectRef, ServedKinds};
+use super::{field_path, normalize};
 
 /// An operation with its object resolved against the cluster's API.
 #[derive(Clone, Debug)]

@@ -3,9 +3,8 @@
 use countersign_core::document::operation::{Action, Patch, ResourceRef};
 use countersign_core::error_chain;
 use countersign_plan::mask;
+use countersign_project::custody::vault::Vault;
 use serde_json::Value;
-
-use crate::custody::vault::Vault;
 
 /// The body of an apply or a patch.
 pub(super) fn requested_body(action: &Action) -> Option<&Value> {

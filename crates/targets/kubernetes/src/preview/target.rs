@@ -6,17 +6,17 @@ use std::sync::Arc;
 use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::ResourceId;
 use countersign_core::document::proposal::Proposal;
+use countersign_gate::observe::{DriftInput, LiveObjects, ObserveError, Preview};
+use countersign_ledger::applied::Drift;
 use countersign_plan::check::Observed;
 use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
+use countersign_project::config::KubernetesTarget;
 use countersign_target::Inspect;
+use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question};
 
 use super::evidence::gather;
 use super::quota::exceeded_quotas;
 use super::{ClusterConnection, list_related_objects, observe};
-use crate::applied::Drift;
-use crate::config::KubernetesTarget;
-use crate::evidence::{FactSet, Inventory, ObjectQuery, Question};
-use crate::observe::{DriftInput, LiveObjects, ObserveError, Preview};
 
 /// A Kubernetes target and its connection.
 #[derive(Debug)]

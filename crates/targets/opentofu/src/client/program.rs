@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use countersign_project::files::FileError;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -15,7 +16,6 @@ use super::run::{ProgramExit, Runner};
 use super::sandbox::Sandbox;
 use super::terragrunt::{TERRAGRUNT, Terragrunt};
 use super::work_dir::WorkDir;
-use crate::files::FileError;
 
 /// An OpenTofu or Terraform executable, bound to a working directory.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::files;
+use countersign_project::files;
 
 /// The program that creates the namespaces.
 pub const BUBBLEWRAP: &str = "bwrap";
@@ -109,7 +109,7 @@ impl Sandbox {
 
     /// Builds a command that runs `program` in the sandbox.
     pub(super) fn command(&self, program: &Path, folder: &Path) -> Command {
-        let mut command = crate::subprocess::command(&self.bubblewrap, &[]);
+        let mut command = countersign_project::subprocess::command(&self.bubblewrap, &[]);
         // No capabilities, terminal or view of other processes. All children exit with the sandbox.
         command.args([
             "--unshare-user",

@@ -4,10 +4,10 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use countersign_project::files::{self, FileError};
 use serde_json::Value;
 
 use super::work_dir::{RUN_FOLDER_FILE, WorkDir};
-use crate::files::{self, FileError};
 
 /// The name of the executable.
 pub const TERRAGRUNT: &str = "terragrunt";

@@ -8,8 +8,9 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use countersign_core::document::ids::Digest;
-
-use crate::files::{self, FileError, Mode, Scratch, open_folder, open_or_create_private_folder};
+use countersign_project::files::{
+    self, FileError, Mode, Scratch, open_folder, open_or_create_private_folder,
+};
 
 /// The file that the program writes when it cannot save the state.
 const ERRORED_STATE: &str = "errored.tfstate";

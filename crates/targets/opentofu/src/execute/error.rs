@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use crate::targets::opentofu::client::{TofuError, quote_hcl};
+use crate::client::{TofuError, quote_hcl};
 
 /// Why a module did not reach the planned state.
 #[derive(Debug, Error)]

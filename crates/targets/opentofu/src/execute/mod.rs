@@ -16,18 +16,17 @@ use countersign_core::document::effect::Change;
 use countersign_core::document::ids::{Digest, ResourceId};
 use countersign_core::document::root_module::{CHECK, EXTERNAL, OUTPUT};
 use countersign_core::document::statement::{ApprovalId, Fate};
+use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
+use countersign_gate::observe;
+use countersign_ledger::Ledger;
 use countersign_plan::Plan;
+use countersign_project::files;
+use countersign_target::values::digest;
 use serde_json::Value;
 
 use super::client::{TofuError, TofuErrorKind, Writer};
 use super::preview::{ModuleTarget, PreparedModule};
-use crate::apply::{Execute, ExecuteContext};
-use crate::apply::{Report, StopReason};
-use crate::files;
-use crate::ledger::Ledger;
-use crate::observe;
-use crate::targets::opentofu::remaining::ChangeProgress;
-use crate::targets::values::digest;
+use crate::remaining::ChangeProgress;
 use tracker::ApplyTracker;
 
 pub use error::ModuleError;
@@ -45,7 +44,7 @@ impl Execute for ModuleTarget<'_> {
 
     fn report_abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report {
         let mut report = initial_report(plan);
-        crate::observe::Preview::expect_plan(self, &plan.document().effect);
+        countersign_gate::observe::Preview::expect_plan(self, &plan.document().effect);
         let found = resume::created_ids(attempts, ledger).and_then(|made| {
             resume::check_progress(plan, self, &made).map(|(progress, _)| progress)
         });

@@ -6,19 +6,19 @@ use countersign_core::document::ids::ResourceId;
 use countersign_core::document::root_module::address_of;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
+use countersign_gate::apply::{Report, StopReason};
+use countersign_gate::observe;
+use countersign_ledger::{JournalLine, Ledger};
 use countersign_plan::Plan;
 use countersign_plan::check::opentofu::changed_code;
 use countersign_plan::manifest::object;
+use countersign_target::values::digest;
 
 use super::error::ModuleError;
 use super::{ModuleExecutor, Objects, PreparedModule, effective_changes, module_error, send};
-use crate::apply::{Report, StopReason};
-use crate::ledger::{JournalLine, Ledger};
-use crate::observe;
-use crate::targets::opentofu::client::{Writer, import_blocks};
-use crate::targets::opentofu::preview::{self, ModuleTarget};
-use crate::targets::opentofu::remaining::{ChangeProgress, LiveModule, compare_with_approved};
-use crate::targets::values::digest;
+use crate::client::{Writer, import_blocks};
+use crate::preview::{self, ModuleTarget};
+use crate::remaining::{ChangeProgress, LiveModule, compare_with_approved};
 
 /// The progress of each approved change.
 type ProgressByChange = BTreeMap<ResourceId, ChangeProgress>;

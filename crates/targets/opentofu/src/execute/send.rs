@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
-use crate::ledger::{Recorded, Written};
-use crate::targets::opentofu::client::{Event, TofuError, Writer};
+use countersign_ledger::{Recorded, Written};
+
+use crate::client::{Event, TofuError, Writer};
 
 /// The ledger records that permit applying a plan file.
 #[derive(Debug)]

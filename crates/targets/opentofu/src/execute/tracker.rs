@@ -7,10 +7,9 @@ use std::sync::atomic::Ordering;
 use countersign_core::document::effect::{Change, Step};
 use countersign_core::document::root_module::{address_of, resource};
 
-use super::ModuleExecutor;
-use super::PreparedModule;
-use crate::targets::opentofu::client::Event;
-use crate::targets::opentofu::remaining::DEPOSED;
+use super::{ModuleExecutor, PreparedModule};
+use crate::client::Event;
+use crate::remaining::DEPOSED;
 
 /// How many created IDs are buffered before they are written to the ledger.
 const MAX_BUFFERED_IDS: usize = 64;

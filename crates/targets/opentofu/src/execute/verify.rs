@@ -2,11 +2,11 @@
 
 use countersign_core::document::effect::Change;
 use countersign_core::document::root_module::PlannedChange;
+use countersign_gate::apply::{Report, StopReason};
 
 use super::{ModuleError, ModuleExecutor, PreparedModule, is_state_only, module_error};
-use crate::apply::{Report, StopReason};
-use crate::targets::opentofu::preview;
-use crate::targets::opentofu::remaining::first_difference;
+use crate::preview;
+use crate::remaining::first_difference;
 
 /// Compares the state with the changes and adds its outputs to the report.
 pub(super) fn verify_state(

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use countersign_core::document::root_module::Backend;
+use countersign_project::files;
 use serde_json::{Map, Value};
-
-use crate::files;
 
 /// Settings that appear in a plan. All others are omitted, because they may contain credentials.
 const PUBLIC_SETTINGS: [&str; 22] = [

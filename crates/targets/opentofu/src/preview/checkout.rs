@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use countersign_change::modules::{self, Checkout, SourceError, Storage, is_tool_data};
 use countersign_core::document::operation::Action;
+use countersign_project::files::{self, ResolvedFile, join_path};
+use countersign_project::git::{GitEnvironment, Repository, WorkTreeLocation};
 use ignore::WalkBuilder;
 
 use super::error::ObserveError;
 use super::target::ModuleTarget;
-use crate::files::{self, ResolvedFile, join_path};
-use crate::git::{GitEnvironment, Repository, WorkTreeLocation};
-use crate::modules::{self, Checkout, SourceError, Storage, is_tool_data};
 
 /// How long git may take to list the files.
 const GIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -60,7 +60,7 @@ fn open(module: &ModuleTarget<'_>) -> Result<Checkout<WorkTreeFiles>, ObserveErr
         environment: module.environment.clone(),
         timeout: GIT_TIMEOUT,
         interrupted: Arc::new(move || interrupted.load(Ordering::SeqCst)),
-        clock: Arc::new(crate::clock::now),
+        clock: Arc::new(countersign_project::clock::now),
     };
     let location = WorkTreeLocation::discover(module.project, &git)?;
     let is_repository = location.is_some();

@@ -3,9 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use countersign_target::values::{entries, items, str_field};
 use serde_json::Value;
-
-use crate::targets::values::{entries, items, str_field};
 
 /// The relevant parts of a module's configuration.
 #[derive(Debug, Default)]

@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use countersign_change::modules::LOCK_FILE;
 use countersign_core::document::canonical;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::root_module::{ModuleSource, RootModule};
 use countersign_plan::risk::module_types::{self, StoredContent};
+use countersign_project::custody::vault;
+use countersign_target::values::{entries, join_path, member, str_field, to_text};
 use serde_json::Value;
 
 use super::configuration::Configuration;
@@ -18,9 +21,6 @@ use super::prepare::Initialized;
 use super::projection::{self, Projection};
 use super::schemas::{self, Attributes};
 use super::{backend, document, identity, lock_file, modules};
-use crate::custody::vault;
-use crate::modules::LOCK_FILE;
-use crate::targets::values::{entries, join_path, member, str_field, to_text};
 
 impl ModuleObserver<'_> {
     pub(super) fn describe_module(
@@ -53,7 +53,7 @@ impl ModuleObserver<'_> {
         if let Some(source) = &sources.code.remote_source {
             let code: Vec<_> = inputs
                 .iter()
-                .filter(|(path, _)| crate::modules::code::is_configuration(path))
+                .filter(|(path, _)| countersign_change::modules::code::is_configuration(path))
                 .collect();
             let digest = Digest::of(&canonical::to_jcs(&code).unwrap_or_default());
             let source = modules::redact_source(source);

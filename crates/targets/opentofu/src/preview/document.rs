@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Pointer;
 use countersign_core::document::root_module::{OUTPUT, resource};
+use countersign_project::custody::vault;
+use countersign_target::values::{entries, items, member, str_field};
 use serde_json::{Map, Value, json};
 
 use super::configuration::Configuration;
 use super::error::ObserveError;
 use super::mask::{ModuleMasker, ValueLocation, merge_marks};
 use super::modules::redact_source;
-use crate::custody::vault;
-use crate::targets::opentofu::secret_names::contains_secret;
-use crate::targets::values::{entries, items, member, str_field};
+use crate::secret_names::contains_secret;
 
 /// Fields without resource values, which are copied unchanged.
 const METADATA_FIELDS: [&str; 5] =

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::effect::Step;
 use countersign_core::document::root_module::{CHECK, EXTERNAL, OUTPUT, address_of};
-
-use super::target::ModuleTarget;
-use crate::applied::{
+use countersign_gate::observe::ObserveError;
+use countersign_ledger::applied::{
     AppliedModule, Drift, DriftKind, DriftedField, DriftedItem, FieldPath, MODULE_KEY, Record,
     State, differences,
 };
-use crate::observe::ObserveError;
-use crate::targets::values::{items, member, overlaps, str_field};
+use countersign_target::values::{items, member, overlaps, str_field};
+
+use super::target::ModuleTarget;
 
 pub(super) fn compare(target: &ModuleTarget<'_>, record: &Record) -> Result<Drift, ObserveError> {
     let mut drift = Drift::default();

@@ -2,17 +2,17 @@
 
 use std::path::PathBuf;
 
+use countersign_change::modules::SourceError;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Label, Pointer};
 use countersign_core::error_chain;
+use countersign_gate::observe::TargetError;
+use countersign_project::custody::vault::VaultError;
+use countersign_project::files::FileError;
+use countersign_project::git::GitError;
 use thiserror::Error;
 
-use crate::custody::vault::VaultError;
-use crate::files::FileError;
-use crate::git::GitError;
-use crate::modules::SourceError;
-use crate::observe::TargetError;
-use crate::targets::opentofu::client::{BUBBLEWRAP, TofuError, TofuErrorKind};
+use crate::client::{BUBBLEWRAP, TofuError, TofuErrorKind};
 
 /// Why a module cannot produce a plan that could be applied.
 #[derive(Debug, Error)]

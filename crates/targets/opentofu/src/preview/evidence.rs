@@ -1,16 +1,16 @@
 //! Gathers evidence about a root module from its files and its state. It does not plan, because
 //! planning runs the module's data sources.
 
+use countersign_project::config::OpentofuTarget;
+use countersign_target::evidence::object::{list, text};
+use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
+use countersign_target::values::entries;
 use serde_json::Value;
 
 use super::error::ObserveError;
 use super::inspect;
 use super::target::ModuleTarget;
-use crate::config::OpentofuTarget;
-use crate::evidence::object::{list, text};
-use crate::evidence::{Fact, FactSet, Question, Source, Topic};
-use crate::targets::opentofu::secret_names::is_secret;
-use crate::targets::values::entries;
+use crate::secret_names::is_secret;
 
 /// A string attribute is shown only if its name ends in one of these words, as `instance_type` does.
 const SAFE_WORDS: [&str; 12] = [

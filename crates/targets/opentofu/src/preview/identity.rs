@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use countersign_target::values::to_text;
 use serde_json::Value;
-
-use crate::targets::values::to_text;
 
 /// Returns the first pinned entry whose value is different or missing, with the actual value.
 pub(super) fn find_mismatch(

@@ -1,9 +1,10 @@
 //! Finds settings of the caller that the program would use on its own, but does not get here.
 
+use countersign_project::files;
+
 use super::checkout::Sources;
 use super::error::{ModuleRefusal, ObserveError};
 use super::target::ModuleTarget;
-use crate::files;
 
 /// Prefixes of variables that decide the place or encryption of a state, by backend.
 const STATE_VARIABLES: [(&str, &[&str]); 7] = [

@@ -4,7 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use countersign_change::modules::code::{is_configuration, is_output_attribute, is_path_attribute};
+use countersign_change::modules::{LOCK_FILE, is_documentation, is_state};
 use countersign_core::document::ids::{Digest, Pointer};
+use countersign_project::custody::vault;
+use countersign_project::files::{self, FileError};
+use countersign_target::values::{items, join_path, member, str_field};
 use serde_json::Value;
 
 use super::checkout::{Sources, relative_path};
@@ -13,12 +18,7 @@ use super::modules::normalize_path;
 use super::projection::resources;
 use super::target::ModuleTarget;
 use super::tree_copy::for_each_file;
-use crate::custody::vault;
-use crate::files::{self, FileError};
-use crate::modules::code::{is_configuration, is_output_attribute, is_path_attribute};
-use crate::modules::{LOCK_FILE, is_documentation, is_state};
-use crate::targets::opentofu::client::WorkDir;
-use crate::targets::values::{items, join_path, member, str_field};
+use crate::client::WorkDir;
 
 /// Longer values are no paths.
 const MAX_PATH_BYTES: usize = 1024;

@@ -2,17 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::modules::LOCK_FILE;
 use countersign_core::document::operation::ModuleBody;
+use countersign_target::values::{join_path, str_field};
 use serde_json::Value;
 
 use super::backend;
-
 use super::error::ObserveError;
 use super::observe::ModuleObserver;
 use super::prepare::Layout;
 use super::target::ModuleTarget;
-use crate::modules::LOCK_FILE;
-use crate::targets::values::{join_path, str_field};
 
 /// What the files of a module say about the settings that it needs.
 #[derive(Debug)]

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_project::custody::known::KnownSecrets;
+use countersign_project::custody::vault::{self, PlanMasker, Vault, VaultError};
+use countersign_project::secrets::values::is_distinctive;
+use countersign_project::secrets::{Detector, Field, text};
 use serde_json::{Map, Value};
 
 use super::error::ObserveError;
-use crate::custody::known::KnownSecrets;
-use crate::custody::vault::{self, PlanMasker, Vault, VaultError};
-use crate::secrets::values::is_distinctive;
-use crate::secrets::{Detector, Field, text};
 
 /// Replaces secret values with masks.
 #[derive(Debug)]

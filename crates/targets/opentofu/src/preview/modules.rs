@@ -6,11 +6,11 @@ use std::path::{Component, Path, PathBuf};
 use countersign_core::document::canonical;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::root_module::ModuleSource;
+use countersign_project::files::{self, Folder, RawEntryKind};
+use countersign_project::git::redact_urls;
 use serde::Deserialize;
 
 use super::error::ObserveError;
-use crate::files::{self, Folder, RawEntryKind};
-use crate::git::redact_urls;
 
 /// The size limit for one file.
 const MAX_FILE_BYTES: u64 = 256 << 20;

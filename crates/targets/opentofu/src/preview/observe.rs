@@ -11,21 +11,8 @@ use super::checkout::{Sources, find_sources};
 use super::configuration::Configuration;
 use super::error::ModuleRefusal;
 pub(super) use super::error::ObserveError as Error;
-use super::inputs::NamedPaths;
-use super::mask::ModuleMasker;
-use super::prepare::{Initialized, Layout};
-use super::projection;
-use super::secrets::{collect_secrets, redact_error};
-use super::target::{ModuleTarget, PreparedModule};
-use super::{ignored_settings, stability, terragrunt};
-use crate::modules::LOCK_FILE;
-use crate::modules::code::without_attribute;
-
-use crate::config::OpentofuTarget;
-use crate::files;
-use crate::targets::opentofu::client::{PlanOptions, Program, TofuError, WorkDir};
-use crate::targets::opentofu::secret_names::is_secret;
-use crate::targets::values::{has_masks, join_path, str_field};
+use countersign_change::modules::LOCK_FILE;
+use countersign_change::modules::code::without_attribute;
 use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::operation::{Action, ModuleBody, Operation};
@@ -33,6 +20,18 @@ use countersign_core::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use countersign_plan::manifest::kustomization::is_within;
 use countersign_plan::objects::observed::RelatedObjects;
+use countersign_project::config::OpentofuTarget;
+use countersign_project::files;
+use countersign_target::values::{has_masks, join_path, str_field};
+
+use super::inputs::NamedPaths;
+use super::mask::ModuleMasker;
+use super::prepare::{Initialized, Layout};
+use super::secrets::{collect_secrets, redact_error};
+use super::target::{ModuleTarget, PreparedModule};
+use super::{ignored_settings, projection, stability, terragrunt};
+use crate::client::{PlanOptions, Program, TofuError, WorkDir};
+use crate::secret_names::is_secret;
 
 /// `plantimestamp()` has one-second resolution, so two plans must be further apart than that.
 const REPLAN_DELAY: Duration = Duration::from_millis(1100);

@@ -7,6 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use countersign_change::modules::is_tool_data;
+use countersign_project::custody::vault;
+use countersign_project::{config, files};
+use countersign_target::values::to_text;
 use serde_json::Value;
 
 use super::backend::{self, BackendConfig};
@@ -14,17 +18,11 @@ use super::error::{ModuleRefusal, ObserveError as Error};
 use super::observe::ModuleObserver;
 use super::tree_copy::TreeCopy;
 use super::{ignored_settings, terragrunt};
-
-use crate::config;
-use crate::custody::vault;
-use crate::files;
-use crate::modules::is_tool_data;
-use crate::targets::opentofu::client::{
+use crate::client::{
     BUBBLEWRAP, LOCAL_BACKEND, Program, ProgramOptions, ProviderSource, Sandbox, TERRAGRUNT,
     WorkDir, WorkDirOptions, cli_config, find_in_path, import_blocks,
 };
-use crate::targets::opentofu::secret_names::is_secret;
-use crate::targets::values::to_text;
+use crate::secret_names::is_secret;
 
 /// The size limit for a state file.
 const MAX_STATE_BYTES: u64 = 1 << 30;

@@ -11,6 +11,8 @@ use countersign_core::document::root_module::{
 };
 use countersign_plan::check::opentofu::{may_interrupt, strip_instance_keys};
 use countersign_plan::objects::observed::ObservedChange;
+use countersign_project::config::OpentofuTarget;
+use countersign_target::values::{entries, is_blank, items, member, str_field};
 use serde_json::{Value, json};
 
 use super::configuration::Configuration;
@@ -18,9 +20,7 @@ use super::error::{ModuleRefusal, ObserveError};
 use super::mask::{
     ModuleMasker, ValueLocation, collect_marked_paths, marks_from_paths, merge_marks,
 };
-use crate::config::OpentofuTarget;
-use crate::targets::opentofu::remaining::DEPOSED;
-use crate::targets::values::{entries, is_blank, items, member, str_field};
+use crate::remaining::DEPOSED;
 
 /// The changes and dependents extracted from a JSON plan.
 #[derive(Debug, Default)]

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use countersign_core::document::ids::Digest;
+use countersign_project::files::{self, Mode};
+use countersign_target::values::entries;
 use serde_json::Value;
-
-use crate::files::{self, Mode};
-use crate::targets::values::entries;
 
 /// The attribute names of each resource type.
 pub(super) type Attributes = BTreeMap<String, BTreeSet<String>>;

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_project::custody::vault::{self, Vault};
+use countersign_target::values::{entries, items, member, to_text};
 use serde_json::Value;
 
 use super::configuration::{Configuration, for_each_constant};
 use super::mask::SecretCollector;
 use super::projection;
-use crate::custody::vault::{self, Vault};
-use crate::targets::opentofu::client::TofuError;
-use crate::targets::opentofu::secret_names::is_secret;
-use crate::targets::values::{entries, items, member, to_text};
+use crate::client::TofuError;
+use crate::secret_names::is_secret;
 
 /// Redacts secrets from a program error.
 pub(crate) fn redact_error(

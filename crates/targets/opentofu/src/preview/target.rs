@@ -9,20 +9,20 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::proposal::Proposal;
+use countersign_gate::observe::{DriftInput, Preview, StateLinks};
+use countersign_ledger::applied::Drift;
 use countersign_plan::check::Observed;
+use countersign_project::config::OpentofuTarget;
+use countersign_project::custody::vault::Vault;
 use countersign_target::Inspect;
+use countersign_target::evidence::{FactSet, Question};
 use serde_json::Value;
 
 use super::checkout::{Sources, find_sources};
 use super::mask::ModuleMasker;
 use super::tree_copy::TreeCopy;
 use super::{evidence, observe};
-use crate::applied::Drift;
-use crate::config::OpentofuTarget;
-use crate::custody::vault::Vault;
-use crate::evidence::{FactSet, Question};
-use crate::observe::{DriftInput, Preview, StateLinks};
-use crate::targets::opentofu::client::{Program, WorkDir};
+use crate::client::{Program, WorkDir};
 
 /// A root module and everything needed to plan or apply it.
 #[derive(Debug)]
@@ -125,7 +125,7 @@ impl ModuleTarget<'_> {
 
 impl Preview for ModuleTarget<'_> {
     /// When resuming an apply, plans the remaining changes so that obstacles surface early.
-    fn identify(&self) -> Result<(), crate::observe::ObserveError> {
+    fn identify(&self) -> Result<(), countersign_gate::observe::ObserveError> {
         if !self.will_apply {
             return Ok(());
         }
@@ -134,7 +134,10 @@ impl Preview for ModuleTarget<'_> {
         Ok(())
     }
 
-    fn observe(&self, proposal: Proposal) -> Result<Observed, crate::observe::ObserveError> {
+    fn observe(
+        &self,
+        proposal: Proposal,
+    ) -> Result<Observed, countersign_gate::observe::ObserveError> {
         let (observed, prepared) = self.plan_module(proposal)?;
         self.keep_for_apply(prepared);
         Ok(observed)
@@ -148,12 +151,15 @@ impl Preview for ModuleTarget<'_> {
     fn uses_any_file(
         &self,
         files: &BTreeSet<String>,
-    ) -> Result<bool, crate::observe::ObserveError> {
+    ) -> Result<bool, countersign_gate::observe::ObserveError> {
         let sources = self.sources()?;
         Ok(files.iter().any(|path| sources.may_depend_on(path)))
     }
 
-    fn edited_since(&self, planned: &Effect) -> Result<Vec<String>, crate::observe::ObserveError> {
+    fn edited_since(
+        &self,
+        planned: &Effect,
+    ) -> Result<Vec<String>, countersign_gate::observe::ObserveError> {
         let Some(planned) = planned.module() else { return Ok(Vec::new()) };
         let mut sources = find_sources(self)?;
         sources.also_bind(planned.files.keys()).map_err(observe::Error::from)?;
@@ -175,7 +181,10 @@ impl Preview for ModuleTarget<'_> {
         StateLinks { after, ..found.unwrap_or_default() }
     }
 
-    fn drift(&self, input: DriftInput<'_>) -> Result<Drift, crate::observe::ObserveError> {
+    fn drift(
+        &self,
+        input: DriftInput<'_>,
+    ) -> Result<Drift, countersign_gate::observe::ObserveError> {
         super::drift::compare(self, input.record)
     }
 
@@ -185,7 +194,10 @@ impl Preview for ModuleTarget<'_> {
 }
 
 impl Inspect for ModuleTarget<'_> {
-    fn evidence(&self, question: &Question) -> Result<FactSet, crate::observe::ObserveError> {
+    fn evidence(
+        &self,
+        question: &Question,
+    ) -> Result<FactSet, countersign_gate::observe::ObserveError> {
         Ok(evidence::gather(question, self)?)
     }
 

@@ -1,9 +1,10 @@
 //! Keeps Terragrunt from planning something other than it would apply.
 
+use countersign_change::modules::code::without_attribute;
+
 use super::checkout::Sources;
 use super::error::{ModuleRefusal, ObserveError};
-use crate::modules::code::without_attribute;
-use crate::targets::opentofu::client::{PlanOptions, Terragrunt, WorkDir};
+use crate::client::{PlanOptions, Terragrunt, WorkDir};
 
 /// Removes `mock_outputs` from the copied files, so that a missing output is an error. Terragrunt
 /// can merge mocks into real outputs without any sign. A dependency with `enabled` keeps them: when

@@ -8,13 +8,13 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
+use countersign_change::modules::{is_state, is_tool_data};
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
+use countersign_project::files::{self, FileError};
+use countersign_target::values::join_path;
 
 use super::checkout::Sources;
 use super::error::{ModuleRefusal, ObserveError};
-use crate::files::{self, FileError};
-use crate::modules::{is_state, is_tool_data};
-use crate::targets::values::join_path;
 
 /// A copy of the work tree.
 #[derive(Debug)]

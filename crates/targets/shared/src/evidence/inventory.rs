@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::schema::kind_names;
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::kustomization::is_within;
 use countersign_plan::manifest::secret_values;
 use serde_json::Value;
 
 use super::ReadFailure;
-use crate::schema::kind_names;
 
 /// Which objects are wanted. What is omitted matches everything.
 #[derive(Clone, Debug, Default)]

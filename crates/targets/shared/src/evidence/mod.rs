@@ -10,7 +10,7 @@ mod rank;
 
 use std::collections::BTreeSet;
 
-pub use crate::config::EvidenceKind as Source;
+pub use countersign_project::config::EvidenceKind as Source;
 pub use inventory::{FoundObject, Inventory, ObjectQuery};
 pub use report::{Evidence, EvidenceHeader, FactIds, estimate_tokens, has_placeholder};
 
@@ -31,7 +31,11 @@ impl Question {
     /// Whether it is about an object of this kind, namespace and name.
     pub fn is_about(&self, kind: &str, namespace: &str, name: &str) -> bool {
         let is_kind = |word: &str| {
-            crate::schema::kind_names::matches(word.split('.').next().unwrap_or(word), "", kind)
+            countersign_change::schema::kind_names::matches(
+                word.split('.').next().unwrap_or(word),
+                "",
+                kind,
+            )
         };
         self.about.iter().any(|about| {
             let parts: Vec<&str> = about.split('/').filter(|part| !part.is_empty()).collect();

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use countersign_core::document::ids::Digest;
+use countersign_project::custody::masked::{Masked, Masker};
 
 use super::{Fact, FactSet, Question, ReadFailure, Source, Topic, rank};
-use crate::custody::masked::{Masked, Masker};
 
 /// A lower bound: objects, events and logs measure 2.5 to 4.2 bytes per token.
 const BYTES_PER_TOKEN: f64 = 2.5;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use countersign_target::evidence::object::{number, strip_annotations, text};
+use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use serde_json::Value;
 
 use super::ClusterSnapshot;
-use crate::evidence::object::{number, strip_annotations, text};
-use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 /// Drops events of type `Normal`.
 pub(super) fn keep_warning(event: Value) -> Option<Value> {

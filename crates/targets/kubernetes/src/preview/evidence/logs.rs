@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use countersign_remote::kubernetes::{Cluster, LogRequest};
+use countersign_target::evidence::log_groups::{LineGroup, LogGroups};
+use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
+
 use super::ClusterSnapshot;
-use crate::evidence::log_groups::{LineGroup, LogGroups};
-use crate::evidence::{Fact, FactSet, Question, Source, Topic};
-use crate::remote::kubernetes::{Cluster, LogRequest};
 
 /// How many logs are read in total, and how many concurrently.
 const MAX_LOGS: usize = 40;

@@ -13,15 +13,15 @@ mod workloads;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_plan::manifest::object::{is_builtin, is_cluster_scoped};
+use countersign_project::config::KubernetesTarget;
+use countersign_remote::kubernetes::{Cluster, Kind};
+use countersign_target::evidence::{FactSet, Question, object};
 use serde_json::Value;
 
 use self::pods::PodSummary;
 use super::connection::ClusterConnection;
 use super::error::ObserveError;
 use super::observer::{MAX_CONCURRENCY, Observer};
-use crate::config::KubernetesTarget;
-use crate::evidence::{FactSet, Question, object};
-use crate::remote::kubernetes::{Cluster, Kind};
 
 /// Reduces an object to the fields needed; `None` drops it.
 type TrimFn = fn(Value) -> Option<Value>;
@@ -107,7 +107,7 @@ async fn read_snapshot(
     target: &KubernetesTarget,
     cluster: &Cluster,
     gathered: &mut FactSet,
-) -> Result<ClusterSnapshot, crate::remote::kubernetes::ApiError> {
+) -> Result<ClusterSnapshot, countersign_remote::kubernetes::ApiError> {
     let kinds = cluster.kinds().await?;
     let namespaces: Vec<String> = target.namespaces.iter().map(ToString::to_string).collect();
     let mut lists = ClusterSnapshot::default();

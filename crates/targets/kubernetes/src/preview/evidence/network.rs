@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use countersign_target::evidence::object::{list, number, text};
+use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
+
 use super::ClusterSnapshot;
 use super::pods::labels;
 use super::workloads::object_fact;
-use crate::evidence::object::{list, number, text};
-use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     for service in snapshot.of_kind("Service") {

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::operation::ResourceRef;
+use countersign_target::evidence::findings::{self, Coverage, fact_id};
+use countersign_target::evidence::object::{describe_containers, list, safe_fields, summarize};
+use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use serde_json::json;
 
 use super::ClusterSnapshot;
-use crate::evidence::findings::{self, Coverage, fact_id};
-use crate::evidence::object::{describe_containers, list, safe_fields, summarize};
-use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 pub(super) fn add_facts(snapshot: ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     let ClusterSnapshot { pods, mut objects, custom, listed } = snapshot;
@@ -33,7 +33,7 @@ pub(super) fn add_facts(snapshot: ClusterSnapshot, question: &Question, gathered
             let line = format!(
                 "{} ({}): {}",
                 id.kind,
-                crate::evidence::object::text(object, "/apiVersion"),
+                countersign_target::evidence::object::text(object, "/apiVersion"),
                 summarize(&id.group, &id.kind, object)
             );
             let details = Some(describe_containers(object))

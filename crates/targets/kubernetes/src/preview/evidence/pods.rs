@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_target::evidence::object::{format_pairs, list, namespace_and_name, number, text};
+use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use serde_json::Value;
 
 use super::ClusterSnapshot;
-use crate::evidence::object::{format_pairs, list, namespace_and_name, number, text};
-use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 /// How many pod or node names a fact lists.
 const MAX_LISTED: usize = 5;
@@ -123,8 +123,9 @@ fn summarize_container(status: &Value, spec: Option<&Value>) -> ContainerSummary
     let waits = (!matches!(waits, "" | "ContainerCreating" | "PodInitializing"))
         .then(|| format!("waits: {waits}"));
     let faults: Vec<String> = waits.into_iter().chain(ended).collect();
-    let limit =
-        |name: &str| crate::evidence::object::quantity(spec, &format!("/resources/limits/{name}"));
+    let limit = |name: &str| {
+        countersign_target::evidence::object::quantity(spec, &format!("/resources/limits/{name}"))
+    };
     ContainerSummary {
         name: text(spec, "/name").to_owned(),
         restarts: number(status, "/restartCount"),

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use countersign_target::evidence::object::{bad_conditions, strip_annotations, text};
+use countersign_target::evidence::{FactSet, Question, Topic};
 use serde_json::Value;
 
 use super::ClusterSnapshot;
 use super::workloads::object_fact;
-use crate::evidence::object::{bad_conditions, strip_annotations, text};
-use crate::evidence::{FactSet, Question, Topic};
 
 /// Drops a node's image list, which makes up most of its size.
 pub(super) fn trim_node(node: Value) -> Option<Value> {
@@ -25,7 +25,7 @@ pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathere
         .flat_map(|pod| pod.claims.iter().map(|claim| (pod.namespace.as_str(), claim.as_str())))
         .collect();
     for claim in snapshot.of_kind("PersistentVolumeClaim") {
-        let (namespace, name) = crate::evidence::object::namespace_and_name(claim);
+        let (namespace, name) = countersign_target::evidence::object::namespace_and_name(claim);
         let (phase, size) =
             (text(claim, "/status/phase"), text(claim, "/spec/resources/requests/storage"));
         let class = text(claim, "/spec/storageClassName");
@@ -43,7 +43,7 @@ pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathere
     for node in snapshot.of_kind("Node") {
         let pressure = ["MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable"];
         let wrong = bad_conditions(node, &["Ready"], &pressure);
-        let unknown = crate::evidence::object::list(node, "/status/conditions")
+        let unknown = countersign_target::evidence::object::list(node, "/status/conditions")
             .iter()
             .any(|one| text(one, "/type") == "Ready" && text(one, "/status") == "Unknown");
         if !wrong.is_empty() || unknown {

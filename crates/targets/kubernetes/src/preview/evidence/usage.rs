@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use countersign_target::evidence::object::{bad_conditions, list, number, quantity, text};
+use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use serde_json::Value;
 
 use super::ClusterSnapshot;
 use super::workloads::object_fact;
-use crate::evidence::object::{bad_conditions, list, number, quantity, text};
-use crate::evidence::{Fact, FactSet, Question, Source, Topic};
 
 /// The percentage of a limit that counts as high usage.
 const HIGH_USAGE_PERCENT: i128 = 85;

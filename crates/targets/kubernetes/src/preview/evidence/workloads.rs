@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-
-use super::ClusterSnapshot;
-use crate::evidence::object::{
+use countersign_target::evidence::object::{
     bad_conditions, describe_containers, format_pairs, list, namespace_and_name, number, path,
     strip_annotations, text,
 };
-use crate::evidence::{Fact, FactSet, Question, Source, Topic};
+use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
+use serde_json::Value;
+
+use super::ClusterSnapshot;
 
 /// How many of the newest rollouts are reported.
 const MAX_ROLLOUTS: usize = 20;
