@@ -490,7 +490,7 @@ fn manifests() -> Vec<String> {
     let mut found: Vec<String> =
         [BLOCKS, FOLDED, SCALARS, LISTS, JSON].into_iter().map(str::to_owned).collect();
     for folder in ["shop", "impact", "kubernetes"] {
-        files(&Path::new("fixtures").join(folder), &mut found);
+        files(&Path::new("../../../fixtures").join(folder), &mut found);
     }
     assert!(found.len() > 50, "{}", found.len());
     found
