@@ -240,3 +240,18 @@ fn a_later_edit_in_another_request_with_the_same_commits_does_not_count() {
         "Applied plans/one",
     );
 }
+
+#[test]
+fn where_self_approval_is_allowed_a_pusher_gains_nothing_by_naming_everybody_or_by_hiding() {
+    let allow = "git switch -q main; cs trust quorum prod --require approver=1 --requester-may-approve
+        save; git push -q origin main; git switch -q one; git merge -q --no-edit main; send; waits updater";
+    let request = Request::new("github");
+    request.ok(allow);
+    request.ok("for who in alice carol; do echo \"# $who\" >>manifests/a.yaml; git commit -qam Edit --author \"$who <$who@example.com>\"; done
+        edit; push; waits bob");
+    request.needs_more_than_bob();
+
+    let request = Request::new("github");
+    request.ok(allow);
+    request.says("edit; own_plan; push; sign bob; run bob", 11, "No job has recorded who pushed");
+}

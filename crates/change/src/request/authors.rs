@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::ids::Label;
+use countersign_core::trust::quorum::Editors;
 use countersign_project::config::Config;
 use countersign_project::git::{AuthoredCommit, GitError, ObjectId, Repository};
 use countersign_project::trusted::Trusted;
@@ -23,16 +24,36 @@ pub struct Authors {
 struct Contribution {
     /// More than one if it is not known which of them it was.
     people: BTreeSet<Label>,
+    evidence: Evidence,
     paths: Vec<String>,
 }
 
+#[derive(Clone, Copy, Debug)]
+enum Evidence {
+    /// A commit names them, or an unknown login may be theirs.
+    Claim,
+    /// The forge names them as the pusher.
+    Forge,
+    /// No job has seen who pushed it.
+    Unclaimed,
+}
+
 /// The people who edited a path that `matters`, or may have.
-pub fn editors(authors: &Authors, matters: impl Fn(&str) -> bool) -> BTreeSet<Label> {
+pub fn editors(authors: &Authors, matters: impl Fn(&str) -> bool) -> Editors {
     let relevant = authors
         .contributions
         .iter()
         .filter(|contribution| contribution.paths.iter().any(|path| matters(path)));
-    relevant.flat_map(|contribution| contribution.people.clone()).collect()
+    let mut editors = Editors::default();
+    for Contribution { people, evidence, .. } in relevant {
+        editors.named.extend(people.iter().cloned());
+        match evidence {
+            Evidence::Claim => {}
+            Evidence::Forge => editors.pushers.extend(people.iter().cloned()),
+            Evidence::Unclaimed => editors.has_unclaimed_edit = true,
+        }
+    }
+    editors
 }
 
 impl Authors {
@@ -86,7 +107,11 @@ impl Authors {
         let mut authors = Self::default();
         for AuthoredCommit { commit, files, .. } in repository.authored_commits(base, head)? {
             if commit.parents.len() < 2 {
-                authors.add(named_person(&commit.name, &commit.address, trusted), files);
+                authors.add(
+                    named_person(&commit.name, &commit.address, trusted),
+                    Evidence::Claim,
+                    files,
+                );
             }
         }
         Ok(authors)
@@ -115,20 +140,30 @@ impl Authors {
         // If a request has replaced another one with the same commits, its author answers for them.
         last_heads.sort_by_key(|head| std::cmp::Reverse(head.unclaimed.len()));
         if let Some(head) = graph.newest(&last_heads) {
-            authors.add(people(trusted).cloned(), head.unclaimed.iter().cloned().collect());
+            let paths = head.unclaimed.iter().cloned().collect();
+            authors.add(people(trusted).cloned(), Evidence::Unclaimed, paths);
         }
         for AuthoredCommit { commit, files, is_amended } in commits {
             let mut named = Vec::from_iter(named_person(&commit.name, &commit.address, trusted));
             if *is_amended && !only_rewritten.contains(commit.id.as_str()) {
                 named.extend(named_person(&commit.committer, &commit.committer_address, trusted));
             }
-            authors.add(named, files.clone());
+            authors.add(named, Evidence::Claim, files.clone());
         }
         authors
     }
 
-    fn add(&mut self, people: impl IntoIterator<Item = Label>, paths: Vec<String>) {
-        self.contributions.push(Contribution { people: people.into_iter().collect(), paths });
+    fn add(
+        &mut self,
+        people: impl IntoIterator<Item = Label>,
+        evidence: Evidence,
+        paths: Vec<String>,
+    ) {
+        self.contributions.push(Contribution {
+            people: people.into_iter().collect(),
+            evidence,
+            paths,
+        });
     }
 
     fn add_pushers(&mut self, record: &PushRecord, last_head: &Head, trusted: &Trusted) {
@@ -142,7 +177,8 @@ impl Authors {
             let pushers = people(trusted).filter(|person| {
                 known.as_ref() == Some(person) || (may_be_anybody && !logins.contains_key(person))
             });
-            self.add(pushers.cloned(), push.edits.keys().cloned().collect());
+            let evidence = if known.is_some() { Evidence::Forge } else { Evidence::Claim };
+            self.add(pushers.cloned(), evidence, push.edits.keys().cloned().collect());
         }
     }
 }

@@ -93,6 +93,24 @@ pub enum QuorumError {
     CountZero(Label),
 }
 
+/// The people who made the edits of a pull request.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Editors {
+    /// Everybody who may have made one. Commits can name anybody.
+    pub named: BTreeSet<Label>,
+    /// Those of them whom the forge names as pushers.
+    pub pushers: BTreeSet<Label>,
+    /// Whether there is an edit that anybody may have pushed.
+    pub has_unclaimed_edit: bool,
+}
+
+impl Editors {
+    /// People for whom no forge vouches.
+    pub fn named(named: BTreeSet<Label>) -> Self {
+        Self { named, ..Self::default() }
+    }
+}
+
 /// The inputs for counting a plan's quorum.
 #[derive(Clone, Copy, Debug)]
 pub struct QuorumInputs<'a> {
@@ -110,8 +128,8 @@ pub struct QuorumInputs<'a> {
     pub requested_by: Option<&'a Label>,
     /// The author of the pull request that contains the plan, if any.
     pub author: Option<&'a Label>,
-    /// The people whom the commits of that pull request name as authors; `None` outside a request.
-    pub editors: Option<&'a BTreeSet<Label>>,
+    /// The people who made the edits of that pull request; `None` outside a request.
+    pub editors: Option<&'a Editors>,
     /// Statements about this plan, in any order. The caller has checked each one's signature,
     /// signer, bindings and validity period.
     pub statements: &'a [Approval],
@@ -150,18 +168,23 @@ pub fn count(root: &TrustRoot, question: &QuorumInputs<'_>) -> Result<QuorumStat
     let requester = requested_by.map(known).transpose()?;
     let author = author.map(known).transpose()?;
     let named = [requester, author].into_iter().flatten().map(Principal::person);
-    let authors: BTreeSet<&Label> = named.chain(editors.into_iter().flatten()).collect();
+    let editing = editors.into_iter().flat_map(|some| &some.named);
+    let authors: BTreeSet<&Label> = named.chain(editing).collect();
     let own: BTreeSet<&Label> =
         authors.iter().copied().chain(planner.map(Principal::person)).collect();
     let people = demands.keys().flat_map(|role| root.people_with_role(role));
     let mut eligible: BTreeMap<&Label, &Principal> =
         people.map(|person| (person.id(), person)).collect();
-    let excluded = if !requirement.requester_may_approve {
+    let excluded = if editors.is_some_and(|some| some.has_unclaimed_edit) {
+        eligible.keys().copied().collect()
+    } else if !requirement.requester_may_approve {
         own.clone()
-    } else if editors.is_some() {
+    } else if let Some(editors) = editors {
         // Commits can name anybody. Naming all colleagues must not let the real author approve.
-        let opener = author.or(requester).map(Principal::person).into_iter().collect();
-        [authors, opener]
+        let opener: BTreeSet<&Label> =
+            author.or(requester).map(Principal::person).into_iter().collect();
+        let by_forge = opener.iter().copied().chain(&editors.pushers).collect();
+        [authors, by_forge, opener]
             .into_iter()
             .find(|some| can_meet_without(&demands, &eligible, some))
             .unwrap_or_default()

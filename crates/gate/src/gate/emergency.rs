@@ -153,6 +153,7 @@ pub fn count_reviews(
     }
     raised.retain(|one| one.count > 0);
     let count = |excluded: &BTreeSet<Label>, statements| {
+        let editors = quorum::Editors::named(excluded.clone());
         let question = QuorumInputs {
             by_pipeline: false,
             environment,
@@ -161,7 +162,7 @@ pub fn count_reviews(
             planner: None,
             requested_by: None,
             author: None,
-            editors: Some(excluded),
+            editors: Some(&editors),
             statements,
             lapsed: &[],
         };

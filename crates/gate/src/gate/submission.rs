@@ -1,11 +1,12 @@
 //! How a plan comes before the gate. That decides who cannot approve it, and what can take the place
 //! of the quorum.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use countersign_core::document::basis::Merge;
 use countersign_core::document::ids::Label;
+use countersign_core::trust::quorum::Editors;
 use countersign_project::trusted::Trusted;
 
 /// How a plan comes before the gate.
@@ -27,13 +28,13 @@ pub enum Submission {
         /// `None` if the check is not told who opened it.
         author: Option<Author>,
         /// The people who made the plan's edits.
-        editors: BTreeSet<Label>,
+        editors: Editors,
     },
     /// In a pull request whose author another run of the check excludes: it is merged, in a merge
     /// queue, or being signed.
     Merged {
         /// The people who made the plan's edits.
-        editors: BTreeSet<Label>,
+        editors: Editors,
     },
     /// This program made it from a merge. Only such a plan can have a standing approval, and it can
     /// have no other.
@@ -63,7 +64,7 @@ impl Submission {
     }
 
     /// The people who made the plan's edits; `None` outside a pull request.
-    pub fn editors(&self) -> Option<&BTreeSet<Label>> {
+    pub fn editors(&self) -> Option<&Editors> {
         match self {
             Self::Request { editors, .. } | Self::Merged { editors } => Some(editors),
             Self::Draft | Self::Direct { .. } | Self::Standing(_) => None,

@@ -5,15 +5,15 @@ mod git_commit;
 pub mod process;
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use countersign_core::document::basis::Merge;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Receipt;
 use countersign_core::error_chain;
+use countersign_core::trust::quorum::Editors;
 use countersign_core::trust::sign::Sign as _;
 use countersign_gate::apply::{
     self as writer, AbandonRequest, ApplyContext, ApplyError, ApplyResult, Report,
@@ -83,7 +83,7 @@ pub enum PlanOrigin {
     #[default]
     Folder,
     /// A pull request, in which these people made its edits.
-    Request(BTreeSet<Label>),
+    Request(Editors),
     /// The check of this merge made it, for a standing approval. Its folder is temporary.
     Standing(Merge),
 }

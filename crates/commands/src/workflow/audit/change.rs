@@ -154,7 +154,7 @@ impl Walk<'_> {
             let approving = self.plans_of_rules(last, &examined)?;
             judged.rules_approved = Some(approving.is_some());
             judged.rule_editors =
-                editors(&authors, |path| request.rules.iter().any(|rule| rule == path));
+                editors(&authors, |path| request.rules.iter().any(|rule| rule == path)).named;
             names.extend(approving.into_iter().flatten());
         }
         let (covering, others): (Vec<Examined>, Vec<Examined>) =
@@ -251,7 +251,7 @@ impl Walk<'_> {
                     || ((is_built || is_module) && self.is_in_target_folder(path, document, rules))
             };
             let mut authors = editors(all_authors, matters);
-            authors.extend(
+            authors.named.extend(
                 self.bypassed_by
                     .iter()
                     .flatten()

@@ -1,12 +1,10 @@
 //! Checks the pull request or push that is checked out. All rules come from before it; its own
 //! checkout is only inspected.
 
-use std::collections::BTreeSet;
-
 use countersign_change::request::{
     Authors, ChangeSet, RequestError, WorkTree, editors, export_trusted_side, merge_result,
 };
-use countersign_core::document::ids::Label;
+use countersign_core::trust::quorum::Editors;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -68,7 +66,7 @@ pub struct RequestCheck {
 }
 
 impl CheckInputs<'_> {
-    pub(super) fn submission(&self, editors: BTreeSet<Label>) -> Submission {
+    pub(super) fn submission(&self, editors: Editors) -> Submission {
         match (self.stage, self.author) {
             (Stage::Queued | Stage::Merged, None) => Submission::Merged { editors },
             (Stage::Open, _) | (_, Some(_)) => {

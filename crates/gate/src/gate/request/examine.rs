@@ -1,12 +1,11 @@
 //! Examines one plan of a pull request: its signatures, who must not have given them, and whether it
 //! has been used.
 
-use std::collections::BTreeSet;
-
 use countersign_change::request::{Authors, ChangeSet, WorkTree, editors, target_of_plan};
 use countersign_core::document::basis::{Basis, StandingUse};
-use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Outcome;
+use countersign_core::trust::quorum::Editors;
 use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::git::{GitError, ObjectId};
@@ -31,7 +30,7 @@ pub struct ExaminedPlan {
     is_applied: bool,
     is_current: bool,
     has_ledger: bool,
-    editors: BTreeSet<Label>,
+    editors: Editors,
 }
 
 /// A reason to refuse a plan.
@@ -54,7 +53,7 @@ impl ExaminedPlan {
             is_applied,
             is_current: true,
             has_ledger: true,
-            editors: BTreeSet::new(),
+            editors: Editors::default(),
         }
     }
 
@@ -101,7 +100,7 @@ impl ExaminedPlan {
     }
 
     /// The people who made its edits.
-    pub fn editors(&self) -> &BTreeSet<Label> {
+    pub fn editors(&self) -> &Editors {
         &self.editors
     }
 
@@ -123,7 +122,7 @@ impl ExaminedPlan {
 pub(super) fn examine_in_request(
     name: &str,
     files: &PlanFiles,
-    editors: BTreeSet<Label>,
+    editors: Editors,
     changes: &ChangeSet,
     inputs: CheckInputs<'_>,
     surroundings: &mut dyn Surroundings,
@@ -184,7 +183,7 @@ pub fn examine_signed_again(
 fn examine(
     name: &str,
     files: &PlanFiles,
-    editors: BTreeSet<Label>,
+    editors: Editors,
     inputs: CheckInputs<'_>,
     surroundings: &mut dyn Surroundings,
 ) -> Result<(ExaminedPlan, Option<Outcome>), WorkflowError> {

@@ -149,7 +149,7 @@ impl Standing {
             planner: None,
             requested_by: Some(&terms.requested_by),
             author: None,
-            editors: Some(&BTreeSet::new()),
+            editors: Some(&quorum::Editors::default()),
             statements: &self.signatures,
             lapsed: &[],
         };
