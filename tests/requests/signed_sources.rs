@@ -271,3 +271,41 @@ fn a_project_without_the_setting_is_told_what_passes_unsigned() {
             && !team.path("plans/one-other-files").exists()
     );
 }
+
+#[test]
+fn gitmodules_cannot_hide_the_change_of_a_submodule() {
+    let team = Team::new("", &[]);
+    let point =
+        "mkdir -p lib; git update-index --add --cacheinfo 160000,$(printf $digit%.0s {1..40}),lib";
+    rewrite_rules(
+        &team,
+        &format!(
+            "printf '[submodule \"lib\"]\\npath = lib\\nurl = ../lib\\nignore = all\\n' > .gitmodules; digit=1; {point}"
+        ),
+    );
+    team.says(&format!("digit=2; {point}; check"), 11, "lib: plan one-other-files is not approved");
+    team.says("approve bob; check", 0, "may be merged");
+}
+
+#[test]
+fn names_that_are_not_unicode_are_told_apart() {
+    let team = Team::new("", &[]);
+    team.says(r"echo good > $'a\xff'; check || approve bob; check", 0, "may be merged");
+    team.says(
+        r"echo evil > $'a\xfe'; save; git worktree add -q --detach ../trusted main
+        cs verify --request --trusted ../trusted",
+        11,
+        "1 file of the request is not covered",
+    );
+}
+
+#[test]
+fn the_plans_of_another_project_need_no_signature() {
+    let team = Team::new("", &[("sibling/countersign.toml", "name = 'sibling'\n")]);
+    team.write("sibling/plans/one/plan.json", "{}");
+    team.says("check", 0, "may be merged");
+    team.write("sibling/plans/one/approvals/a.json", &config_map("a"));
+    team.write("no-project/plans/one/plan.json", "{}");
+    let said = team.says("check", 11, "2 files of the request");
+    assert!(!said.contains("sibling/plans/one/plan.json"), "{said}");
+}

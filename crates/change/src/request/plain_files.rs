@@ -203,7 +203,9 @@ impl ManifestHeader {
     fn is_object(&self) -> bool {
         let version = self.version.as_deref().unwrap_or_default();
         let own = version.split('/').next() == Some(edited_file::GROUP) && self.items.is_none();
-        self.kind.is_some() && !version.is_empty() && !own
+        // Kustomize unpacks a list that has no version.
+        let is_list = self.items.is_some() && self.kind.as_deref() == Some("List");
+        is_list || (self.kind.is_some() && !version.is_empty() && !own)
     }
 }
 

@@ -28,3 +28,9 @@ pub fn is_plan_record(prefix: &str, path: &str) -> bool {
     }) || split_standing_path(path)
         .is_some_and(|(_, file)| is_record(file, &[standing::TERMS_FILE]))
 }
+
+/// The prefix of the project whose record a path would be.
+pub(super) fn project_of_record(path: &str) -> Option<&str> {
+    let folders = path.match_indices('/').filter_map(|(slash, _)| path.get(..=slash));
+    std::iter::once("").chain(folders).find(|prefix| is_plan_record(prefix, path))
+}

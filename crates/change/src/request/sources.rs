@@ -13,6 +13,8 @@ use countersign_project::config::Config;
 use countersign_project::git::{Difference, Entry, EntryKind};
 use countersign_project::trusted::Trusted;
 
+use super::plain_files::find_manifests;
+use super::plan_records::project_of_record;
 use super::source_change::{SourceChange, Version};
 use super::target_edits::is_plain_cluster;
 use super::text_change::read_contents;
@@ -91,6 +93,8 @@ impl ChangeSet {
                 || (self.folders_of(path, config).is_empty()
                     && !config.not_deployed.matches(path, false))
         });
+        let of_other_projects = self.records_of_other_projects(&candidates, tree, config)?;
+        candidates.retain(|difference| !of_other_projects.contains(&difference.path));
 
         let secret_values = self.built.values().flat_map(|built| &built.secret_values);
         let secrecy = Arc::new(super::source_secrets::Secrecy::new(secret_values, config));
@@ -117,6 +121,44 @@ impl ChangeSet {
             self.sources.insert(path, source);
         }
         Ok(())
+    }
+
+    /// The files of plans of the repository's other projects. If two projects had to sign each
+    /// other's plans and signatures, no request could ever pass both checks.
+    fn records_of_other_projects(
+        &self,
+        candidates: &[Difference],
+        tree: &WorkTree,
+        config: &Config,
+    ) -> Result<BTreeSet<String>, RequestError> {
+        let mut by_project: BTreeMap<&str, Vec<&Difference>> = BTreeMap::new();
+        for difference in candidates {
+            let is_file = difference.after.as_ref().is_none_or(|entry| entry.kind.is_file());
+            if is_file
+                && let Some(project) = project_of_record(&difference.path)
+                && self.readers_of(&difference.path, config).is_empty()
+            {
+                by_project.entry(project).or_default().push(difference);
+            }
+        }
+        let limit = u64::try_from(config.limits.max_tree_bytes).unwrap_or(u64::MAX);
+        let (mut records, mut files) = (BTreeSet::new(), Vec::new());
+        for (project, differences) in by_project {
+            let marker = format!("{project}countersign.toml");
+            if tree.repository().file(&self.before, &marker, limit).is_ok_and(|text| text.is_some())
+            {
+                for Difference { path, after, .. } in differences {
+                    records.insert(path.clone());
+                    files.extend(after.clone().map(|entry| (path.clone(), entry)));
+                }
+            }
+        }
+        if !files.is_empty() {
+            for manifest in find_manifests(files, tree.repository(), limit)? {
+                records.remove(&manifest);
+            }
+        }
+        Ok(records)
     }
 
     fn readers_of(&self, path: &str, config: &Config) -> BTreeSet<TargetName> {

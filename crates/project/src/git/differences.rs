@@ -165,7 +165,10 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn differences(&self, a: &ObjectId, b: &ObjectId) -> Result<Vec<Difference>, GitError> {
-        let arguments = ["diff-tree", "-r", "--raw", "-z", "--no-renames", "--no-ext-diff"];
+        // Otherwise a request's own `.gitmodules` could hide its submodules.
+        let submodules = "--ignore-submodules=none";
+        let arguments =
+            ["diff-tree", "-r", "--raw", "-z", "--no-renames", "--no-ext-diff", submodules];
         let call = GitCommand::new("git diff-tree", &arguments);
         self.run(call.argument(a.as_str()).argument(b.as_str()))?.parse(parse_raw_diff)
     }
@@ -236,9 +239,15 @@ fn parse_entry(mode: &str, id: &str) -> Option<Option<Entry>> {
     Some(Some(Entry { kind, id }))
 }
 
+/// No real path has a NUL. So marking invalid bytes with one keeps different paths different.
 fn decode_path(path: &[u8]) -> String {
-    match std::str::from_utf8(path) {
-        Ok(path) => path.to_owned(),
-        Err(_) => format!("{}\0", String::from_utf8_lossy(path)),
+    if let Ok(path) = std::str::from_utf8(path) {
+        return path.to_owned();
     }
+    let mut marked = String::new();
+    for chunk in path.utf8_chunks() {
+        marked.push_str(chunk.valid());
+        marked.extend(chunk.invalid().iter().map(|byte| format!("\0{byte:02x}")));
+    }
+    marked + "\0"
 }
