@@ -115,6 +115,7 @@ fn files_that_an_apply_writes_end_up_in_the_work_tree() {
     world.adopt(&["."]);
     world.applied();
     world.own(&["plan", "-detailed-exitcode"]);
+    world.commit();
     world.has_no_change();
     world.edit("main.tf", "one.ini", "two.ini");
     world.write(

@@ -133,6 +133,7 @@ fn a_sensitive_output_of_a_dependency_stays_hidden() {
         &format!("output \"word\" {{\n value = \"{CANARY}\"\n sensitive = true\n}}\n"),
     );
     terragrunt(&world, "net", &["apply", "-auto-approve"]);
+    world.commit();
     world.edit("prod/app/terragrunt.hcl", "outputs.id", "outputs.word");
     let input = world.change(&world.planned(), "terraform_data.a")["after"]["input"].take();
     assert!(input.to_string().contains("hmac-sha256:"), "{input}");
