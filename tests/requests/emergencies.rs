@@ -65,7 +65,7 @@ fn it_stays_visible_until_the_usual_quorum_has_signed() {
     // The review outlasts its reviewer and the folder.
     office.ok(
         "branch four; git rm -qr plans; cs trust remove bob; cs plan --target rules; git add -A
-        git commit -qm Leaves --author 'Nobody <nobody@example.com>'; approve carol; land",
+        git -c user.name=Nobody -c user.email=nobody@example.com commit -qm Leaves; approve carol; land",
     );
     assert!(!office.ok("cs status").contains("EMERGENCY"));
     office.later(49, &["audit"]).assert_code(Code::Ok);
