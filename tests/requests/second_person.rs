@@ -94,3 +94,14 @@ fn whoever_only_merges_or_rebases_is_no_author() {
         ));
     }
 }
+
+#[test]
+fn the_approver_who_merges_is_no_author_for_the_audit_even_if_all_dates_are_equal() {
+    let team = Team::new("", &[]);
+    team.ok(&format!(
+        "cs trust quorum prod --require approver=1; git switch -q main
+        git commit -qa --amend --no-edit; git push -qf origin main; branch one
+        export GIT_COMMITTER_DATE=\"$(date -R)\"; {EDIT}; cs plan; approve bob
+        GIT_AUTHOR_NAME=bob GIT_AUTHOR_EMAIL=bob@example.com land; cs audit"
+    ));
+}

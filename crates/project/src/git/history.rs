@@ -56,6 +56,9 @@ impl Repository {
     /// The paths that were edited in each commit. In a merge, those are the paths that Git does not
     /// merge to the same result by itself.
     ///
+    /// Each commit must come before its ancestors. `git log` can forget the parents of a commit that it
+    /// has shown, and would then repeat a later merge on a wrong base.
+    ///
     /// # Errors
     /// [`GitError`].
     pub fn own_edits(
@@ -80,7 +83,7 @@ impl Repository {
         }
         let arguments = [
             "log",
-            "--no-walk",
+            "--no-walk=unsorted",
             "--stdin",
             "--format=%x00/%H",
             "--no-show-signature",

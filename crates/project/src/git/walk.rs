@@ -39,6 +39,26 @@ impl Commit {
         parent.is_none_or(|parent| parent.date <= self.authored)
     }
 
+    /// `tip` and its ancestors among `all`, each before its parents.
+    pub fn children_first<'c>(all: &'c HashMap<ObjectId, Self>, tip: &ObjectId) -> Vec<&'c Self> {
+        let mut children_left: HashMap<&ObjectId, usize> = HashMap::new();
+        for parent in all.values().flat_map(|commit| &commit.parents) {
+            *children_left.entry(parent).or_default() += 1;
+        }
+        let (mut ordered, mut ready) = (Vec::new(), Vec::from_iter(all.get(tip)));
+        while let Some(commit) = ready.pop() {
+            ordered.push(commit);
+            for parent in &commit.parents {
+                let left = children_left.entry(parent).or_default();
+                *left = left.saturating_sub(1);
+                if *left == 0 {
+                    ready.extend(all.get(parent));
+                }
+            }
+        }
+        ordered
+    }
+
     /// The first parents of `tip` among `all`, oldest first and with `tip` itself.
     pub fn first_parents<'c>(all: &'c HashMap<ObjectId, Self>, tip: &ObjectId) -> Vec<&'c Self> {
         let parent = |commit: &&Self| all.get(commit.parents.first()?);

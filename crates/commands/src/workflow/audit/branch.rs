@@ -40,8 +40,10 @@ pub(super) fn read(tree: &WorkTree, tip: &ObjectId, now: Instant) -> Result<Vec<
         }
         brought.push(found);
     }
-    let merges = line.iter().copied().filter(|commit| commit.parents.len() > 1);
-    let others: Vec<&Commit> = brought.concat().into_iter().chain(merges).collect();
+    let direct = line.iter().filter(|commit| commit.parents.len() < 2);
+    let direct: HashSet<&ObjectId> = direct.map(|commit| &commit.id).collect();
+    let mut others = Commit::children_first(&all, tip);
+    others.retain(|commit| !direct.contains(&commit.id));
     let (differences, edits) = std::thread::scope(|scope| {
         let edits = scope.spawn(|| repository.own_edits(&others));
         (
