@@ -48,7 +48,7 @@ impl<'p> OfferedPlan<'p> {
 /// Why a change is judged.
 #[derive(Debug)]
 pub enum Occasion {
-    /// To let it be merged or applied. Only [`super::check`] has the findings that this takes.
+    /// To let it be merged or applied. Only [`super::check()`] has the findings that this takes.
     Decision(Findings),
     /// To tell which paths are covered: of a past commit, or of a request that is being signed.
     Report,

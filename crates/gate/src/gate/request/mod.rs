@@ -1,6 +1,6 @@
 //! Decides whether a change in Git may be merged, or was rightly merged.
 //!
-//! [`check`] examines a pull request or a push that is at hand. It ends in [`judge`], which the audit
+//! [`check()`] examines a pull request or a push that is at hand. It ends in [`judge()`], which the audit
 //! and `approve --request` call too. Only that makes a [`Mergeable`].
 
 mod account;
