@@ -1,5 +1,6 @@
 //! What builds on the record of what was applied: Helm releases, sets, undo and drift.
 
+mod admission;
 mod charts;
 mod drift;
 mod helm;

@@ -25,6 +25,12 @@ pub(crate) struct Run {
 }
 
 impl Run {
+    /// The next step that a review ends with, as one line; empty if there is none.
+    pub(crate) fn advice(&self) -> String {
+        let (_, next) = self.stdout.split_once("Next: ").unwrap_or_default();
+        next.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
     /// Fails unless the program ended with this code.
     #[track_caller]
     pub(crate) fn exits(self, code: i32) -> Self {
@@ -216,6 +222,15 @@ impl Shop {
 
     pub(crate) fn run(&self, arguments: &[&str]) -> Run {
         self.finish(arguments, self.command(arguments))
+    }
+
+    /// Runs the command that the review of a plan which cannot be approved names as its next step.
+    #[track_caller]
+    pub(crate) fn run_advice(&self, blocked: &Run) -> Run {
+        let advice = blocked.advice();
+        let command = advice.split('`').find_map(|part| part.strip_prefix("countersign plan "));
+        let command = command.unwrap_or_else(|| panic!("{blocked:#?}"));
+        self.run(&Vec::from_iter(["plan", "--trusted", "."].into_iter().chain(command.split(' '))))
     }
 
     /// As [`Shop::run`], with these bytes on standard input.

@@ -116,7 +116,13 @@ fn what_the_module_protects_is_refused() {
         let world = World::new(program, &guarded("a"));
         world.applied();
         world.module(&guarded("b"));
-        world.run(&["plan"]).exits(16).says(&["blocked", "nstance cannot be destroyed"]);
+        let advice = "remove `prevent_destroy`";
+        world.run(&["plan"]).exits(16).says(&["blocked", "nstance cannot be destroyed", advice]);
+        world.module(&one("a"));
+        world.run(&["plan"]).exits(0);
+        world.module(&one("a").replace("name = \"a\"", "name = \"b\""));
+        world.applied();
+        assert!(world.shelf("a").is_none() && world.shelf("b").is_some());
     }
 }
 

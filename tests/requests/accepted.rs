@@ -4,6 +4,7 @@
 use serde_json::json;
 
 use super::exceptions::Office;
+use super::team::Team;
 
 #[test]
 fn comment_receipt_and_audit_say_who_accepted_what() {
@@ -53,4 +54,23 @@ fn a_replacement_is_planned_at_once_and_a_hook_in_any_project() {
     office.ok(&format!("{}; approve bob; verify", edit("staging")));
     office.says(&format!("{}; verify", edit("manifests")), 16, "--allow-replace`");
     office.ok("cs plan --again $(new_plan) --allow-replace; approve bob; verify");
+}
+
+#[test]
+fn too_many_dependents_are_reduced_first() {
+    let pod = |number: usize| {
+        format!(
+            "---\napiVersion: v1\nkind: Pod\nmetadata: {{name: p{number}, namespace: shop}}\n\
+             spec: {{containers: [{{name: a, image: 'a:1', envFrom: [{{configMapRef: {{name: a}}}}]}}]}}\n"
+        )
+    };
+    let [most, others] = [0..1000, 1000..1002].map(|numbers| numbers.map(pod).collect::<String>());
+    let team = Team::new("", &[("manifests/most.yaml", &most), ("manifests/others.yaml", &others)]);
+    team.says("rm manifests/a.yaml; cs plan", 0, "Next: first apply a plan that removes some of");
+    team.ok("git checkout -q .; branch two; rm manifests/others.yaml; cs plan; approve bob; land");
+    team.says(
+        "branch three; rm manifests/a.yaml; cs plan; approve bob; land",
+        0,
+        "Applied plans/three",
+    );
 }

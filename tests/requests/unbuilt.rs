@@ -32,6 +32,24 @@ fn an_unknown_effect_needs_an_acknowledgement_and_the_highest_quorum() {
 }
 
 #[test]
+fn the_printed_setting_lifts_the_denial_of_an_unknown_effect() {
+    let files = [
+        ("overlay/b.yaml", &*config_map("b")),
+        ("overlay/kustomization.yaml", REMOTE),
+        ("policies/unknown.json", r#"{"settings": {"unknown_effect_denied": ["prod"]}}"#),
+    ];
+    let team = Team::new(OVERLAY, &files);
+    let advice = r#"set `"unknown_effect_denied": []` under "settings" in policies/unknown.json"#;
+    let edit = "sed -i s/one/two/ overlay/kustomization.yaml";
+    team.says(&format!("{edit}; check"), 10, advice);
+    team.ok("branch rules");
+    team.write("policies/unknown.json", r#"{"settings": {"unknown_effect_denied": []}}"#);
+    team.ok("cs plan; approve bob; check; land");
+    team.ok("git clean -qfd; git switch -q one; git merge -q -m Merge main; cs plan --base main");
+    team.says("approve bob; check; land", 0, "Applied plans/one");
+}
+
+#[test]
 fn breaking_the_build_is_judged_as_a_deletion() {
     let team = Team::new(
         OVERLAY,

@@ -12,3 +12,4 @@ mod secrets;
 mod shared_ledger;
 mod end_to_end;
 mod evidence;
+mod ways_on;

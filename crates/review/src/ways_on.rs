@@ -34,6 +34,7 @@ pub(super) fn unblock_step(effect: &Effect, folder: &str) -> Option<Line> {
         reasons.push(unblock::UNRESOLVED);
         reasons.extend(effect.impact.unresolved.iter().map(String::as_str));
     }
+    reasons.extend(effect.impact.truncated.then_some(unblock::TRUNCATED));
     let mut line = with_commands(&format!("{}.", unblock::advice(&reasons)?));
     // The folder is filled in last, because its name can have backticks.
     for span in &mut line {

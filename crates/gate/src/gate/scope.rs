@@ -9,7 +9,7 @@ use countersign_core::trust::root::TrustRoot;
 use countersign_ledger::Ledger;
 use countersign_plan::Plan;
 use countersign_plan::manifest::object;
-use countersign_plan::unblock::UNRESOLVED;
+use countersign_plan::unblock::{TRUNCATED, UNRESOLVED};
 use countersign_project::config::describe_planned;
 use countersign_project::trusted::Trusted;
 
@@ -95,7 +95,7 @@ pub(super) fn check_target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Re
         }
         why.extend(effect.impact.unresolved.iter().map(|read| format!("{UNRESOLVED}{read}")));
         if effect.impact.truncated {
-            why.push("its blast radius is larger than what is listed".to_owned());
+            why.push(TRUNCATED.to_owned());
         }
         refusals.push(Refusal::Incomplete(why));
     }

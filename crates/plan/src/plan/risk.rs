@@ -44,7 +44,7 @@ impl<'a> Risk<'a> {
             format!("it now also affects {}, which the plan does not list", display_id(id))
         }));
         if self.impact.truncated && !planned.impact.truncated {
-            found.push("its blast radius is larger than what is listed".to_owned());
+            found.push(super::unblock::TRUNCATED.to_owned());
         }
         found
     }

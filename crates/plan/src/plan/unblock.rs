@@ -9,9 +9,21 @@ const LACKS_FORCE: &str = "lacks `force: allowed`";
 
 /// How the reason begins if related objects could not be read.
 pub const UNRESOLVED: &str = "unresolved: ";
+/// The reason if the walk to the dependents of the changes has hit a limit.
+pub const TRUNCATED: &str = "its blast radius is larger than what is listed";
 
 /// A part of a reason that no option of `plan` removes, and what to do about it.
-const OTHER_OBSTACLES: [(&str, &str); 10] = [
+const OTHER_OBSTACLES: [(&str, &str); 14] = [
+    // Refusals come first, because their messages are free text that can contain the other parts.
+    // A dry run meets the quota or policy that is in force, so one plan cannot also change that.
+    (
+        "exceeded quota: ",
+        "plan a change that asks for less; or raise the ResourceQuota first, not in this plan, then run `countersign plan --again {plan}`",
+    ),
+    (
+        "denied: ",
+        "plan a change that the cluster admits; or change the webhook or admission policy first, not in this plan, then run `countersign plan --again {plan}`",
+    ),
     (
         "only an `apply` can replace the object",
         "propose the whole object with `apply` instead of `patch`, and plan that with `--allow-replace`",
@@ -25,12 +37,8 @@ const OTHER_OBSTACLES: [(&str, &str); 10] = [
         "pause the controller or webhook that keeps changing the object, then run `countersign plan --again {plan}`",
     ),
     (
-        "denied: ",
-        "change the object, or the quota or admission policy that refuses it, then plan again",
-    ),
-    (
         "it is protected from deletion",
-        "apply a plan that turns the deletion protection off, then run `countersign plan --again {plan}`",
+        "first apply a plan with another `--name` that only turns the deletion protection off, then run `countersign plan --again {plan}`",
     ),
     (
         "the service sees no difference",
@@ -47,6 +55,18 @@ const OTHER_OBSTACLES: [(&str, &str); 10] = [
     (
         "the kinds of ",
         "repair or delete the APIService that does not answer (`kubectl get apiservices` marks it), then run `countersign plan --again {plan}`",
+    ),
+    (
+        "different at each read",
+        "wait until the objects around these changes have settled, then run `countersign plan --again {plan}`",
+    ),
+    (
+        " is cut off",
+        "CloudFormation shows only part of that resource: leave its change out of this plan, or move its long values out of the template",
+    ),
+    (
+        TRUNCATED,
+        "first apply a plan that removes some of the objects that depend on these changes, or ends their dependence, then plan again",
     ),
     (
         UNRESOLVED,
@@ -86,9 +106,19 @@ mod tests {
     use super::advice;
 
     #[test]
-    fn an_api_that_is_down_is_not_taken_for_a_missing_right() {
+    fn the_words_of_a_webhook_do_not_choose_the_advice() {
+        let refusal = "denied: admission webhook \"a\" denied the request: it is being deleted";
+        assert!(advice(&[refusal]).unwrap().contains("change the webhook"));
+    }
+
+    #[test]
+    fn other_causes_are_not_taken_for_a_missing_permission() {
         let down = advice(&["unresolved: the kinds of custom.metrics.k8s.io/v1beta1: no answer"]);
         assert!(down.unwrap().contains("APIService"));
+        let long = advice(&[
+            "unresolved: cloudformation/AWS::IAM::Role/shop/A: what it is after is cut off",
+        ]);
+        assert!(long.unwrap().starts_with("CloudFormation shows only part"));
         let forbidden = advice(&["unresolved: list secrets in shop: forbidden"]);
         assert!(forbidden.unwrap().starts_with("let the planner read"));
     }

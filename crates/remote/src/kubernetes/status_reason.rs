@@ -190,7 +190,8 @@ impl Status<'_> {
         let webhook = self.message.split_once("failed calling webhook \"");
         let name = webhook.and_then(|(_, rest)| Some(rest.split_once('"')?.0));
         if let Some(name) = name.filter(|name| plain(name)) {
-            text.push_str(&format!(", because webhook {name} could not be called"));
+            text.push_str(&format!(", because webhook {name} could not be called; "));
+            text.push_str("repair or remove that webhook, then try again");
         }
         text
     }
@@ -299,7 +300,7 @@ mod tests {
         assert_eq!(
             lost.to_string(),
             "patch ConfigMap shop/flags: the server answered 500 InternalError, because webhook \
-             a.example.invalid could not be called"
+             a.example.invalid could not be called; repair or remove that webhook, then try again"
         );
     }
 

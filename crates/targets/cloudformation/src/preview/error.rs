@@ -171,7 +171,7 @@ impl TargetError for ObserveError {
             Self::Busy { .. } => "wait until it has ended, then plan again",
             Self::Stuck { status, .. } => match status.as_str() {
                 "UPDATE_ROLLBACK_FAILED" => {
-                    "fix the errors in the stack's events, then run `aws cloudformation continue-update-rollback`"
+                    "fix the errors in the stack's events, then run `aws cloudformation continue-update-rollback --stack-name NAME`"
                 }
                 "CREATE_FAILED" | "UPDATE_FAILED" => {
                     "`aws cloudformation rollback-stack --stack-name NAME`, then plan again; or plan its deletion"
@@ -182,7 +182,7 @@ impl TargetError for ObserveError {
             },
             Self::Vanished | Self::Timeout(_) => "try again",
             Self::Protected(_) => {
-                "turn off termination protection first: `aws cloudformation update-termination-protection`"
+                "turn off termination protection first: `aws cloudformation update-termination-protection --no-enable-termination-protection --stack-name NAME`, then plan again"
             }
             Self::Nested { .. } => "change the template of that stack instead",
             Self::NoOperation
