@@ -65,10 +65,7 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
         text.push_str(&format!("{notice}\n"));
     }
     for name in &checked.found.ended_standing {
-        let name = countersign_review::shell_quote(name);
-        text.push_str(&format!(
-            "These rules end standing approval {name}. After the merge, propose it again: countersign standing renew {name} --until DATE\n"
-        ));
+        text.push_str(&format!("{}\n", ended_standing_message(name)));
     }
     if coverage.covered.is_empty() && coverage.uncovered.is_empty() && plans.is_empty() {
         text.push_str("The pull request changes no file of a target and brings no plan.\n");
@@ -103,10 +100,18 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
     text
 }
 
+/// The message for a standing approval that the pull request's rules put out of force.
+pub(super) fn ended_standing_message(name: &str) -> String {
+    let name = countersign_review::shell_quote(name);
+    format!(
+        "These rules end standing approval {name}. After the merge, propose it again: `countersign standing renew {name} --until DATE`"
+    )
+}
+
 /// The message for a module target that the pull request changes without a plan.
 pub(super) fn unplanned_message(name: &str) -> String {
     format!(
-        "{name} changes with this pull request, and has no plan. Planning runs its modules and providers: a maintainer allows that with `countersign ci request --allow COMMIT`."
+        "{name} changes with this pull request, and has no plan. Planning runs its modules and providers: a maintainer allows that by starting the pipeline's job `modules`, or with `countersign ci request --allow COMMIT`."
     )
 }
 

@@ -114,7 +114,7 @@ fn a_request_is_planned_approved_checked_merged_and_recorded() {
     let said = ci(&shop, &shop.path(), &event(&shop, "shop/web"), &line);
     said.assert_code(Code::Ok);
     let comment = std::fs::read_to_string(root.join("comment.md")).unwrap();
-    assert!(comment.contains("**This request may be merged.**"), "{comment}");
+    assert!(comment.contains("**This pull request may be merged.**"), "{comment}");
     // The plan came out the same, so nothing was pushed.
     assert_eq!(git(&root.join("remote.git"), &["rev-parse", "feature/More_Flags"]), tip);
 

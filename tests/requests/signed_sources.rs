@@ -300,6 +300,29 @@ fn names_that_are_not_unicode_are_told_apart() {
 }
 
 #[test]
+fn the_check_counts_each_file_once_and_calls_no_object_a_file() {
+    let staging = "[environments.staging.targets.overlay]\nkind = 'directory'\npath = 'overlay'\nrender = 'kustomize'\n";
+    let overlay = [
+        ("overlay/b.yaml", &*config_map("b")),
+        ("overlay/kustomization.yaml", "resources: [b.yaml]\n"),
+    ];
+    let team = Team::new(staging, &overlay);
+    rewrite_rules(&team, "cs trust quorum staging --require approver=1");
+    team.write("deploy.sh", "true\n");
+    let said = team.says("check", 11, "1 file of the pull request is not covered");
+    assert_eq!(said.matches("Caused by: deploy.sh: ").count(), 2, "{said}");
+    team.ok("branch two; sed -i s/one/two/ overlay/b.yaml");
+    team.write("../event.json", "{}");
+    let said = team.says(
+        "GITHUB_EVENT_PATH=../event.json check",
+        11,
+        "1 change of the pull request is not covered",
+    );
+    let annotation = "::error title=Countersign::ConfigMap shop/b built for staging/overlay: plan";
+    assert!(said.contains(annotation) && !said.contains("file=ConfigMap"), "{said}");
+}
+
+#[test]
 fn the_plans_of_another_project_need_no_signature() {
     let team = Team::new("", &[("sibling/countersign.toml", "name = 'sibling'\n")]);
     team.write("sibling/plans/one/plan.json", "{}");

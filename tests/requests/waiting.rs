@@ -48,6 +48,7 @@ fn a_proposed_standing_approval_is_listed_shown_signed_and_rejected() {
     office.says("propose carts --env prod --object 'apps/Deployment/shop/cart' --image-tags --class disruptive; check", 11, "approve --request");
     let comment = office.read("../comment");
     assert!(comment.contains("apps/Deployment/shop/cart"), "{comment}");
+    assert!(comment.contains("Who can sign: bob, carol."), "{comment}");
     office.says(
         "cs status --requests",
         0,

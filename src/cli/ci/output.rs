@@ -10,9 +10,9 @@ use countersign_core::document::basis::{Basis, Emergency};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Approval;
 use countersign_gate::request::{ExaminedPlan, Mergeable, Objection, RequestCheck, UncoveredFile};
-use countersign_project::config::Requests;
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::files::{self, Mode};
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::comment::{sentence, table_head, table_row};
 use countersign_review::escape::code_span;
@@ -21,7 +21,7 @@ use countersign_review::{ApprovalsView, Page};
 
 use super::event::CiEvent;
 use super::{CiContext, signers};
-use crate::cli::request::{notices, unplanned_message};
+use crate::cli::request::{ended_standing_message, notices, unplanned_message};
 use crate::cli::session::Session;
 
 /// Lets the step that posts the comment find the previous one.
@@ -39,12 +39,12 @@ pub(super) fn write(
     session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
     let masker = &masker::for_context(session);
-    let (event, requests) = (&step.event, &step.trusted.config.requests);
-    let text = render_comment(checked, event, requests, masker, session);
+    let event = &step.event;
+    let text = render_comment(checked, event, &step.trusted, masker, session);
     write_comment_and_summary(&text, event, comment, session)?;
     if event.annotates && !session.json() {
         let uncovered = &checked.found.judgement.coverage().uncovered;
-        let lines: String = uncovered.iter().map(|one| annotation(one, masker)).collect();
+        let lines: String = uncovered.iter().map(|one| annotation(checked, one, masker)).collect();
         session.print(&lines);
     }
     Ok(())
@@ -89,7 +89,7 @@ fn write_file(path: &Path, text: &Masked) -> Result<(), WorkflowError> {
 fn render_comment(
     checked: &PullRequestCheck,
     event: &CiEvent,
-    requests: &Requests,
+    trusted: &Trusted,
     masker: &Masker,
     context: &Context,
 ) -> Masked {
@@ -97,7 +97,7 @@ fn render_comment(
     let notices: String = notices(&checked.found).map(|text| format!("> {text}\n\n")).collect();
     let (emergencies, verdict) = (emergency_notices(checked, masker), checked.verdict());
     let mut text = format!("{MARK}\n{emergencies}{notices}{}", heading(verdict.as_ref(), masker));
-    let call_to_sign = signers::call_to_sign(checked, event, requests);
+    let call_to_sign = signers::call_to_sign(checked, event, trusted);
     text.extend(call_to_sign.as_deref());
     text.push_str(&uncovered_table(&coverage.uncovered, masker));
     let mut reasons = checked.found.not_standing.clone();
@@ -215,17 +215,16 @@ fn standing_notices(checked: &RequestCheck, masker: &Masker) -> String {
         text.push('\n');
     }
     for name in checked.ended_standing.iter().take(MAX_LISTED) {
-        let command = code_span(&format!("countersign standing renew {name} --until DATE"));
-        text.push_str(&format!(
-            "> These rules end standing approval {name}. After the merge, propose it again: {command}\n\n"
-        ));
+        text.push_str(&format!("> {}\n\n", prose(&ended_standing_message(name), masker)));
     }
     text
 }
 
 /// The verdict.
 fn heading(verdict: Result<&Mergeable<'_>, &WorkflowError>, masker: &Masker) -> String {
-    let Err(refusal) = verdict else { return "**This request may be merged.**\n\n".to_owned() };
+    let Err(refusal) = verdict else {
+        return "**This pull request may be merged.**\n\n".to_owned();
+    };
     let (message, code) = (prose(refusal.message(), masker), refusal.code().name());
     format!("**Not to be merged yet:** {message} (`{code}`)\n\n")
 }
@@ -240,12 +239,15 @@ fn sanitize_line(text: &str, masker: &Masker) -> String {
     sanitize(masker.mask_message(text).as_str(), TextKind::Value, 100)
 }
 
-/// A line that GitHub shows beside the file. Source: GitHub Actions, "Workflow commands".
-fn annotation(uncovered: &UncoveredFile, masker: &Masker) -> String {
+/// A line that GitHub shows beside the file, or for a rendered object with the job.
+/// Source: GitHub Actions, "Workflow commands".
+fn annotation(checked: &PullRequestCheck, uncovered: &UncoveredFile, masker: &Masker) -> String {
     let data = |text: &str| text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
-    let file = data(&uncovered.path).replace(':', "%3A").replace(',', "%2C");
-    format!(
-        "::error file={file},title=Countersign::{}\n",
-        data(masker.mask_message(&uncovered.because).as_str())
-    )
+    let message = |text: &str| data(masker.mask_message(text).as_str());
+    let UncoveredFile { path, because, .. } = uncovered;
+    let Some(file) = checked.changed_file(uncovered) else {
+        return format!("::error title=Countersign::{}\n", message(&format!("{path}: {because}")));
+    };
+    let file = data(&file).replace(':', "%3A").replace(',', "%2C");
+    format!("::error file={file},title=Countersign::{}\n", message(because))
 }

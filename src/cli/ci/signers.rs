@@ -7,7 +7,9 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::MissingApprovals;
 use countersign_gate::Refusal;
 use countersign_gate::request::{ExaminedPlan, Objection, PlanObjection};
+use countersign_gate::standing::StandingError;
 use countersign_project::config::Requests;
+use countersign_project::trusted::Trusted;
 use countersign_review::escape::code_span;
 use countersign_review::shell_quote;
 
@@ -34,7 +36,7 @@ fn missing(plan: &ExaminedPlan) -> &[MissingApprovals] {
 pub(super) fn call_to_sign(
     checked: &PullRequestCheck,
     event: &CiEvent,
-    requests: &Requests,
+    trusted: &Trusted,
 ) -> Option<String> {
     let objection = checked.found.judgement.mergeable().err()?;
     let can_pass = |plan: &&ExaminedPlan| {
@@ -43,15 +45,19 @@ pub(super) fn call_to_sign(
     };
     let waiting = checked.found.plans.iter().filter(|plan| !plan.passes()).filter(can_pass);
     let places: Vec<&MissingApprovals> = waiting.flat_map(missing).collect();
-    let people: BTreeSet<&Label> = places.iter().flat_map(|place| &place.could).collect();
-    let is_standing = matches!(objection, Objection::IdleStanding { .. });
-    if event.is_queue || (people.is_empty() && !is_standing) {
+    let mut people: BTreeSet<Label> =
+        places.iter().flat_map(|place| &place.could).cloned().collect();
+    if let Objection::IdleStanding { name, error } = objection {
+        people.extend(signers_of_standing(checked, name, error, trusted));
+    }
+    if event.is_queue || people.is_empty() {
         return None;
     }
+    let requests = &trusted.config.requests;
     let mut names: Vec<String> =
         people.iter().take(MAX_MENTIONS).map(|person| mention(person, requests)).collect();
     names.extend((people.len() > MAX_MENTIONS).then(|| "others".to_owned()));
-    let who = if names.is_empty() { "an approver".to_owned() } else { names.join(", ") };
+    let who = names.join(", ");
     let command = match event.branch.as_ref().filter(|_| !event.is_fork) {
         Some(branch) => {
             code_span(&format!("countersign approve --request {}", shell_quote(branch)))
@@ -59,6 +65,25 @@ pub(super) fn call_to_sign(
         None => "`countersign approve --push` on its branch".to_owned(),
     };
     Some(format!("Who can sign: {who}. To read and approve it: {command}\n\n"))
+}
+
+/// Whose signatures would put a proposed standing approval in force.
+fn signers_of_standing(
+    checked: &PullRequestCheck,
+    name: &str,
+    error: &StandingError,
+    trusted: &Trusted,
+) -> Vec<Label> {
+    if let StandingError::Requester(author) = error {
+        return vec![author.clone()];
+    }
+    if !matches!(error, StandingError::BelowQuorum(_)) {
+        return Vec::new();
+    }
+    let proposed = &checked.found.proposed_standing;
+    let standing = proposed.iter().find(|standing| standing.terms.name.as_str() == name);
+    let quorum = standing.and_then(|standing| standing.quorum(trusted, &[]).ok());
+    quorum.into_iter().flat_map(|quorum| quorum.missing).flat_map(|place| place.could).collect()
 }
 
 /// A name is not taken for a login, which could be a stranger's.

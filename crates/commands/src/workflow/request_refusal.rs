@@ -22,6 +22,15 @@ impl PullRequestCheck {
         self.found.judgement.mergeable().map_err(|objection| self.explain(objection))
     }
 
+    /// The path of what is uncovered, from the top of the repository. `None` if it is not a changed
+    /// file, but for example a rendered object.
+    pub fn changed_file(&self, uncovered: &UncoveredFile) -> Option<String> {
+        let path = format!("{}{}", self.found.changes.prefix, uncovered.path);
+        // Files outside the project's folder are named from the top already.
+        let states = &self.found.judgement.coverage().states;
+        [path, uncovered.path.clone()].into_iter().find(|path| states.contains_key(path))
+    }
+
     /// The reasons to refuse one plan, most important first.
     pub fn errors_of(&self, plan: &ExaminedPlan) -> Vec<WorkflowError> {
         let shown = shell_quote(&self.plans_folder.join(plan.name()).display().to_string());
@@ -99,9 +108,13 @@ impl PullRequestCheck {
 
     fn explain_uncovered(&self) -> WorkflowError {
         let (coverage, plan_errors) = (self.found.judgement.coverage(), self.plan_errors());
-        let files = match coverage.uncovered.len() {
-            1 => "1 file of the pull request is".to_owned(),
-            count => format!("{count} files of the pull request are"),
+        let are_files = coverage.uncovered.iter().all(|one| self.changed_file(one).is_some());
+        let noun = if are_files { "file" } else { "change" };
+        // A file is listed once for each environment that has to approve it.
+        let paths: BTreeSet<&str> = coverage.uncovered.iter().map(|one| &*one.path).collect();
+        let files = match paths.len() {
+            1 => format!("1 {noun} of the pull request is"),
+            count => format!("{count} {noun}s of the pull request are"),
         };
         let unplanned = coverage.uncovered.iter().find(|file| !file.planned);
         let is_frozen = plan_errors.first().is_some_and(|(_, error)| error.code() == Code::Frozen);
@@ -126,7 +139,7 @@ impl PullRequestCheck {
         }
         if !coverage.unplanned.is_empty() {
             error = error
-                .hint("planning a root module runs its code: a maintainer allows that with `countersign ci request --allow COMMIT`")
+                .hint("planning a root module runs its code: a maintainer allows that by starting the pipeline's job `modules`, or with `countersign ci request --allow COMMIT`")
                 .hint("if it cannot be planned, ask for approval of its source diff: `countersign plan --base BRANCH --source-only REASON`");
         }
         for (plan, refusal) in &plan_errors {
