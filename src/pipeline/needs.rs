@@ -55,6 +55,19 @@ const GOOGLE: [&str; 1] = ["GOOGLE_CREDENTIALS"];
 const AZURE: [&str; 4] =
     ["ARM_CLIENT_ID", "ARM_CLIENT_SECRET", "ARM_SUBSCRIPTION_ID", "ARM_TENANT_ID"];
 
+/// Variables that describe a computer. A runner has its own, which an unset secret would empty.
+const OF_THE_RUNNER: [&str; 9] = [
+    "AWS_PROFILE",
+    "HOME",
+    "HTTPS_PROXY",
+    "HTTP_PROXY",
+    "NO_PROXY",
+    "PATH",
+    "SSH_AUTH_SOCK",
+    "SSL_CERT_DIR",
+    "SSL_CERT_FILE",
+];
+
 /// A secret that one kind of job needs as an environment variable.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Credential {
@@ -106,6 +119,8 @@ pub(crate) struct Needs {
     pub(crate) has_masking_key: bool,
     /// The branches of `origin` that hold ledgers.
     pub(crate) ledger_branches: BTreeSet<String>,
+    /// Patterns of variables that modules take, and for which their environment lists no name.
+    pub(crate) open_patterns: BTreeSet<String>,
     /// What people have to add themselves.
     pub(crate) notes: BTreeSet<String>,
 }
@@ -198,16 +213,29 @@ impl Needs {
 
     fn add_module(&mut self, first: Job, environment: &Label, module: &OpentofuTarget) {
         self.has_modules = true;
+        let has_azure = module.inherited_variables().any(|pattern| pattern == "ARM_*");
         for pattern in module.inherited_variables() {
             let names: &[&str] = match pattern.as_str() {
                 "AWS_*" => &AWS,
                 "GOOGLE_*" => &GOOGLE,
                 "ARM_*" => &AZURE,
-                // The runner has its own.
-                "HOME" | "PATH" | "SSH_AUTH_SOCK" | "AWS_PROFILE" => &[],
+                "AZURE_*" if has_azure => &[],
+                name if OF_THE_RUNNER.contains(&name.to_uppercase().as_str()) => &[],
+                pattern if pattern.ends_with('*') => {
+                    self.add_pattern(environment, pattern);
+                    continue;
+                }
                 name => &[name],
             };
             self.add(first, Some(environment), names);
+        }
+    }
+
+    fn add_pattern(&mut self, environment: &Label, pattern: &str) {
+        let own = self.settings.environments.get(environment);
+        let mut listed = own.into_iter().flat_map(|own| &own.variables);
+        if !listed.any(|name| name.starts_with(pattern.trim_end_matches('*'))) {
+            self.open_patterns.insert(pattern.to_owned());
         }
     }
 

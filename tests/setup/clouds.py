@@ -1,7 +1,10 @@
 """Stands in for GitHub's issuer of OIDC tokens, and for the services of AWS and Google Cloud that exchange
 them. A token is `id-for-AUDIENCE`, and credentials name their role. Prints its port.
 
-clouds.py [CERTIFICATE]    writes each Authorization header down"""
+clouds.py [CERTIFICATE]    writes each Authorization header down
+
+Sources: packages/core/src/oidc-utils.ts of actions/toolkit, src/client of google-github-actions/auth, and the
+sample response of AssumeRoleWithWebIdentity in the API reference of AWS STS."""
 
 import json
 import os

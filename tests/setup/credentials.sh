@@ -79,6 +79,23 @@ each_environment_is_applied_with_its_own_credentials() {
   lacks writer
 }
 
+only_credentials_are_asked_for_as_secrets() {
+  git init -q --bare -b main "$ROOT/remote.git"
+  found "$ROOT/remote.git"
+  mkdir infra
+  printf 'terraform {\n  backend "local" {}\n}\n' >infra/main.tf
+  printf 'provider "registry.opentofu.org/%s" {\n  version = "1.0.0"\n}\n' hashicorp/{azurerm,random,tls} datadog/datadog >infra/.terraform.lock.hcl
+  SSL_CERT_FILE=$ROOT/none no_proxy=127.0.0.1 countersign -q init --opentofu infra
+  grep -q SSL_CERT_FILE countersign.toml
+  exits 0 set_up --trusted . github
+  says "variables that match DATADOG_*, DD_*, and" APPLY_ARM_CLIENT_SECRET sub_claim_prefix
+  same "$(cat "$ROOT/said" .github/workflows/* | grep -c -e SSL_CERT -e no_proxy || true)" 0
+  printf '[pipeline]\nenvironments.prod.variables = ["DD_API_KEY"]\n' >>countersign.toml
+  exits 0 set_up --trusted . github
+  says "gh secret set APPLY_DD_API_KEY"
+  lacks "DD_*"
+}
+
 # signed_in JOB: runs a job of GitLab, in which Countersign only shows its variables and their files.
 signed_in() {
   "$PYTHON" "$TESTS/gitlab.py" "$1" | grep -v '^bash .gitlab/countersign/install' >"$ROOT/job"

@@ -185,6 +185,11 @@ the_workflows_of_github_run() {
   as alice
   git pull -q
 
+  facts '{"deploy_keys": false}'
+  exits 1 countersign -q doctor
+  says "the applier has no deploy key that writes"
+  facts '{"deploy_keys": true}'
+
   gh api repos/team/shop/keys --silent -f title=requests -f key=other -F read_only=false
   gh secret set COUNTERSIGN_APPLIER_KEY --repo "$GH_HOST/team/shop" --body other
   gh api repos/team/shop/environments/countersign-read/deployment-branch-policies --silent -f name='*'
@@ -204,7 +209,7 @@ github_applies_waiting_merges_one_by_one() {
     exits 11 check "to-$value" carol
     approve bob "to-$value"
     if [ $value = 3 ]; then
-      facts "$(git -C "$ROOT/remote.git" rev-list main..to-3 | jq -Rn --arg last "$(tip to-3)" '{merged_as: ([{(inputs): $last}] | add)}')"
+      facts "$(git -C "$ROOT/remote.git" rev-list main..to-3 | jq -Rn '{brought_by: ([{(inputs): 3}] | add)}')"
       git -C "$ROOT/remote.git" branch --force main to-3
     else
       merge "to-$value"

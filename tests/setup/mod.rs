@@ -62,6 +62,7 @@ scripts! {
     ]
     credentials: [
         each_environment_is_applied_with_its_own_credentials,
+        only_credentials_are_asked_for_as_secrets,
         the_jobs_of_gitlab_sign_in_and_have_the_pinned_versions,
         clusters_and_stacks_get_the_credentials_of_their_environment,
         a_step_with_guarded_credentials_runs_only_rules,

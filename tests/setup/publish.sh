@@ -189,7 +189,7 @@ github_applies_from_the_published_repository() {
   same "$(secrets shop-published)" "COUNTERSIGN_APPLIER_KEY COUNTERSIGN_LEDGER_KEY COUNTERSIGN_MASKING_KEY"
   exits 0 github_job
   lacks Applied
-  REPOSITORY_VARIABLES=$(gh api repos/team/shop-published/actions/variables --jq 'map("\(.name)=\(.value)") | join(" ")') \
+  REPOSITORY_VARIABLES=$(gh api repos/team/shop-published/actions/variables --jq '.variables | map("\(.name)=\(.value)") | join(" ")') \
     JOB_CONTEXT="{\"GITHUB_REPOSITORY\": \"team/shop-published\", \"GITHUB_SERVER_URL\": \"file://$ROOT\"}" exits 0 github_job
   says "Applied plans/one"
   lacks stolen

@@ -3,17 +3,19 @@ what is written, refuses what a plan or an edition lacks, and enforces nothing o
 
 settings.py github CERTIFICATE | settings.py gitlab
 
-A PUT to /facts changes FACTS. The sources are in github/docs and gitlabhq/gitlabhq, named where they are used."""
+A PUT to /facts changes FACTS. The sources are named where they are used: paths of gitlabhq/gitlabhq and
+github/docs, and in quotes the titles of GitHub's operations, which src/rest/data of the latter describes."""
 
 import base64
 import itertools
 import json
 import os
+import re
 import ssl
 import sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from urllib.parse import unquote, urlsplit
+from urllib.parse import parse_qsl, unquote, urlsplit
 
 IDS = itertools.count(1)
 REPOSITORIES = {}
@@ -34,13 +36,20 @@ FACTS = {
     # The public keys of each login.
     "keys": {},
     "pull": {},
-    # GitHub: for each commit of a merged request, the last commit of that merge.
-    "merged_as": {},
+    # GitHub: for each commit of a merged pull request, its number.
+    "brought_by": {},
 }
+# The answer with the status 204.
+NO_CONTENT = ""
 
 
 class RefusedError(Exception):
-    """A status and a message."""
+    """A status and a body."""
+
+
+def matching(items, query, *names):
+    """Those items that have the values which the query asks for under these names."""
+    return [one for one in items if all(one[name] == query[name] for name in names if name in query)]
 
 
 def collection(name, method, key, body, member="id"):
@@ -61,20 +70,29 @@ def collection(name, method, key, body, member="id"):
 
 def github_environment(method, name, body):
     if method == "PUT":
-        # What is not sent is reset.
-        timer = [{"type": "wait_timer", "wait_timer": body["wait_timer"]}] if "wait_timer" in body else []
+        # "Create or update an environment" does not say what becomes of settings that are not sent. Here they are lost.
+        rules = [{"type": "wait_timer", "wait_timer": body["wait_timer"]}] if "wait_timer" in body else []
         others = [one for one in LISTS.get("environments", []) if one["name"] != name]
-        LISTS["environments"] = [*others, {"name": name, "deployment_branch_policy": body.get("deployment_branch_policy"), "protection_rules": timer}]
+        LISTS["environments"] = [*others, {"name": name, "deployment_branch_policy": body.get("deployment_branch_policy"), "protection_rules": rules}]
     return collection("environments", "GET", name, {}, "name")
 
 
-def github(method, path, body):
+def github_branch_policies(method, name, body):
+    """The operation "Create a deployment branch policy" answers 404 unless the environment has custom_branch_policies."""
+    environment = github_environment("GET", name, {}) or {}
+    if not (environment.get("deployment_branch_policy") or {}).get("custom_branch_policies"):
+        return None
+    found = collection(f"policies of {name}", method, None, body)
+    return found if method == "POST" else {"total_count": len(found), "branch_policies": found}
+
+
+def github(method, path, query, body):
     # data/reusables/gated-features/repo-rules.md
     if FACTS["free"] and path[:1] in (["rulesets"], ["rules"]):
-        raise RefusedError(403, "Upgrade to GitHub Pro or make this repository public to enable this feature.")
-    # restricting-deploy-keys-in-your-organization.md
+        raise RefusedError(403, {"message": "Upgrade to GitHub Pro or make this repository public to enable this feature."})
+    # restricting-deploy-keys-in-your-organization.md; "Create a deploy key" has the status and the form of the body.
     if not FACTS["deploy_keys"] and (method, path) == ("POST", ["keys"]):
-        raise RefusedError(422, "Deploy keys are disabled for this repository")
+        raise RefusedError(422, {"message": "Validation Failed", "errors": [{"code": "custom", "message": "Deploy keys are disabled for this repository"}]})
     match path:
         case []:
             return PROJECT
@@ -83,7 +101,7 @@ def github(method, path, body):
         case ["environments", name]:
             return github_environment(method, name, body)
         case ["environments", name, "deployment-branch-policies"]:
-            return {"branch_policies": collection(f"policies of {name}", method, None, body)}
+            return github_branch_policies(method, name, body)
         case [*_, "secrets", "public-key"]:
             return {"key_id": "1", "key": base64.b64encode(bytes([9] * 32)).decode()}
         case [*place, "secrets", name] if method == "PUT":
@@ -92,19 +110,34 @@ def github(method, path, body):
             return collection("/".join(place), method, name, {}, "name")
         case [*place, "secrets"]:
             return {"secrets": LISTS.get("/".join(place), [])}
+        # "List repository variables"
+        case ["actions", "variables"] if method == "GET":
+            return {"variables": LISTS.get("variables", [])}
         case ["actions", "variables", *name]:
             return collection("variables", method, name[0] if name else None, body, "name")
+        # "List workflow runs for a workflow": the parameter `status` also takes a conclusion.
         case ["actions", "workflows", "countersign.yml", "runs"]:
-            return {"workflow_runs": [{"head_sha": "1" * 40}] if FACTS["passed"] else []}
+            run = {"head_sha": "1" * 40, "event": "pull_request", "status": "success" if FACTS["passed"] else "failure"}
+            return {"workflow_runs": matching([run], query, "event", "status")}
+        # "Create a workflow dispatch event"
         case ["actions", "workflows", _, "dispatches"]:
-            return {}
+            return NO_CONTENT
+        # "List check runs for a Git reference". The job that only comments has another name.
         case ["commits", _, "check-runs"]:
-            return {"check_runs": [{"conclusion": "success", "app": {"id": 15368}}] if FACTS["passed"] == "check" else []}
-        # "List pull requests associated with a commit". After a rebase, merge_commit_sha is the new tip of the base.
+            name = "review" if FACTS["passed"] == "comment" else "countersign"
+            run = {"name": name, "conclusion": "success" if FACTS["passed"] else "failure", "app": {"id": 15368}}
+            return {"check_runs": [run] if query.get("check_name", name) == name else []}
+        # "List pull requests associated with a commit": on the default branch, the merged one that introduced it.
+        # It has no merge_commit_sha in version 2026-03-10, which api-versions.md makes the default once 2022-11-28 ends.
         case ["commits", commit, "pulls"]:
-            return [{"merge_commit_sha": FACTS["merged_as"][commit]}] if commit in FACTS["merged_as"] else []
+            number = FACTS["brought_by"].get(commit)
+            return [{"number": number, "diff_url": f"https://forge.example/team/shop/pull/{number}.diff"}] if number else []
+        # "Check if a user is a repository collaborator"
         case ["collaborators", login]:
-            return {} if login in FACTS["members"] else None
+            return NO_CONTENT if login in FACTS["members"] else None
+        # "List deploy keys"
+        case ["keys"] if method == "GET":
+            return [key | {"enabled": FACTS["deploy_keys"]} for key in LISTS.get("keys", [])]
         case ["pulls", _]:
             return FACTS["pull"]
         case ["rules", "branches", name]:
@@ -123,7 +156,7 @@ def gitlab_branch(method, name, body):
     """lib/api/protected_branches.rb: `allowed_to_push` is among the parameters of the paid editions."""
     if method == "POST":
         if collection("branches", "GET", body["name"], {}, "name"):
-            raise RefusedError(409, "Protected branch already exists")
+            raise RefusedError(409, {"message": f"Protected branch '{body['name']}' already exists"})
         levels = {f"{verb}_access_levels": [{"id": next(IDS), "access_level": body.get(f"{verb}_access_level", 40)}] for verb in ["push", "merge"]}
         return collection("branches", method, None, {"name": body["name"], "allow_force_push": body.get("allow_force_push", False)} | levels)
     edits = body.pop("allowed_to_push", [])
@@ -134,17 +167,21 @@ def gitlab_branch(method, name, body):
     return rule
 
 
-def gitlab(method, path, body):
+def gitlab(method, path, query, body):
+    # app/models/concerns/ci/maskable.rb
+    if path[:1] == ["variables"] and body.get("masked") and not re.fullmatch(r"\S{8,}", body["value"]):
+        raise RefusedError(400, {"message": {"value": ["is invalid"]}})
     match path, method:
+        # app/models/project_ci_cd_setting.rb derives the older switch from the role.
         case [], _:
             PROJECT.update(body)
-            return PROJECT
+            return PROJECT | {"restrict_user_defined_variables": PROJECT["ci_pipeline_variables_minimum_override_role"] != "developer"}
         case ["protected_branches", *name], _:
             return gitlab_branch(method, name[0] if name else None, body)
         case ["access_tokens"], "POST":
             # app/services/resource_access_tokens/create_service.rb
             if not FACTS["tokens"]:
-                raise RefusedError(400, "User does not have permission to create project access token")
+                raise RefusedError(400, {"message": "User does not have permission to create project access token"})
             return collection("tokens", method, None, body) | {"token": f"token-of-level-{body['access_level']}"}
         case ["access_tokens", *key], _:
             return collection("tokens", method, key[0] if key else None, body)
@@ -153,17 +190,19 @@ def gitlab(method, path, body):
         case ["resource_groups", name], _:
             LISTS.setdefault("groups", [{"key": "countersign", "process_mode": "unordered"}])
             return collection("groups", method, name, body, "key")
-        # lib/api/ci/pipelines.rb
+        # lib/api/ci/pipelines.rb, app/finders/ci/pipelines_finder.rb
         case ["pipelines"], "GET":
-            return [{"id": 1}] if FACTS["passed"] else []
+            of_request = {"id": 1, "source": "merge_request_event", "status": "success" if FACTS["passed"] else "failed"}
+            return matching([{"id": 2, "source": "push", "status": "success"}, of_request], query, "source", "status")
         case ["pipelines", _, "jobs"], "GET":
             return [{"name": "countersign", "status": "success", "allow_failure": FACTS["passed"] != "check"}]
+        # app/finders/members_finder.rb searches, so it also finds other logins.
         case ["members", "all"], "GET":
-            return [{"username": login} for login in FACTS["members"]]
+            return [{"username": login} for login in FACTS["members"] if query.get("query", "").lower() in login.lower()]
     return None
 
 
-def route(method, path, body):
+def route(method, path, query, body):
     forge, top = (github, "/api/v3/repos/team/shop") if sys.argv[1] == "github" else (gitlab, "/api/v4/projects/team%2Fshop")
     global LISTS
     LISTS = REPOSITORIES.setdefault(path.removeprefix(top).split("/")[0], {})
@@ -177,7 +216,7 @@ def route(method, path, body):
     if method != "GET":
         with Path(os.environ["ROOT"], "writes").open("a") as log:
             print(method, path.removeprefix(top), file=log)
-    return forge(method, [unquote(part) for part in path.removeprefix(top).split("/")[1:]], body) if path.startswith(top) else None
+    return forge(method, [unquote(part) for part in path.removeprefix(top).split("/")[1:]], query, body) if path.startswith(top) else None
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -189,10 +228,11 @@ class Handler(BaseHTTPRequestHandler):
     def answer(self):
         sent = b"".join(self.chunks()) if "Transfer-Encoding" in self.headers else self.rfile.read(int(self.headers.get("Content-Length", 0)))
         try:
-            said = route(self.command, urlsplit(self.path).path, json.loads(sent or "{}"))
-            status, said = (404, {"message": "Not Found"}) if said is None else (200, said)
+            address = urlsplit(self.path)
+            said = route(self.command, address.path, dict(parse_qsl(address.query)), json.loads(sent or "{}"))
+            status, said = (404, {"message": "Not Found"}) if said is None else (204 if said == NO_CONTENT else 200, said)
         except RefusedError as refusal:
-            status, said = refusal.args[0], {"message": refusal.args[1]}
+            status, said = refusal.args
         text = (said if isinstance(said, str) else json.dumps(said)).encode()
         self.send_response(status)
         self.send_header("Content-Type", "application/json")

@@ -184,6 +184,7 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
     });
     keys.replace("protect.sh", script.as_bytes(), Mode::Private)?;
     notes.extend(pipeline.needs.notes.iter().map(|what| format!("Give the jobs {what} yourself.")));
+    notes.extend(report::patterns_note(&pipeline.needs));
     notes.extend(report::logins_note(args.forge, &without_login, &root));
     let script_path = keys.path().join("protect.sh");
     report::Report { pipeline, written, ledger, script_path, needs_approval, notes }.print(session);

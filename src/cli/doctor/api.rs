@@ -161,7 +161,8 @@ impl Expected<'_> {
 /// Checks the deploy keys of GitHub or Gitea. Branch protection cannot tell one from another.
 pub(super) fn check_deploy_keys(keys: &Value, again: &str, findings: &mut Findings) {
     let writers: Vec<&str> = items(keys)
-        .filter(|key| at(key, "/read_only") == false)
+        // An organization on GitHub can turn off the keys that exist.
+        .filter(|key| at(key, "/read_only") == false && at(key, "/enabled") != false)
         .filter_map(|key| at(key, "/title").as_str())
         .collect();
     let fix = format!(

@@ -69,6 +69,7 @@ pub(super) fn report(directory: &Path, findings: &mut Findings) {
         |end: &str| findings.0.iter().find(|one| one.check.ends_with(end)).map(|one| one.state);
     let is_enforced = [IS_GATED, IS_PUBLISHED].map(state_of) == [Some(State::Ok); 2];
     let top = git_work_tree_above(directory).ok().flatten().unwrap_or_default();
+    let is_unasked = state_of(REQUIRES_CHECK).is_none() && pipeline::find_installed(&top).is_some();
     let (state, level) = match state_of(REQUIRES_CHECK) {
         _ if is_enforced => (
             State::Ok,
@@ -78,13 +79,15 @@ pub(super) fn report(directory: &Path, findings: &mut Findings) {
             State::Ok,
             "required check, which administrators and edits of the workflow get past; docs/enforcement.md has the next level",
         ),
-        None if pipeline::find_installed(&top).is_some() => {
-            (State::Advice, "comment, or required check if the forge requires it")
-        }
+        _ if is_unasked => (State::Advice, "comment, or required check if the forge requires it"),
         _ if has_workflow(&top) => (State::Advice, "comment, which stops no merge"),
         _ => (State::Advice, "none, because no pipeline examines requests"),
     };
-    let fix = "make the check a required one: see docs/pipelines.md";
+    let fix = if is_unasked {
+        "to find out, let `doctor` ask the forge, as said above"
+    } else {
+        "make the check a required one: see docs/pipelines.md"
+    };
     findings.add(state, format!("level: {level}"), fix);
 }
 

@@ -11,7 +11,7 @@ use serde_json::json;
 use super::{Files, approvers};
 use crate::cli::session::Session;
 use crate::pipeline::{
-    Credential, Forge, GITLAB_READ_AUDIENCE, Job, Pipeline, READ_ENVIRONMENT, chart_secret,
+    Credential, Forge, GITLAB_READ_AUDIENCE, Job, Needs, Pipeline, READ_ENVIRONMENT, chart_secret,
     has_roles,
 };
 
@@ -103,7 +103,8 @@ impl Report {
         let Pipeline { forge, needs, branch, .. } = &self.pipeline;
         let trust = match forge {
             Forge::Github => format!(
-                "The `apply` role must trust only the subject repo:OWNER/NAME:environment:countersign, and `read` only repo:OWNER/NAME:environment:{READ_ENVIRONMENT}; a `request` role trusts repo:OWNER/NAME:pull_request.\n"
+                "The `apply` role must trust only the subject repo:OWNER/NAME:environment:countersign, and `read` only repo:OWNER/NAME:environment:{READ_ENVIRONMENT}; a `request` role trusts repo:OWNER/NAME:pull_request.\n\
+                 Newer repositories have ids in place of repo:OWNER/NAME. This prints yours: `gh api 'repos/{{owner}}/{{repo}}/actions/oidc/customization/sub' --jq .sub_claim_prefix`\n"
             ),
             Forge::Gitlab => format!(
                 "The `read` and `apply` roles must trust only the subject project_path:GROUP/NAME:ref_type:branch:ref:{branch}; a `request` role trusts that of any branch.\n\
@@ -172,6 +173,17 @@ fn describe(credential: &Credential, forge: Forge, published: Option<&str>) -> S
         Job::Apply => "makes the changes",
     };
     format!("{place}   # {rights}")
+}
+
+/// How the jobs get the variables of providers that `ci setup` knows no credentials for.
+pub(super) fn patterns_note(needs: &Needs) -> Option<String> {
+    let patterns: Vec<&str> = needs.open_patterns.iter().map(String::as_str).collect();
+    (!patterns.is_empty()).then(|| {
+        format!(
+            "Root modules take variables that match {}, and the jobs have none of those. Name the ones that they need under `[pipeline]` in countersign.toml, and run `ci setup` again: `environments.ENVIRONMENT.variables = [\"NAME\"]`",
+            patterns.join(", ")
+        )
+    })
 }
 
 /// What follows from people without a login, and from having no colleagues.

@@ -110,14 +110,21 @@ jobs:
           }
 #if !published
           has_one_parent() { [ -n "$(git rev-list --no-walk --min-parents=1 --max-parents=1 "$1")" ]; }
-          # base_of COMMIT: the branch before that merge. A rebase has several commits, and its request names the last.
+          # request_of COMMIT: an address of the pull request that brought it, and nothing for a direct push.
+          request_of() {
+            local answer
+            answer=$(curl --fail --silent --show-error --retry 3 --header @<(echo "Authorization: Bearer $FORGE_TOKEN") \
+              "$GITHUB_API_URL/repos/$GITHUB_REPOSITORY/commits/$1/pulls") || return
+            grep -o '"diff_url": *"[^"]*"' <<<"$answer" || true
+          }
+          # base_of COMMIT: the branch before that merge. A rebase brings several commits with one pull request.
           base_of() {
-            local base requests
+            local base request="" earlier
             base=$(git rev-parse --verify "$1^") || return
             while has_one_parent "$1" && has_one_parent "$base"; do
-              requests=$(curl --fail --silent --show-error --retry 3 --header @<(echo "Authorization: Bearer $FORGE_TOKEN") \
-                "$GITHUB_API_URL/repos/$GITHUB_REPOSITORY/commits/$base/pulls") || return
-              grep -q "\"merge_commit_sha\": *\"$1\"" <<<"$requests" || break
+              [ -n "$request" ] || request=$(request_of "$1") || return
+              earlier=$(request_of "$base") || return
+              [[ -n $request && $earlier == "$request" ]] || break
               base=$(git rev-parse "$base^")
             done
             echo "$base"

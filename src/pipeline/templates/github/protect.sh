@@ -71,7 +71,8 @@ else
   # Not everybody may read the organization's setting, so adding the key is the last test.
   ssh-keygen -q -t ed25519 -N "" -C countersign -f "$work/key"
   old_keys=$(api keys --paginate --jq '.[] | select(.title == "countersign") | .id')
-  api keys --silent -f title=countersign -f key="$(cat "$work/key.pub")" -F read_only=false 2>"$work/why" || no_deploy_keys "$(cat "$work/why")"
+  # The reason for a refusal is only in the body of the answer.
+  api keys -f title=countersign -f key="$(cat "$work/key.pub")" -F read_only=false >"$work/why" 2>&1 || no_deploy_keys "$(cat "$work/why")"
 fi
 
 # Only jobs of @BRANCH@ get the secrets of an environment. An existing one keeps its reviewers and its timer.

@@ -11,16 +11,21 @@ use regex::Regex;
 use crate::targets::init::Host;
 
 /// Credential variables of providers and backends that do not follow the `NAME_*` convention.
-const CREDENTIAL_VARIABLES: [(&str, &[&str]); 8] = [
+const CREDENTIAL_VARIABLES: [(&str, &[&str]); 10] = [
     ("azuread", &["ARM_*", "AZURE_*"]),
     ("azurerm", &["ARM_*", "AZURE_*"]),
+    ("datadog", &["DATADOG_*", "DD_*"]),
     ("gcs", &["GOOGLE_*"]),
     ("google-beta", &["GOOGLE_*"]),
     ("http", &["TF_HTTP_*"]),
     ("kubernetes", &["KUBE_*", "KUBECONFIG"]),
     ("pg", &["PG*"]),
+    ("postgresql", &["PG*"]),
     ("s3", &["AWS_*"]),
 ];
+/// Providers and backends that sign in nowhere.
+const WITHOUT_CREDENTIALS: [&str; 9] =
+    ["archive", "cloudinit", "external", "local", "null", "random", "template", "time", "tls"];
 /// Encryption, proxy and TLS variables, which are passed through if set.
 const OPTIONAL_VARIABLES: [&str; 9] = [
     "TF_ENCRYPTION",
@@ -62,7 +67,7 @@ pub(super) fn required_variables(
     for name in names.chain(module.backends.iter().map(String::as_str)) {
         match CREDENTIAL_VARIABLES.iter().find(|(known, _)| *known == name) {
             Some((_, variables)) => found.extend(variables.iter().map(|one| (*one).to_owned())),
-            None if name == "local" => {}
+            None if WITHOUT_CREDENTIALS.contains(&name) => {}
             None => _ = found.insert(format!("{}_*", name.to_uppercase().replace('-', "_"))),
         }
     }
