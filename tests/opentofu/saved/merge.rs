@@ -103,6 +103,29 @@ fn the_check_accepts_an_applied_plan_once_also_after_expiry_and_the_target_waits
 }
 
 #[test]
+fn after_an_apply_the_check_says_that_the_approver_may_be_the_author() {
+    let team = Team::new("tofu");
+    team.approve_saved();
+    team.apply_saved().exits(0);
+    let check = || {
+        let (_folder, [request, _]) = team.clone_request();
+        let origin = ["--base", "origin/main", "--branch", "change", "--requested-by", "bob-dev"];
+        team.run(&[&["-C", &request, "ci", "request"][..], &origin].concat())
+    };
+    let refused = check().exits(11).says(&["may be bob-dev", "logins.alice"]);
+    assert!(!refused.stderr.contains("already used"), "{refused:#?}");
+
+    team.git(&["switch", "-q", "main"]);
+    let settings = team.shop.text("shop/countersign.toml");
+    team.write(
+        "countersign.toml",
+        &format!("{settings}\n[requests]\nlogins.alice = \"alice-dev\"\n"),
+    );
+    team.push();
+    check().exits(0);
+}
+
+#[test]
 fn a_merge_that_is_given_up_frees_the_target_and_covers_nothing() {
     let team = Team::new("tofu");
     team.approve_saved();

@@ -6,11 +6,17 @@ use countersign_ledger::Ledger;
 use countersign_project::attestations::Attestations;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::authors::find_doubt;
+use super::authors::{AuthorDoubt, find_doubt};
 use super::check::CheckInputs;
 use crate::gate::{OfflineChecks, PastInputs, target_key, verify_past, verify_receipt};
 
-/// Whether the target's latest receipt awaits the merge of this plan, which was approved at that time.
+/// The approvals of a plan at the time of its apply.
+pub(super) struct PastApproval {
+    /// Set if one of them may be the author's.
+    pub(super) doubt: Option<AuthorDoubt>,
+}
+
+/// `None` unless the target's latest receipt awaits the merge of this plan, which was approved at that time.
 /// Counts only the approvals that were spent, and none of the request's authors, whom the apply may
 /// not have known.
 pub(super) fn awaits_merge(
@@ -19,13 +25,13 @@ pub(super) fn awaits_merge(
     ledger: &Ledger,
     inputs: CheckInputs<'_>,
     worker: &std::path::Path,
-) -> Result<bool, WorkflowError> {
+) -> Result<Option<PastApproval>, WorkflowError> {
     let (plan, trusted) = (today.plan(), inputs.trusted);
     let latest = ledger.receipts(&target_key(plan))?.pop();
     let receipt =
         latest.and_then(|one| verify_receipt(&one.envelope, plan.digest(), &trusted.root).ok());
     let Some(receipt) = receipt.filter(|receipt| receipt.awaits_merge().is_some()) else {
-        return Ok(false);
+        return Ok(None);
     };
     let past = PastInputs {
         attestations,
@@ -38,5 +44,5 @@ pub(super) fn awaits_merge(
     };
     let checks = verify_past(plan.clone(), past);
     let doubt = inputs.author.and_then(|author| find_doubt(&checks, author, trusted));
-    Ok(checks.refusals().is_empty() && doubt.is_none())
+    Ok(checks.refusals().is_empty().then_some(PastApproval { doubt }))
 }

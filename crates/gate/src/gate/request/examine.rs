@@ -15,7 +15,7 @@ use countersign_project::workflow_error::WorkflowError;
 use super::admit::AdmissionInputs;
 use super::authors::{AuthorDoubt, find_doubt};
 use super::check::{CheckInputs, Stage};
-use super::early_apply;
+use super::early_apply::{self, PastApproval};
 use super::judge::OfferedPlan;
 use super::kept::{KeptChange, find_kept_change, may_keep_change};
 use super::surroundings::{PlanFiles, Surroundings};
@@ -84,7 +84,9 @@ impl ExaminedPlan {
     pub fn objections(&self) -> Vec<PlanObjection<'_>> {
         let checks = match &self.checks {
             Err(refusal) => return vec![PlanObjection::Refused(refusal)],
-            Ok(_) if self.is_applied => return Vec::new(),
+            Ok(_) if self.is_applied => {
+                return self.doubt.iter().map(PlanObjection::Doubt).collect();
+            }
             Ok(checks) => checks,
         };
         let refusals = checks.refusals().iter().map(PlanObjection::Refused);
@@ -149,9 +151,14 @@ pub(super) fn examine_in_request(
             return Ok(None);
         }
     }
-    let is_applied = outcome == Some(Outcome::Applied)
-        && (inputs.stage == Stage::Merged || awaits_merge(&examined, files, inputs, surroundings)?)
-        && is_first_merge(name, plan, inputs.tree, inputs.base)?;
+    let past = match outcome {
+        Some(Outcome::Applied) if inputs.stage == Stage::Merged => {
+            Some(PastApproval { doubt: None })
+        }
+        Some(Outcome::Applied) => awaits_merge(&examined, files, inputs, surroundings)?,
+        Some(_) | None => None,
+    };
+    let is_applied = past.is_some() && is_first_merge(name, plan, inputs.tree, inputs.base)?;
     let kept = kept_change(name, plan, changes, inputs, surroundings)?;
     // The plan of a root module was compared with the checkout.
     let (proposal, compared) =
@@ -163,6 +170,9 @@ pub(super) fn examine_in_request(
         examined.keeps_merged_change = true;
     }
     (examined.is_applied, examined.is_current) = (is_applied, is_current);
+    if let Some(past) = past.filter(|_| is_applied) {
+        examined.doubt = past.doubt;
+    }
     Ok(Some(examined))
 }
 
@@ -257,7 +267,8 @@ pub fn examine_signed_again(
     if examined.plan().is_some_and(|plan| plan.document().effect.target.is_rules()) {
         return Ok(None);
     }
-    Ok(Some(ExaminedPlan { is_applied: outcome == Some(Outcome::Applied), ..examined }))
+    let is_applied = outcome == Some(Outcome::Applied);
+    Ok(Some(ExaminedPlan { is_applied, doubt: examined.doubt.filter(|_| !is_applied), ..examined }))
 }
 
 /// Also returns how the plan's latest apply ended, if it has.
@@ -303,15 +314,15 @@ fn examine(
     Ok((examined, outcome))
 }
 
-/// Whether a plan was applied before its merge, from the files that the request still has.
+/// `None` unless a plan was applied before its merge, from the files that the request still has.
 fn awaits_merge(
     examined: &ExaminedPlan,
     files: &PlanFiles,
     inputs: CheckInputs<'_>,
     surroundings: &mut dyn Surroundings,
-) -> Result<bool, WorkflowError> {
+) -> Result<Option<PastApproval>, WorkflowError> {
     let Some(checks) = examined.checks().filter(|_| examined.drift.is_none()) else {
-        return Ok(false);
+        return Ok(None);
     };
     let ledger = surroundings.ledger(target_of_plan(&files.bytes))?;
     early_apply::awaits_merge(checks, &files.attestations, &ledger, inputs, surroundings.worker())
