@@ -3,6 +3,7 @@
 mod attacks;
 mod guide;
 mod merge;
+mod runners;
 
 use std::ops::Deref;
 

@@ -21,6 +21,7 @@ mod parallel;
 mod pull_request;
 mod request;
 mod saved;
+mod saved_target;
 mod schema;
 pub mod secret_input;
 mod set;

@@ -59,10 +59,12 @@ pub fn open(
     })
 }
 
-/// The project's folder for the plan of this name, unless `name` is a plan's folder itself.
-fn folder_by_name(name: &Path, session: &Session<'_>) -> Option<PathBuf> {
+/// The project's folder for `NAME` or `plans/NAME`, unless that leads to a plan from the working
+/// directory, which may be a module's folder.
+fn folder_by_name(typed: &Path, session: &Session<'_>) -> Option<PathBuf> {
     let has_plan = |folder: &Path| folder.join("plan.json").exists();
-    if name.file_name() != Some(name.as_os_str()) || has_plan(&session.path(name)) {
+    let name = typed.strip_prefix("plans").unwrap_or(typed);
+    if name.file_name() != Some(name.as_os_str()) || has_plan(&session.path(typed)) {
         return None;
     }
     let folder = session.project().ok()?.join("plans").join(name);

@@ -19,6 +19,18 @@ pub struct DeclaredBackend {
 }
 
 impl DeclaredBackend {
+    /// Only the settings that a target adds to the code. `files` has the paths and contents of its
+    /// `backend-files`.
+    pub fn of_target(kind: &str, target: &OpentofuTarget, files: &[(String, Vec<u8>)]) -> Self {
+        let mut backend = Self { kind: kind.to_owned(), settings: BTreeMap::new() };
+        for (path, bytes) in files {
+            backend.add(&parse(path, bytes).unwrap_or_default());
+        }
+        let given = target.backend.iter();
+        backend.settings.extend(given.map(|(name, value)| (name.clone(), Some(value.clone()))));
+        backend
+    }
+
     fn add(&mut self, body: &Body) {
         for attribute in body.attributes() {
             let value = Expression::as_str(&attribute.value).map(str::to_owned);
@@ -43,11 +55,7 @@ impl Code {
         for (kind, body) in blocks.map(|block| (label(block), &block.body)).chain(implicit) {
             let mut backend = DeclaredBackend { kind: kind.to_owned(), settings: BTreeMap::new() };
             backend.add(body);
-            for (path, bytes) in files {
-                backend.add(&parse(path, bytes).unwrap_or_default());
-            }
-            let given = target.backend.iter();
-            backend.settings.extend(given.map(|(name, value)| (name.clone(), Some(value.clone()))));
+            backend.settings.extend(DeclaredBackend::of_target(kind, target, files).settings);
             declared.push(backend);
         }
         declared

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use countersign_change::modules::is_code;
 use countersign_change::request::{
-    ChangeSet, Destination, Identity, RemoteBranches, RequestError, publish, taken_names,
+    ChangeSet, Destination, Identity, PublishedCommit, RemoteBranches, RequestError, WorkTree,
+    publish, taken_names,
 };
 use countersign_core::document::canonical;
 use countersign_core::document::exit_code::Code;
@@ -14,11 +15,10 @@ use countersign_core::document::statement::Outcome;
 use countersign_gate::observe;
 use countersign_gate::policy::live_text::StorablePlan;
 use countersign_plan::Plan;
-use countersign_project::config::TargetPath;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 
-use super::modules::{self, NamedTarget};
 use super::{
     CreatedPlan, PlanOutcome, PlanRequest, PlanningContext, display_path, existing, observe_with,
     write,
@@ -28,6 +28,9 @@ use crate::workflow::ledger::selection::LedgerSelection;
 use crate::workflow::order::target_name;
 use crate::workflow::own_runner::RunnerCheckout;
 use crate::workflow::{Event, Session, checkout};
+
+/// How often a push is repeated because another one came first.
+const MAX_PUSH_RETRIES: usize = 30;
 
 /// Plans the root module that `file` was saved for, with all that the checked-out branch changes in it.
 /// With `push`, the plan's folder is pushed to that branch of `origin`.
@@ -52,7 +55,7 @@ pub fn plan_saved(
         let planning = PlanningContext::open(args, session)?;
         let done = SavedPlanning { planning: &planning, runner: &runner }.plan(file, session)?;
         if let Some((branch, created)) = push.zip(done.plans.first()) {
-            push_plan(created, branch, &runner, session)?;
+            push_plan(created, branch, &runner.tree, session)?;
         }
         Ok(done)
     })
@@ -66,10 +69,11 @@ struct SavedPlanning<'p> {
 impl SavedPlanning<'_> {
     fn plan(&self, file: &Path, session: &mut Session<'_>) -> Result<PlanOutcome, WorkflowError> {
         let (planning, RunnerCheckout { tree, tip, .. }) = (self.planning, self.runner);
-        let (environment, name, target) = self.select_target(file, session)?;
+        let (environment, name, target) = planning.target_of_saved_plan(file, session)?;
         let base = tree.base(Some(tip.as_str()))?;
         let changes =
             ChangeSet::between(tree, &base, &self.edited_tree(session)?, &planning.trusted)?;
+        warn_of_unknown_variable_files(&changes, session);
         let key = (environment.clone(), name.clone());
         let mut proposal = planning.module_proposal(environment, name, target)?;
         proposal.sources = changes.source_edits_of(&key);
@@ -126,7 +130,7 @@ impl SavedPlanning<'_> {
         let (repository, head) = (self.runner.tree.repository(), &self.runner.head);
         let mut edits = repository.work_tree_changes(head, None)?;
         edits.retain(|Difference { path, before, .. }| {
-            let is_new_code = is_code(path) || path.trim_end_matches(".json").ends_with(".tfvars");
+            let is_new_code = is_code(path) || is_variable_file(path);
             !path.split('/').any(|part| part.starts_with(".terraform"))
                 && (before.is_some() || is_new_code)
         });
@@ -135,43 +139,6 @@ impl SavedPlanning<'_> {
         }
         let paths: Vec<String> = edits.into_iter().map(|edit| edit.path).collect();
         Ok(repository.snapshot_paths(head, &paths, &checkout::temp_folder("render", session)?)?)
-    }
-
-    /// The module of `--env` and `--target`, or else the one in whose folder the command runs or the
-    /// file is.
-    fn select_target(
-        &self,
-        file: &Path,
-        session: &Session<'_>,
-    ) -> Result<NamedTarget<'_>, WorkflowError> {
-        let PlanningContext { args, project, trusted, .. } = self.planning;
-        let all = modules::targets(args, &trusted.config);
-        let file = session.path(file);
-        let in_folder = |folder: Option<&Path>| -> Vec<NamedTarget<'_>> {
-            let folder = folder.and_then(|folder| folder.canonicalize().ok());
-            let is_there = |(.., target): &NamedTarget<'_>| {
-                let own = project.join(target.source_folder().map_or(".", TargetPath::as_str));
-                folder.is_some() && own.canonicalize().ok() == folder
-            };
-            all.iter().copied().filter(is_there).collect()
-        };
-        for candidates in
-            [all.clone(), in_folder(file.parent()), in_folder(Some(&session.directory))]
-        {
-            if let [only] = candidates.as_slice() {
-                return Ok(*only);
-            }
-        }
-        let names: Vec<String> =
-            all.iter().map(|(environment, name, _)| format!("{environment}/{name}")).collect();
-        let error = WorkflowError::new(
-            Code::Usage,
-            format!("it is not clear which root module {} is for", file.display()),
-        );
-        Err(match names.is_empty() {
-            true => error.hint("add a target for the module on the protected branch: `countersign init --opentofu FOLDER` prints it"),
-            false => error.hint(format!("name one with --env and --target: {}", names.join(", "))),
-        })
     }
 
     fn is_applied(&self, plan: &Plan, session: &mut Session<'_>) -> bool {
@@ -201,15 +168,53 @@ fn has_same_code(earlier: &Plan, new: &Plan, changes: &ChangeSet) -> bool {
         && changes.have_same_sources(&[then], &now.proposal.sources)
 }
 
+/// A plan file does not say which variable files went into it, so only the target can.
+fn warn_of_unknown_variable_files(changes: &ChangeSet, session: &mut Session<'_>) {
+    for Difference { path, after, .. } in &changes.differences {
+        let is_read = changes.modules.iter().any(|module| module.text.paths.contains(path));
+        if after.is_some() && is_variable_file(path) && !is_read {
+            session.warn(&format!(
+                "warning: {} is edited, but no target names it, so this plan does not cover that edit; if you pass it with -var-file, add it to `variable-files` of the target on the protected branch",
+                Untrusted::value(path)
+            ));
+        }
+    }
+}
+
+fn is_variable_file(path: &str) -> bool {
+    path.trim_end_matches(".json").ends_with(".tfvars")
+}
+
 /// Commits a plan's folder on top of the remote's branch, unless that has the plan. The checkout may be
 /// a merge, or behind the branch, whose newer approvals must stay.
 fn push_plan(
     created: &CreatedPlan,
     branch: &str,
-    runner: &RunnerCheckout,
+    tree: &WorkTree,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
-    let (tree, repository) = (&runner.tree, runner.tree.repository());
+    let mut to = find_destination(branch, tree)?;
+    let mut pushed = push_unless_present(created, &to, tree);
+    // The jobs of a request's other modules push to the same branch.
+    for _ in 0..MAX_PUSH_RETRIES {
+        if pushed.is_ok() {
+            break;
+        }
+        let newer = find_destination(branch, tree)?;
+        if newer.parent == to.parent {
+            break;
+        }
+        to = newer;
+        pushed = push_unless_present(created, &to, tree);
+    }
+    if let Some(PublishedCommit { branch, commit }) = pushed? {
+        session.note(&format!("Pushed the plan to branch {branch}: {commit:.12}"));
+    }
+    Ok(())
+}
+
+/// A request's branch as the remote has it now.
+fn find_destination(branch: &str, tree: &WorkTree) -> Result<Destination, WorkflowError> {
     let branches = RemoteBranches::list(tree)?;
     let found = branches.all().find(|one| one.branch.short() == branch);
     let found = found.ok_or_else(|| RequestError::NoRequest(branch.to_owned()))?;
@@ -220,19 +225,19 @@ fn push_plan(
         )
         .hint("name the branch of the pull request"));
     }
-    repository.fetch_commits(&branches.remote, &[&found.head])?;
+    tree.repository().fetch_commits(&branches.remote, &[&found.head])?;
+    Ok(Destination { remote: branches.remote, branch: found.branch, parent: found.head })
+}
+
+fn push_unless_present(
+    created: &CreatedPlan,
+    to: &Destination,
+    tree: &WorkTree,
+) -> Result<Option<PublishedCommit>, RequestError> {
     let name = created.plan.document().proposal.name.to_string();
-    let path = tree.plan_path(&name);
-    if repository.file(&found.head, &path, 1 << 30)?.as_deref() == Some(created.plan.bytes()) {
-        return Ok(());
+    let present = tree.repository().file(&to.parent, &tree.plan_path(&name), 1 << 30)?;
+    if present.as_deref() == Some(created.plan.bytes()) {
+        return Ok(None);
     }
-    let to = Destination { remote: branches.remote, branch: found.branch, parent: found.head };
-    let message = "Plan what the request edits";
-    if let Some(published) = publish(tree, &[name], &to, (message, Identity::Countersign))? {
-        session.note(&format!(
-            "Pushed the plan to branch {}: {:.12}",
-            published.branch, published.commit
-        ));
-    }
-    Ok(())
+    publish(tree, &[name], to, ("Plan what the request edits", Identity::Countersign))
 }

@@ -77,15 +77,19 @@ pub struct PlanOptions {
 }
 
 impl Program {
-    /// Finds a program in the `PATH` of an environment; `None` if it is not installed.
+    /// Finds a program in the `PATH` of an environment; `None` if it is not installed. With a
+    /// `version`, a name such as `terraform1.9.8` comes first: Atlantis keeps its downloads so.
     pub fn find(
         name: &'static str,
+        version: Option<&str>,
         environment: Vec<(OsString, OsString)>,
         work_dir: &WorkDir,
         options: ProgramOptions,
         interrupted: Arc<AtomicBool>,
     ) -> Option<Self> {
-        let path = find_in_path(name, &environment)?;
+        let exact =
+            version.and_then(|version| find_in_path(&format!("{name}{version}"), &environment));
+        let path = exact.or_else(|| find_in_path(name, &environment))?;
         let (folder, lock) = (work_dir.module_dir(), work_dir.lock());
         let runner = Runner {
             path,

@@ -40,7 +40,7 @@ mod tree_copy;
 
 pub use error::{ModuleRefusal, ObserveError};
 pub use inspect::{ModuleSurvey, StateSummary, inspect_state, survey};
-pub use saved::SavedPlanError;
+pub use saved::{SavedPlanError, StateLocation};
 pub use show_json::observe_show_json;
 pub use target::{ModuleTarget, PreparedModule};
 

@@ -54,7 +54,7 @@ impl ModuleObserver<'_> {
         }
         let mut work_dir = self.create_work_dir(layout)?;
         let tree = TreeCopy::create(sources, &layout.also_copied, work_dir.tree())?;
-        let program = self.find_program(&work_dir)?;
+        let program = self.find_program(&work_dir, None)?;
         let backend = match sources.code.lacks_backend() {
             true => None,
             false => {
@@ -116,7 +116,11 @@ impl ModuleObserver<'_> {
         Err(Error::InvalidOutput("interrupted while another run used the module".to_owned()))
     }
 
-    pub(super) fn find_program(&self, work_dir: &WorkDir) -> Result<Program, Error> {
+    pub(super) fn find_program(
+        &self,
+        work_dir: &WorkDir,
+        version: Option<&str>,
+    ) -> Result<Program, Error> {
         let (module, target, code) = (self.module_target, self.target(), &self.sources.code);
         let (from, cache) = (self.provider_source(), self.cache_folder());
         let cache = Some(cache.as_path()).filter(|_| !module.sandboxed);
@@ -137,8 +141,14 @@ impl ModuleObserver<'_> {
             parallelism: target.parallelism,
         };
         let (name, environment) = (target.program.name(), self.environment(&settings, work_dir)?);
-        let program =
-            Program::find(name, environment, work_dir, options, Arc::clone(&module.interrupted));
+        let program = Program::find(
+            name,
+            version,
+            environment,
+            work_dir,
+            options,
+            Arc::clone(&module.interrupted),
+        );
         let mut program = program.ok_or(Error::NoProgram(name))?;
         if module.sandboxed {
             program = self.wrap_in_sandbox(program, &from, work_dir)?;

@@ -20,6 +20,16 @@ pub enum SavedPlanError {
     /// It was made with `-exclude`.
     #[error("saved-plan: it was made with -exclude, which a plan cannot show")]
     Excludes,
+    /// The target's program, as `PATH` has it, is not the one that wrote it.
+    #[error(
+        "saved-plan: the file is from version {version} of OpenTofu or Terraform, and the `{program}` in PATH cannot read it"
+    )]
+    OtherProgram {
+        /// The target's program.
+        program: &'static str,
+        /// The version that wrote the file.
+        version: String,
+    },
     /// Its code or lock file is not what the work tree has.
     #[error("the saved plan was made from other code: {0}")]
     OtherCode(String),
@@ -43,9 +53,11 @@ impl SavedPlanError {
             Self::OtherCode(_) | Self::OtherState(_) | Self::OtherVariable(_) | Self::Outdated => {
                 Code::PlanStale
             }
-            Self::Unreadable { .. } | Self::Errored | Self::Excludes | Self::UnsavedState(_) => {
-                Code::NotApplyable
-            }
+            Self::Unreadable { .. }
+            | Self::Errored
+            | Self::Excludes
+            | Self::OtherProgram { .. }
+            | Self::UnsavedState(_) => Code::NotApplyable,
         }
     }
 
@@ -56,6 +68,9 @@ impl SavedPlanError {
             }
             Self::Errored => "fix what the program's `plan` reports, and save a new plan file",
             Self::Excludes => "use -target instead, with `targeted` in `allow` of the target",
+            Self::OtherProgram { .. } => {
+                "put the program that planned first in PATH; if it is the other one of `tofu` and `terraform`, correct `program` of the target in countersign.toml"
+            }
             Self::OtherCode(_) | Self::Outdated => {
                 "run the program's `init` and `plan -out` again in this checkout; approvals hold if the changes are the same"
             }

@@ -11,6 +11,7 @@ const VERSION: u64 = 1;
 const TARGETS: u64 = 5;
 const EXCLUDES: u64 = 6;
 const BACKEND: u64 = 13;
+const PROGRAM_VERSION: u64 = 14;
 const MODE: u64 = 17;
 const ERRORED: u64 = 20;
 
@@ -32,6 +33,8 @@ pub(in crate::preview) struct Header {
     /// The type of backend, and its settings with their credentials.
     pub(super) backend: (String, Map<String, Value>),
     pub(super) workspace: String,
+    /// The version of the program that wrote the file. No other can read it.
+    pub(super) program_version: String,
 }
 
 impl Header {
@@ -47,7 +50,16 @@ impl Header {
         let Some(Value::Object(settings)) = settings else {
             return Err("its backend has no settings that can be read".to_owned());
         };
+        // It becomes a part of a file's name, and of messages.
+        let program_version = text(plan.bytes(PROGRAM_VERSION)?);
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || ".-+".contains(c);
+        if !program_version.starts_with(|c: char| c.is_ascii_digit())
+            || !program_version.chars().all(is_plain)
+        {
+            return Err("it does not name the version of its program".to_owned());
+        }
         Ok(Self {
+            program_version,
             targets: plan.all(TARGETS).map(|field| text(field.bytes())).collect(),
             mode: plan.number(MODE)?,
             has_excludes: plan.all(EXCLUDES).next().is_some(),

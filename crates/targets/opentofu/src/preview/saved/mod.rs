@@ -8,6 +8,7 @@ mod archive;
 mod code;
 mod error;
 mod header;
+mod location;
 mod state;
 mod zip;
 
@@ -26,6 +27,10 @@ use super::run_files::RunFiles;
 
 pub(super) use archive::PlanArchive;
 pub use error::SavedPlanError;
+pub use location::StateLocation;
+
+/// What both programs say of a plan file that another version, or the other program, has written.
+const OF_OTHER_VERSION: &str = "plan file was created by";
 
 impl ModuleObserver<'_> {
     /// Checks a saved plan, and has the program show it.
@@ -39,7 +44,13 @@ impl ModuleObserver<'_> {
             (work_dir.write_plan_file(&archive.bytes)?, Digest::of(&archive.bytes));
         let failed = |failure| self.redacted_error(failure);
         // To read their schemas, it verifies the providers on disk with the lock file.
-        let document = program.show_plan(&file).map_err(failed)?;
+        let document = program.show_plan(&file).map_err(|failure| {
+            if !failure.problems.iter().any(|problem| problem.contains(OF_OTHER_VERSION)) {
+                return failed(failure);
+            }
+            let version = archive.header.program_version.clone();
+            SavedPlanError::OtherProgram { program: program.name(), version }.into()
+        })?;
         if self.module_target.will_apply {
             state::ensure_current(&archive.state, &program.raw_state().map_err(failed)?)?;
         }
@@ -70,7 +81,7 @@ impl ModuleObserver<'_> {
         if let Some(path) = work_dir.errored_state().filter(|_| self.module_target.will_apply) {
             return Err(SavedPlanError::UnsavedState(path.display().to_string()).into());
         }
-        let program = self.find_program(&work_dir)?;
+        let program = self.find_program(&work_dir, Some(&archive.header.program_version))?;
         let tree = RunFiles::in_work_tree(&self.sources);
         Ok(Initialized { program, backend, modules, tree, work_dir })
     }

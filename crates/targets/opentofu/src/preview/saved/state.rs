@@ -65,7 +65,7 @@ fn declared_backends(run: &ModuleObserver<'_>) -> Vec<DeclaredBackend> {
     run.sources.code.declared_backends(target, &files)
 }
 
-fn setting(settings: &Map<String, Value>, name: &str) -> Option<String> {
+pub(super) fn setting(settings: &Map<String, Value>, name: &str) -> Option<String> {
     settings.get(name).filter(|value| !is_blank(value)).map(to_text)
 }
 
