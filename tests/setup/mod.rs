@@ -97,4 +97,7 @@ scripts! {
         github_applies_from_the_published_repository,
         gitlab_applies_from_the_published_repository,
     ]
+    saved_plans: [
+        the_workflow_of_the_manual_plans_in_the_request_and_applies_after_the_merge,
+    ]
 }

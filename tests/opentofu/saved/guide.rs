@@ -20,12 +20,15 @@ impl Team {
     fn step(&self, command: &str) -> (bool, String) {
         let steps = GUIDE.lines().filter_map(|line| line.trim().strip_prefix("- run: "));
         let step = steps.into_iter().find(|step| step.starts_with(command)).unwrap();
+        let name = GUIDE.lines().find_map(|line| line.trim().strip_prefix("command: ")).unwrap();
+        let step = format!("NAME=$({name}); {step}");
         let (own, folder) = (self.shop.command(&[]), self.shop.path("atlantis/infra"));
         let mut shell = Command::new("sh");
-        shell.args(["-c", step]).current_dir(&folder).env_clear();
+        shell.args(["-c", &step]).current_dir(&folder).env_clear();
         shell.envs(own.get_envs().filter_map(|(name, value)| Some((name, value?))));
-        shell.env("PLANFILE", folder.join("prod-default.tfplan")).env("DIR", &folder);
-        shell.envs([("PULL_NUM", "7"), ("PROJECT_NAME", "prod"), ("HEAD_BRANCH_NAME", "change")]);
+        shell.env("PLANFILE", folder.join("default.tfplan")).env("DIR", &folder);
+        // A project that Atlantis finds by itself has no name.
+        shell.envs([("PULL_NUM", "7"), ("PROJECT_NAME", ""), ("HEAD_BRANCH_NAME", "change")]);
         let output = shell.output().unwrap();
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         (output.status.success(), text)
@@ -34,7 +37,7 @@ impl Team {
     fn autoplan(&self) -> String {
         self.clone_like_atlantis();
         self.own_in("../atlantis/infra", &["init", "-no-color"]);
-        self.own_in("../atlantis/infra", &["plan", "-no-color", "-out=prod-default.tfplan"]);
+        self.own_in("../atlantis/infra", &["plan", "-no-color", "-out=default.tfplan"]);
         let (succeeded, text) = self.step("countersign plan");
         assert!(succeeded, "{text}");
         self.git(&["pull", "-q", "--ff-only", "origin", "change"]);
@@ -53,7 +56,7 @@ fn the_steps_for_atlantis_plan_keep_the_approval_and_apply() {
     let (succeeded, text) = team.step("countersign apply");
     assert!(!succeeded && text.contains("0 of 1 required approvals"), "{text}");
 
-    team.approve("pr-7-prod");
+    team.approve(&team.git(&["ls-tree", "--name-only", "HEAD:plans"]));
     team.push();
     let approved = team.git(&["rev-parse", "HEAD"]);
     assert_eq!(team.autoplan(), approved);
