@@ -169,17 +169,18 @@ fn a_release_upgrades_definition_and_object_by_one_plan() {
 fn a_default_that_appears_before_a_late_write_is_no_change_of_the_object() {
     let (stage, group) = boats();
     let (stage, proxy) = through(stage);
-    let boat = |hull: u8| {
-        let spec = json!({"spec": {"hull": hull}});
+    let boat = |size: u8| {
+        let spec = json!({"spec": {"size": size}});
         stage.object(&format!("{group}/v1"), "Boat", "one", spec)
     };
-    let hull = json!({"hull": {"type": "integer"}});
-    let sails = json!({"hull": {"type": "integer"}, "sails": {"type": "integer", "default": 2}});
-    let both = |properties, hull| {
+    let size = json!({"size": {"type": "integer"}});
+    let sails = json!({"size": {"type": "integer"}, "sails": {"type": "integer", "default": 2}});
+    let both = |properties, size| {
         let definition = definition(&group, &[("v1", properties)]);
-        stage.plan(json!([{"apply": definition}, {"apply": boat(hull)}]))
+        stage.plan(json!([{"apply": definition}, {"apply": boat(size)}]))
     };
-    stage.apply(&both(hull, 1)).must(Outcome::Applied);
+    stage.apply(&both(size, 1)).must(Outcome::Applied);
+    // A larger size alone is mutating, and a new field such as the default may restart pods.
     let plan = both(sails, 3);
     // The server is busy until the new definition counts.
     let busy = Rule::each(Fault::Status(429, Some(3)));
@@ -188,5 +189,5 @@ fn a_default_that_appears_before_a_late_write_is_no_change_of_the_object() {
     );
     stage.apply(&plan).must(Outcome::Applied);
     let path = stage.namespace.path_of(&format!("{group}/v1"), "boats/one");
-    assert_eq!(stage.cluster.admin().read(&path)["spec"], json!({"hull": 3, "sails": 2}));
+    assert_eq!(stage.cluster.admin().read(&path)["spec"], json!({"size": 3, "sails": 2}));
 }

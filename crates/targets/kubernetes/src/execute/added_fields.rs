@@ -2,6 +2,7 @@
 //! plan time (its namespace or kind was missing, or its name was taken), the plan has only the
 //! requested fields. The rest are checked before the write and listed in the receipt.
 
+use countersign_core::document::effect::{Change, Class};
 use countersign_core::document::ids::Pointer;
 use countersign_gate::observe::risk_increase_for;
 use countersign_plan::diff;
@@ -16,7 +17,13 @@ impl ChangeTask<'_> {
         if !self.is_deferred() {
             return None;
         }
-        let worse = risk_increase_for(self.change, self.facts, seen);
+        let mut worse = risk_increase_for(self.change, self.facts, seen);
+        // That objects get new defaults was approved with their CRD, as a disruption. A worse class
+        // or a new flag still stops the apply.
+        let class = self.crd_change.map_or(Class::None, |crd| crd.class.min(Class::Disruptive));
+        if !worse.is_empty() && class > self.change.class {
+            worse = risk_increase_for(&Change { class, ..self.change.clone() }, self.facts, seen);
+        }
         (!worse.is_empty()).then(|| worse.join(", "))
     }
 

@@ -1,7 +1,7 @@
 //! Tracks one change during an apply: its operation, the last known state of its object, and its
 //! progress.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use countersign_core::document::effect::{Change, Facts, PreviewState, Step};
 use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
@@ -147,8 +147,8 @@ pub(super) struct ChangeTask<'p> {
     pub(super) hook_succeeded: bool,
     /// Whether it is known to be ready, or to be gone.
     pub(super) settled: bool,
-    /// Whether the plan changes its CRD first, which may add defaults that could not be previewed.
-    pub(super) crd_changed: bool,
+    /// The plan's change of its CRD, which may add defaults that could not be previewed.
+    pub(super) crd_change: Option<&'p Change>,
 }
 
 impl<'p> ChangeTask<'p> {
@@ -175,9 +175,9 @@ impl<'p> ChangeTask<'p> {
                 [Step::Delete, Step::Create] => Verb::Replace,
                 _ => return Err(odd("asks for steps that no object can take")),
             };
-            let redefined = defined.contains(&(id.group.as_str(), id.kind.as_str()));
+            let crd_change = defined.get(&(id.group.as_str(), id.kind.as_str())).copied();
             let task = Self::new(change, (operation, &document.effect.facts), verb);
-            Ok(Self { crd_changed: redefined, ..task })
+            Ok(Self { crd_change, ..task })
         };
         let wave = |ids: &Vec<ResourceId>| ids.iter().map(task).collect();
         document.effect.waves.iter().map(wave).collect()
@@ -202,7 +202,7 @@ impl<'p> ChangeTask<'p> {
             result: None,
             hook_succeeded: false,
             settled: false,
-            crd_changed: false,
+            crd_change: None,
         }
     }
 
@@ -226,7 +226,7 @@ impl<'p> ChangeTask<'p> {
 
     /// Whether the result could not be fully previewed at plan time.
     pub(super) fn is_deferred(&self) -> bool {
-        self.crd_changed || self.change.preview.state == PreviewState::Deferred
+        self.crd_change.is_some() || self.change.preview.state == PreviewState::Deferred
     }
 
     /// Whether the object is unmodified since this apply last compared it.
@@ -353,8 +353,8 @@ impl<'p> ChangeTask<'p> {
     }
 }
 
-/// The group and kind of each CRD that a plan writes.
-fn changed_crd_kinds(changes: &[Change]) -> BTreeSet<(&str, &str)> {
+/// The changes of the CRDs that a plan writes, by the group and kind that they define.
+fn changed_crd_kinds(changes: &[Change]) -> BTreeMap<(&str, &str), &Change> {
     let definitions = changes.iter().filter(|change| {
         (change.id.group.as_str(), change.id.kind.as_str())
             == ("apiextensions.k8s.io", "CustomResourceDefinition")
@@ -365,7 +365,7 @@ fn changed_crd_kinds(changes: &[Change]) -> BTreeSet<(&str, &str)> {
     }
     definitions
         .filter_map(|change| {
-            Some((text(change, "/spec/group")?, text(change, "/spec/names/kind")?))
+            Some(((text(change, "/spec/group")?, text(change, "/spec/names/kind")?), change))
         })
         .collect()
 }

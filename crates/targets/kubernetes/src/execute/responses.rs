@@ -313,7 +313,7 @@ impl WaveWriter<'_, '_, '_> {
     /// Whether a rejection may be based on the old version of a CRD that this plan just changed.
     fn may_be_stale_crd(&self, at: usize, failure: &ApiError) -> bool {
         matches!(failure.reason(), Some(StatusReason::Invalid | StatusReason::Malformed))
-            && self.tasks.get(at).is_some_and(|task| task.crd_changed)
+            && self.tasks.get(at).is_some_and(|task| task.crd_change.is_some())
     }
 
     /// Handles an accepted deletion.
