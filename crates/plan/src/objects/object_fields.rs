@@ -151,6 +151,27 @@ pub(crate) fn containers(template: &Value) -> impl Iterator<Item = &Value> {
         .flat_map(move |pointer| list(template, pointer))
 }
 
+/// A member of the security context of a container, which inherits it from its pod.
+pub(crate) fn security_setting<'a>(
+    template: &'a Value,
+    container: &'a Value,
+    member: &str,
+) -> Option<&'a Value> {
+    let own = container.get("securityContext").and_then(|context| context.get(member));
+    own.or_else(|| at(template, "/spec/securityContext")?.get(member))
+}
+
+/// Whether any string in a value, at any depth, passes a test.
+// Recursion is bounded by the depth limit that applies when the document is parsed.
+pub(crate) fn has_text(value: &Value, test: &dyn Fn(&str) -> bool) -> bool {
+    match value {
+        Value::String(text) => test(text),
+        Value::Array(items) => items.iter().any(|item| has_text(item, test)),
+        Value::Object(fields) => fields.values().any(|inner| has_text(inner, test)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}
+
 /// The name and number of each port that a pod template declares.
 pub(crate) fn container_ports(template: &Value) -> impl Iterator<Item = (&str, i64)> {
     let ports = containers(template).flat_map(|container| list(container, "/ports"));

@@ -21,7 +21,7 @@ macro_rules! rules {
     };
 }
 
-static FILES: [BuiltinFile; 36] = [
+static FILES: [BuiltinFile; 37] = [
     rules!("argo": "argoproj.io/*"),
     rules!("aws-access": "AWS::*", "aws_*"),
     rules!("aws-compute": "AWS::*", "aws_*"),
@@ -42,6 +42,7 @@ static FILES: [BuiltinFile; 36] = [
     rules!("google": "google_*"),
     rules!("grafana": "grafana.integreatly.org/*"),
     rules!("helm": "helm/*", "helm_*"),
+    rules!("ingress": "/Service", "networking.k8s.io/Ingress"),
     rules!("istio": "*.istio.io/*"),
     rules!("karpenter": "karpenter.*"),
     rules!("keda": "keda.sh/*"),

@@ -157,9 +157,16 @@ fn ratio(a: &str, b: &str, unlimited: &[String]) -> Option<f64> {
 fn amounts(a: &str, b: &str, unlimited: &[String]) -> Option<[f64; 2]> {
     // `m` is a minute in a duration, and a thousandth in a quantity.
     let is_duration = [a, b].iter().any(|text| text.contains(['s', 'h', 'd', 'w', 'y']));
-    let parse = |text| match is_one_of(unlimited, text) {
-        true => Some(f64::INFINITY),
-        false => amount(text, is_duration),
+    // Beside `512k` or `1g`, as nginx and Java write sizes, it is a megabyte.
+    let is_size = [a, b].iter().any(|text| text.ends_with(['k', 'g']));
+    let parse = |text: &str| {
+        if is_one_of(unlimited, text) {
+            Some(f64::INFINITY)
+        } else if is_size {
+            amount(&text.to_ascii_uppercase(), false)
+        } else {
+            amount(text, is_duration)
+        }
     };
     Some([parse(a)?, parse(b)?])
 }

@@ -71,7 +71,9 @@ impl<'v> Differ<'v> {
         for name in maps.flat_map(|map| map.keys()).collect::<BTreeSet<_>>() {
             let [old, new] = sides.map(|side| side?.get(name).filter(|value| is_present(value)));
             let is_same = match (old, new, self.namespace) {
-                (Some(old), Some(new), Some(namespace)) => are_equivalent(old, new, namespace),
+                (Some(old), Some(new), Some(namespace)) => {
+                    are_equivalent(name, old, new, namespace)
+                }
                 _ => old == new,
             };
             if !is_same {

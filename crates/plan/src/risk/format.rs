@@ -190,7 +190,7 @@ pub enum Direction {
     Loses,
     /// The reverse of `loses`.
     Gains,
-    /// Some address, port or name is no longer admitted by the ranges at this path.
+    /// Some address, port or name is no longer admitted by the ranges or patterns at this path.
     Narrowed,
     /// The reverse of `narrowed`.
     Widened,

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use super::pattern::glob;
+
 /// Words that admit everything.
 const EVERYTHING: [&str; 3] = ["*", "all", "any"];
 
@@ -54,7 +56,7 @@ fn parse_point(text: &str) -> Option<(Family, u128)> {
 pub(crate) struct Admitted<'a> {
     /// Sorted, with neighbors joined.
     ranges: Vec<Range>,
-    /// What is no range, such as a tag or a protocol.
+    /// What is no range, such as a tag, a protocol or a pattern of names.
     names: Vec<&'a str>,
 }
 
@@ -86,7 +88,8 @@ impl<'a> Admitted<'a> {
     /// Whether everything that `entry` stands for is admitted.
     pub(crate) fn covers(&self, entry: &str) -> bool {
         let has = |wanted: &str| self.names.iter().any(|name| name.eq_ignore_ascii_case(wanted));
-        if has(entry) || EVERYTHING.into_iter().any(has) {
+        let has_pattern = self.names.iter().any(|name| glob(name, entry));
+        if has(entry) || has_pattern || EVERYTHING.into_iter().any(has) {
             return true;
         }
         Range::parse(entry).is_some_and(|inner| {
@@ -122,6 +125,8 @@ mod tests {
             ("8000-8080", "8080", true),
             ("80", "0.0.0.80", false),
             ("*", "web", true),
+            ("shop*", "shop-*", true),
+            ("shop-*", "shop*", false),
             ("TCP", "tcp", true),
             ("10.0.0.0/33", "10.0.0.1", false),
         ] {

@@ -110,8 +110,9 @@ impl Walker<'_> {
     // Recursion is bounded by the depth limit that applies when a document is parsed.
     fn compare(&mut self, place: &Place, sides: Sides<'_>) {
         let sides = sides.map(|side| side.filter(|value| is_present(value)));
+        let name = place.names.last().map_or("", String::as_str);
         let is_same = match sides {
-            [Some(old), Some(new)] => are_equivalent(old, new, self.namespace),
+            [Some(old), Some(new)] => are_equivalent(name, old, new, self.namespace),
             [old, new] => old == new,
         };
         if is_same {

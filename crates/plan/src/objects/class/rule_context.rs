@@ -300,6 +300,18 @@ impl Findings {
         }
     }
 
+    /// Gives the findings of some rules a lower class and another sentence. Flags stay.
+    pub(crate) fn lower(&mut self, rules: &[&str], class: Class, says: &str) {
+        for (reason, path) in std::mem::take(&mut self.reasons) {
+            let (rule, own_class, ..) = &reason;
+            if *own_class >= Class::Disruptive && rules.contains(&rule.as_str()) {
+                self.add_at(&path, class, Certainty::Possible, rule, says.to_owned());
+            } else {
+                self.reasons.insert(reason, path);
+            }
+        }
+    }
+
     /// Records that no rule examined the change, or one of its fields.
     pub(crate) fn mark_unexamined(&mut self) {
         self.unexamined = true;

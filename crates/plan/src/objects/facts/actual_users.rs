@@ -5,19 +5,21 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::effect::Edge;
 use countersign_core::document::ids::ResourceId;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::declared_links::edge;
 use super::edge_types::{self, edge_label};
-use super::graph::{Graph, Node};
+use super::evidence::{has_unseen_pods, known_workloads};
+use super::graph::{Graph, Node, Side};
+use super::guessed_links::MIN_STEM_BYTES;
 use super::implicit_dependents::namespace_labels;
 use super::{references, required_lists};
 use crate::objects::assessment::ChangeView;
+use crate::objects::class::port_covers;
 use crate::objects::label_selector::matches;
-use crate::objects::object_fields::{id, is_operator_kind, labels, list, members, template, text};
-
-/// A shorter word, such as `set`, ends the names of too many kinds.
-const MIN_STEM_BYTES: usize = 4;
+use crate::objects::object_fields::{
+    containers, has_text, id, is_operator_kind, labels, list, members, number, template, text,
+};
 
 /// An object that still names a deleted one inside a longer text: in an annotation that is called
 /// after its kind, or as the identity of a ServiceAccount.
@@ -33,23 +35,14 @@ pub(super) fn mention(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge
         [format!("/ns/{namespace}/sa/{name}"), format!(":serviceaccount:{namespace}:{name}")];
     let mentions = |node: &&Node<'_>| match node.after {
         Some(object) if is_account => {
+            let is_identity = |text: &str| identities.iter().any(|one| text.ends_with(one));
             is_operator_kind(node.id)
-                && object.get("spec").is_some_and(|spec| has_ending(spec, &identities))
+                && object.get("spec").is_some_and(|spec| has_text(spec, &is_identity))
         }
         Some(object) => names_in_annotation(node.id, object, gone),
         None => false,
     };
     Some(edge(graph.nodes.iter().find(mentions)?.id, gone, edge_types::USES_LOST))
-}
-
-// Recursion is bounded by the depth limit that applies when the document is parsed.
-fn has_ending(value: &Value, endings: &[String]) -> bool {
-    match value {
-        Value::String(text) => endings.iter().any(|ending| text.ends_with(ending)),
-        Value::Array(items) => items.iter().any(|item| has_ending(item, endings)),
-        Value::Object(fields) => fields.values().any(|inner| has_ending(inner, endings)),
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
-    }
 }
 
 /// `konghq.com/plugins: a,b` names two KongPlugins, and `router.middlewares: shop-a@crd` a Middleware.
@@ -106,10 +99,25 @@ fn policy_user(
     peers: &str,
 ) -> Option<Edge> {
     let [old, new] = [change.before, change.after].map(|policy| list(policy, rules));
+    let namespace = change.id.namespace.as_str();
     let mut kept = None;
     for rule in old.iter().filter(|rule| !new.contains(rule)) {
-        let successors = new.iter().filter(|other| other.get("ports") == rule.get("ports"));
-        let remaining: Vec<&Value> = successors.flat_map(|other| list(other, peers)).collect();
+        let mut remaining: Vec<&Value> = Vec::new();
+        let mut is_open_to_all = false;
+        for successor in new {
+            if successor.get("ports") != rule.get("ports") {
+                // Only the ports of incoming traffic are those of the selected pods.
+                let server = (peers == "/from")
+                    .then(|| server_with_same_ports(graph, change, [rule, successor]));
+                let Some(server) = server.flatten() else { continue };
+                kept = Some(server);
+            }
+            is_open_to_all |= list(successor, peers).is_empty();
+            remaining.extend(list(successor, peers));
+        }
+        if is_open_to_all {
+            continue;
+        }
         let own = Some(list(rule, peers)).filter(|all| !all.is_empty())?;
         for peer in own.iter().filter(|peer| !remaining.contains(peer)) {
             peer.get("podSelector")?;
@@ -119,13 +127,50 @@ fn policy_user(
             });
             let admits = |peer: &Value, node: &Node<'_>| is_peer(graph, &change.id, peer, node);
             let mut users = graph.nodes.iter().filter(|node| admits(peer, node));
-            kept = Some(users.clone().next()?);
+            let first_user = users.clone().next();
             if let Some(lost) = users.find(|node| !remaining.iter().any(|new| admits(new, node))) {
                 return Some(user_edge(change, lost.id, false));
             }
+            if peer.get("namespaceSelector").is_some() {
+                kept = Some(first_user?.id);
+            } else if has_unseen_pods(graph, namespace) {
+                return None;
+            } else {
+                // Without a user, the peer stands for a client that has left the namespace.
+                kept = Some(first_user.or(known_workloads(graph, namespace).first().copied())?.id);
+            }
         }
     }
-    Some(user_edge(change, kept?.id, true))
+    Some(user_edge(change, kept?, true))
+}
+
+/// A workload that a policy selects, if a new rule has each declared port that the old one had.
+fn server_with_same_ports<'a>(
+    graph: &Graph<'a>,
+    policy: &ChangeView<'_>,
+    rules: [&Value; 2],
+) -> Option<&'a ResourceId> {
+    let selector = policy.before.pointer("/spec/podSelector").unwrap_or(&Value::Null);
+    let mut servers = known_workloads(graph, &policy.id.namespace);
+    servers.retain(|node| node.pod_labels(Side::After).is_some_and(|own| matches(selector, own)));
+    for server in &servers {
+        let pod = template(&server.id.group, &server.id.kind, server.after?)?;
+        let ports = containers(pod).flat_map(|container| list(container, "/ports"));
+        let allowed: Vec<_> = ports.map(|port| rules.map(|rule| has_port(rule, port))).collect();
+        // A pod that declares none of the old ports may listen on any of them.
+        if !allowed.contains(&[true, true]) || allowed.contains(&[true, false]) {
+            return None;
+        }
+    }
+    Some(servers.first()?.id)
+}
+
+/// Whether a rule of a NetworkPolicy allows a port that a container declares.
+fn has_port(rule: &Value, declared: &Value) -> bool {
+    let spellings = [json!(number(declared, "/containerPort")), json!(declared.get("name"))];
+    let wanted = spellings.map(|port| json!({"port": port, "protocol": declared.get("protocol")}));
+    let ports = list(rule, "/ports");
+    ports.is_empty() || ports.iter().any(|port| wanted.iter().any(|one| port_covers(port, one)))
 }
 
 fn is_peer(graph: &Graph<'_>, policy: &ResourceId, peer: &Value, node: &Node<'_>) -> bool {

@@ -9,8 +9,8 @@ use serde_json::Value;
 use super::graph::{Graph, Node, Side};
 use super::selections::RequiredSelections;
 use super::{
-    Coverage, edge_types, implicit_dependents, properties as of, references, required_lists,
-    selected_by,
+    Coverage, edge_types, implicit_dependents, kept_grants, properties as of, references,
+    required_lists, selected_by,
 };
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::change_kind::ChangeKind;
@@ -222,7 +222,11 @@ fn collect_port_edges(graph: &Graph<'_>, change: &ChangeView<'_>, edges: &mut BT
 }
 
 /// Collects the single-object facts for all changes.
-pub(super) fn properties(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Facts {
+pub(super) fn properties(
+    graph: &Graph<'_>,
+    cases: &[ChangeView<'_>],
+    edges: &BTreeSet<Edge>,
+) -> Facts {
     let mut facts = Facts::default();
     let judged = |case: &&ChangeView<'_>| {
         graph.coverage == Coverage::Tree || ChangeKind::from_steps(case.actions) != ChangeKind::NoOp
@@ -230,6 +234,7 @@ pub(super) fn properties(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Facts {
     for case in cases.iter().filter(judged) {
         of::collect_for_change(graph, case, &mut facts);
     }
+    facts.roles.extend(kept_grants::role_facts(graph, cases, edges));
     facts.volumes.sort();
     facts.volumes.dedup();
     facts.roles.sort_by(|a, b| a.role.cmp(&b.role));

@@ -240,7 +240,7 @@ fn may_move_rights(cases: &[ChangeView<'_>]) -> bool {
 }
 
 /// Every subject that is bound to a role, and the roles that aggregate it.
-fn holders(graph: &Graph<'_>, role: &Node<'_>, edges: &mut BTreeSet<Edge>) {
+pub(super) fn holders(graph: &Graph<'_>, role: &Node<'_>, edges: &mut BTreeSet<Edge>) {
     for bound in graph.incoming(role.id, &[edge_types::GRANTS, edge_types::AGGREGATES]) {
         let Some(binding) = graph.node(&bound.from).filter(|_| bound.by == edge_types::GRANTS)
         else {

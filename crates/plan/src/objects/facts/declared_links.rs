@@ -118,7 +118,7 @@ impl<'a> Graph<'a> {
     }
 
     /// What the controller of an object creates for others.
-    fn provided(&self, node: &Node<'_>, side: Side) -> Vec<ResourceId> {
+    pub(super) fn provided(&self, node: &Node<'_>, side: Side) -> Vec<ResourceId> {
         let Some(object) = node.on(side) else { return Vec::new() };
         let declared = self.resources(node.id).into_iter().flat_map(|resource| &resource.provides);
         let named = declared.flat_map(|one| one.resolve(object, &node.id.namespace));

@@ -108,10 +108,20 @@ pub(crate) const CANNOT_GROW: &str = "cannot-grow";
 pub(crate) const PERMITS: &str = "permits";
 /// The controllers of two objects both write the object whose name is in the part.
 pub(crate) const SAME_OUTPUT: &str = "same-output";
-/// An unchanged object has the same `spec` as a deleted one.
+/// An unchanged object does all that a deleted one did.
 pub(crate) const TWIN: &str = "twin";
 /// A node of the folder. The edge exists afterwards if it fits a workload's new `nodeSelector`.
 pub(crate) const FITS_NODE: &str = "fits-node";
+/// An unchanged binding gives its role to the subject in the part, which loses another.
+pub(crate) const KEEPS: &str = "keeps";
+/// An object no longer admits one that uses it.
+pub(crate) const SHUT_OUT: &str = "shut-out";
+/// A workload's pods fail the control in the part, which their namespace enforces.
+pub(crate) const LEVEL_BROKEN: &str = "level-broken";
+/// A further autoscaler sets the replicas of a workload.
+pub(crate) const SCALED_TWICE: &str = "scaled-twice";
+/// The [`Evidence`](super::Evidence) in the part holds for a change, as the other object shows.
+pub(crate) const EVIDENCE: &str = "evidence";
 
 /// The edge types between built-in kinds.
 pub(crate) const ALL: [&str; 46] = [
@@ -193,7 +203,8 @@ pub(crate) fn is_followed(by: &str, goes: bool) -> bool {
         | TARGET_PORT_LOST | VARIABLES | HOLDER | ISOLATED | IMMUTABLE | SCALE_PATH
         | FIELDS_UNUSED | UNSELECTED | STILL_SELECTED | QUOTA_UNMET | QUOTA_EXCEEDED
         | OUTSIDE_RANGE | EVICTION_BLOCKED | REQUEST_MISSING | CLAIM_SHARED | RIVAL | RESTRICTS
-        | TOKEN_NEEDED | PERMITS | SAME_OUTPUT | TWIN | FITS_NODE | INTRUDES | CANNOT_GROW => false,
+        | TOKEN_NEEDED | PERMITS | SAME_OUTPUT | TWIN | FITS_NODE | INTRUDES | CANNOT_GROW
+        | KEEPS | SHUT_OUT | LEVEL_BROKEN | SCALED_TWICE | EVIDENCE => false,
         row => !row.ends_with("-absent"),
     }
 }

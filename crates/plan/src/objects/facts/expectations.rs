@@ -12,10 +12,12 @@ use super::edge_types::{self, edge_label};
 use super::graph::{Graph, Node, Side};
 use super::lost_matches::LostMatches;
 use super::properties::binding_subjects;
-use super::{actual_users, capacity, host_names, required_lists};
+use super::{
+    actual_users, capacity, evidence, host_names, kept_grants, pod_security_levels, required_lists,
+};
 use crate::manifest::subset::quantity_in_nanos;
 use crate::objects::assessment::ChangeView;
-use crate::objects::class::ingress_class;
+use crate::objects::class::{ingress_class, is_made_redundant, may_be_redundant};
 use crate::objects::label_selector::map_matches;
 use crate::objects::object_fields::{
     annotation, container_ports, id, is_true_at, labels, list, members, service_account,
@@ -26,11 +28,13 @@ use crate::objects::selectors::{self, Candidates, Requirements};
 /// Collects these facts for all changes.
 pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut BTreeSet<Edge>) {
     edges.extend(capacity::new_conflicts(graph, cases));
+    edges.extend(evidence::collect(graph, cases));
+    kept_grants::collect(graph, cases, edges);
     let lost_matches = LostMatches::default();
     for change in cases.iter().filter(|change| !change.actions.is_empty()) {
         let Some(node) = graph.node(&change.id).filter(|node| node.after.is_some()) else {
             edges.extend(actual_users::mention(graph, change));
-            edges.extend(twin_policy(graph, change));
+            edges.extend(twin(graph, change));
             continue;
         };
         edges.extend(rival_ingress(graph, change));
@@ -45,6 +49,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut B
         edges.extend(missing_service(graph, change));
         edges.extend(fitting_node(graph, change));
         edges.extend(unused_binding(graph, change));
+        edges.extend(pod_security_levels::compare(graph, change));
         edges.extend(fixed_size_class(graph, change));
     }
 }
@@ -167,6 +172,9 @@ fn unused_binding(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     if !change.differs(&at) || change.after.pointer(&at) != Some(&Value::Bool(false)) {
         return None;
     }
+    if holder.is_empty() && is_token_mounted_anyway(graph, id) {
+        return None;
+    }
     let kinds =
         ["RoleBinding", "ClusterRoleBinding"].map(|kind| ("rbac.authorization.k8s.io", kind));
     graph.request(|lists| kinds.iter().for_each(|kind| required_lists::add_kind(lists, *kind, "")));
@@ -176,6 +184,17 @@ fn unused_binding(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
         node.after.is_some_and(|object| binding_subjects(node.id, object).contains(&subject))
     })?;
     Some(edge(id, binding.id, edge_types::TOKEN_NEEDED))
+}
+
+/// Whether an account has pods, and all of them decide for themselves if they get its token.
+fn is_token_mounted_anyway(graph: &Graph<'_>, account: &ResourceId) -> bool {
+    graph.request(|lists| required_lists::workloads(lists, &account.namespace));
+    let pods = graph
+        .in_namespace(&account.namespace)
+        .filter_map(|node| template(&node.id.group, &node.id.kind, node.after?));
+    let mut users = pods.filter(|pod| service_account(pod) == account.name).peekable();
+    users.peek().is_some()
+        && users.all(|pod| pod.pointer("/spec/automountServiceAccountToken").is_some())
 }
 
 /// An existing Service that starts to select pods which declare none of its ports, such as those of
@@ -238,14 +257,17 @@ fn fixed_size_class(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> 
     (!can_grow).then(|| edge(&change.id, class.id, edge_types::CANNOT_GROW))
 }
 
-/// An unchanged policy that does all that a deleted one did. Policies of the network add up.
-fn twin_policy(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+/// An unchanged object that does all that a deleted one did.
+fn twin(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     let id = &change.id;
-    let spec = change.before.get("spec").filter(|_| id.kind.ends_with("NetworkPolicy"))?;
+    if !may_be_redundant(change) {
+        return None;
+    }
     graph.request(|lists| required_lists::add_kind(lists, (&id.group, &id.kind), &id.namespace));
     let (_, twin) = graph.of_kind(&id.group, &id.kind).find(|(_, other)| {
-        let is_equal = other.after.is_some_and(|object| object.get("spec") == Some(spec));
-        is_equal && !other.changed && other.id.namespace == id.namespace
+        !other.changed
+            && other.id.namespace == id.namespace
+            && other.after.is_some_and(|object| is_made_redundant(change, other.id, object))
     })?;
     Some(edge(id, twin.id, edge_types::TWIN))
 }

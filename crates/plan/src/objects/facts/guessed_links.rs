@@ -23,7 +23,7 @@ const CORE_KINDS: [(&str, &str); 7] = [
 ];
 
 /// A shorter word, such as `set`, ends the names of too many kinds.
-const MIN_STEM_BYTES: usize = 4;
+pub(super) const MIN_STEM_BYTES: usize = 4;
 
 /// The objects that an object may name, by the path of the field. `kinds` are those of its group.
 pub(super) fn references(

@@ -6,10 +6,13 @@ mod capacity;
 mod collect;
 mod compared;
 mod definitions;
+mod evidence;
 mod expectations;
 mod graph;
 mod guessed_links;
+mod kept_grants;
 mod lost_matches;
+mod pod_security_levels;
 mod selected_by;
 pub(crate) mod references;
 mod required_lists;
@@ -38,6 +41,7 @@ use crate::objects::observed::RelatedObjects;
 use selections::RequiredSelections;
 
 pub(crate) use collect::{DATA_FIELDS, removed_keys};
+pub(crate) use evidence::Evidence;
 pub use fetch_loop::{fetch_related, fetch_related_in_folder};
 pub(crate) use graph::Side;
 
@@ -95,7 +99,7 @@ impl RuleFacts {
         if graph.coverage == Coverage::Tree {
             expectations::collect(graph, cases, &mut edges);
         }
-        Self { facts: collect::properties(graph, cases), edges, needed }
+        Self { facts: collect::properties(graph, cases, &edges), edges, needed }
     }
 
     /// Converts to [`Facts`], adding the Service selections.

@@ -52,7 +52,9 @@ pub(super) fn collect_for_change(graph: &Graph<'_>, change: &ChangeView<'_>, fac
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding")
             if !change.after.is_null() =>
         {
-            facts.roles.extend(role_fact(graph, change));
+            facts
+                .roles
+                .extend(bound_role(own, change.after).and_then(|role| role_fact(graph, role)));
         }
         ("apiextensions.k8s.io", "CustomResourceDefinition") if ends => {
             let definition = change.before;
@@ -178,8 +180,7 @@ fn snapshot_fact(graph: &Graph<'_>, own: &ResourceId) -> VolumeFact {
 }
 
 /// The rules of the bound role, or `None` if the role itself is part of the plan.
-fn role_fact(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<RoleFact> {
-    let role = bound_role(&change.id, change.after)?;
+pub(super) fn role_fact(graph: &Graph<'_>, role: ResourceId) -> Option<RoleFact> {
     let node = graph.node(&role);
     if node.is_some_and(|node| node.changed) {
         return None;

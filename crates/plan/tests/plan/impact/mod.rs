@@ -2,7 +2,10 @@
 
 mod access;
 mod content;
+mod evidence;
+mod mesh;
 mod neighbors;
+mod routine_edits;
 mod net_effect;
 mod network_storage;
 mod properties;

@@ -8,11 +8,11 @@ use super::rows::{core, object};
 const WEB: &str = "apps/Deployment/shop/web";
 const POD: &str = "/spec/template/spec";
 
-fn folder(objects: impl IntoIterator<Item = Value>) -> Trial {
+pub(super) fn folder(objects: impl IntoIterator<Item = Value>) -> Trial {
     objects.into_iter().fold(Trial::shop().tree(), Trial::with)
 }
 
-fn custom(version: &str, kind: &str, spec: Value) -> Value {
+pub(super) fn custom(version: &str, kind: &str, spec: Value) -> Value {
     object(version, kind, "shop", json!({"spec": spec}))
 }
 

@@ -62,9 +62,14 @@ impl Grants {
             }
         }
         for edge in &facts.edges {
-            if edge_types::type_of(&edge.by) == edge_types::HOLDER {
-                let sides = Side::BOTH.into_iter().filter(|side| side.has(edge));
-                sides.for_each(|side| add(side, holder(&edge.from, &edge.by, &edge.to)));
+            let sides = match edge_types::type_of(&edge.by) {
+                edge_types::HOLDER => Side::BOTH.as_slice(),
+                // An unchanged binding makes up for a loss, but never hides a new grant.
+                edge_types::KEEPS => &[Side::After],
+                _ => &[],
+            };
+            for side in sides.iter().filter(|side| side.has(edge)) {
+                add(*side, holder(&edge.from, &edge.by, &edge.to));
             }
         }
         for all in grants.0.values_mut() {

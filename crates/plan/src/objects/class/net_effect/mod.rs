@@ -4,7 +4,7 @@
 pub(super) mod grants;
 pub(super) mod network_policies;
 pub(super) mod routes;
-mod successors;
+pub(super) mod successors;
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -21,7 +21,7 @@ use super::change_kind::ChangeKind;
 use super::rule_context::{Findings, RuleContext};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::{Side, edge_types};
-use crate::objects::object_fields::{annotation, containers, label, template, text};
+use crate::objects::object_fields::{annotation, containers, label, list, template, text};
 use crate::risk::quote;
 
 /// The indexes of one plan.
@@ -66,13 +66,17 @@ impl<'a> NetEffect<'a> {
         self.network_policies.get_or_init(|| NetworkPolicies::new(self.cases))
     }
 
-    /// Whether the plan brings another version of an image or a chart to a namespace.
-    pub(super) fn has_release(&self, namespace: &str) -> bool {
+    /// Whether a change comes with another version of its program. A workload shows that itself. Any
+    /// other object may belong to each image and chart of its namespace.
+    pub(super) fn has_release(&self, change: &ChangeView<'_>) -> bool {
+        if template(&change.id.group, &change.id.kind, change.after).is_some() {
+            return is_release(change);
+        }
         let releases = self.releases.get_or_init(|| {
             let released = self.cases.iter().filter(|case| is_release(case));
             released.map(|case| case.id.namespace.clone()).collect()
         });
-        releases.contains(namespace)
+        releases.contains(&change.id.namespace)
     }
 
     /// The deleted objects of a kind.
@@ -96,15 +100,24 @@ impl<'a> NetEffect<'a> {
     }
 }
 
+/// Whether an update has another chart, or another image for a container that stays.
 fn is_release(change: &ChangeView<'_>) -> bool {
-    let [old, new] = [change.before, change.after].map(|object| {
-        let pods = template(&change.id.group, &change.id.kind, object).into_iter();
-        let images: Vec<&str> = pods.flat_map(containers).map(|one| text(one, "/image")).collect();
-        (images, label(object, "helm.sh/chart"), text(object, "/spec/chart/spec/version"))
+    if change.before.is_null() || change.after.is_null() {
+        return false;
+    }
+    let [old_chart, chart] = [change.before, change.after]
+        .map(|object| (label(object, "helm.sh/chart"), text(object, "/spec/chart/spec/version")));
+    let [old_pod, pod] = [change.before, change.after].map(|object| {
+        template(&change.id.group, &change.id.kind, object).unwrap_or(&serde_json::Value::Null)
     });
-    // Another container is no release.
-    let is_comparable = !change.before.is_null() && !change.after.is_null();
-    is_comparable && old.0.len() == new.0.len() && old != new
+    let has_new_image = containers(pod).any(|new| {
+        let earlier = match list(old_pod, "/spec/containers") {
+            [only] if list(pod, "/spec/containers") == std::slice::from_ref(new) => Some(only),
+            _ => containers(old_pod).find(|old| old.get("name") == new.get("name")),
+        };
+        earlier.is_some_and(|old| old.get("image") != new.get("image"))
+    });
+    old_chart != chart || has_new_image
 }
 
 /// Classifies a creation or deletion that other changes of the plan make up for. Returns whether
@@ -133,7 +146,7 @@ pub(super) fn classify_if_balanced(context: &RuleContext<'_>, out: &mut Findings
     let says = match (other_name.map(|id| quote::name(&id.name)), is_deleted) {
         (Some(name), true) => format!("is renamed to {name}, which does the same"),
         (Some(name), false) => format!("takes the place of {name}"),
-        (None, true) => "other objects of this plan do the same".to_owned(),
+        (None, true) => "other objects do the same".to_owned(),
         (None, false) => "does what other objects of this plan did".to_owned(),
     };
     out.add(if is_deleted { MUTATING } else { ADDITIVE }, CERTAIN, "plan.same-effect", says);

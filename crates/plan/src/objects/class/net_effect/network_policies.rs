@@ -57,7 +57,7 @@ impl Direction {
 /// The changed policies by side and by the pods that they select.
 pub(in crate::objects::class) struct NetworkPolicies(BTreeMap<(Side, String), Vec<Value>>);
 
-fn is_policy(id: &ResourceId) -> bool {
+pub(super) fn is_policy(id: &ResourceId) -> bool {
     id.group == "networking.k8s.io" && id.kind == "NetworkPolicy"
 }
 
@@ -102,6 +102,23 @@ impl NetworkPolicies {
     }
 }
 
+/// Whether `wide` restricts all pods of `narrow`, and allows them all that `narrow` does.
+pub(super) fn includes(wide: &Value, narrow: &Value) -> bool {
+    let [all, some] =
+        [wide, narrow].map(|one| one.pointer("/spec/podSelector").unwrap_or(&Value::Null));
+    let mut directions = Direction::BOTH.into_iter().filter(|one| isolates(narrow, one.name()));
+    selector_covers(all, some)
+        && directions.all(|direction| {
+            isolates(wide, direction.name()) && first_beyond(narrow, &[wide], direction).is_none()
+        })
+}
+
+/// Whether a policy has a rule for every peer and every port.
+pub(in crate::objects::class) fn allows_all(policy: &Value, direction: Direction) -> bool {
+    let mut rules = direction.rules(policy).iter();
+    rules.any(|rule| direction.peers(rule).is_empty() && list(rule, "/ports").is_empty())
+}
+
 /// Describes the first traffic that `policy` allows and none of `others` does.
 pub(in crate::objects::class) fn first_beyond(
     policy: &Value,
@@ -138,7 +155,8 @@ pub(in crate::objects::class) fn first_beyond(
     None
 }
 
-fn port_covers(wide: &Value, narrow: &Value) -> bool {
+/// Whether one entry of `ports` allows all that another does. Null stands for all ports.
+pub(in crate::objects) fn port_covers(wide: &Value, narrow: &Value) -> bool {
     if wide.is_null() || narrow.is_null() {
         return wide.is_null();
     }

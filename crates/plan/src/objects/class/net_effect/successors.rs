@@ -1,10 +1,11 @@
-//! Pairs deleted objects with new ones that differ only by name.
+//! Pairs deleted objects with others that differ only by name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
 use serde_json::Value;
 
+use super::network_policies;
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::table;
 use crate::objects::object_fields::members;
@@ -42,6 +43,26 @@ const RENAMABLE: [&str; 22] = [
 pub(super) fn is_renamable(change: &ChangeView<'_>) -> bool {
     let name = type_name(&change.id);
     RENAMABLE.iter().any(|pattern| glob(pattern, &name)) && !change.rules.has_own_entry(&name)
+}
+
+/// Whether another object of the same type can make up for a deleted one.
+pub(in crate::objects) fn may_be_redundant(deleted: &ChangeView<'_>) -> bool {
+    let id = &deleted.id;
+    let is_route = id.group == "gateway.networking.k8s.io" && id.kind.ends_with("Route");
+    network_policies::is_policy(id) || is_route || is_renamable(deleted)
+}
+
+/// Whether `other`, of the same type and namespace, does all that a deleted object did.
+pub(in crate::objects) fn is_made_redundant(
+    deleted: &ChangeView<'_>,
+    other_id: &ResourceId,
+    other: &Value,
+) -> bool {
+    if network_policies::is_policy(&deleted.id) {
+        return network_policies::includes(other, deleted.before);
+    }
+    deleted.before.get("spec") == other.get("spec")
+        && content(&deleted.id, deleted.before) == content(other_id, other)
 }
 
 /// Both directions of each rename.

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::objects::class::aliases::{ADDITIVE, CERTAIN, OUTAGE, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{id, list, strings, text};
@@ -86,15 +87,10 @@ fn check_fail_closed(
     let wider = old.is_none_or(|old| {
         !fails_closed(old)
             || !expand_rules(hook).is_subset(&expand_rules(old))
-            || [
-                "namespaceSelector",
-                "objectSelector",
-                "clientConfig",
-                "matchConditions",
-                "matchPolicy",
-            ]
-            .iter()
-            .any(|member| old.get(member) != hook.get(member))
+            || !selects_all_of(old, hook)
+            || ["clientConfig", "matchConditions", "matchPolicy"]
+                .iter()
+                .any(|member| old.get(member) != hook.get(member))
     });
     if wider {
         out.add(
@@ -109,9 +105,16 @@ fn check_fail_closed(
 fn is_loosened(old: &Value, new: &Value) -> bool {
     fails_closed(old) && !fails_closed(new)
         || !expand_rules(old).is_subset(&expand_rules(new))
-        || ["namespaceSelector", "objectSelector", "matchConditions"]
-            .iter()
-            .any(|member| old.get(member) != new.get(member))
+        || !selects_all_of(new, old)
+        || old.get("matchConditions") != new.get("matchConditions")
+}
+
+/// Whether the selectors of one webhook match all that those of another do.
+fn selects_all_of(wide: &Value, narrow: &Value) -> bool {
+    ["namespaceSelector", "objectSelector"].iter().all(|member| {
+        let [all, some] = [wide, narrow].map(|hook| hook.get(member).unwrap_or(&Value::Null));
+        selector_covers(all, some)
+    })
 }
 
 /// Expands a webhook's rules into (group, version, resource, operation, scope) tuples.

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::manifest::{Limits, read};
 use crate::objects::class::aliases::{OUTAGE, POSSIBLE};
+use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::field_diff::ChangedField;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{strings, text};
@@ -26,10 +27,32 @@ pub(super) fn check(context: &RuleContext<'_>, out: &mut Findings) {
             ("argocd-rbac-cm", key) if key.ends_with(".csv") => {
                 check_argo_policy(field, old, new, out)
             }
-            (_, "Corefile") => check_corefile(field, old, new, out),
+            (_, "Corefile") => super::corefile::check(&field.pointer, old, new, out),
             (_, key) => check_syntax(field, key, old, new, out),
         }
     }
+}
+
+/// Whether an update of `aws-auth` changes only its lists of identities, and adds nothing to them.
+pub(super) fn admits_nobody_new(context: &RuleContext<'_>) -> bool {
+    let entries = |side: Option<&Value>| -> Option<Vec<Value>> {
+        let map = parse_yaml(side.map_or(Some(""), Value::as_str)?)?;
+        if map.is_null() { Some(Vec::new()) } else { map.as_array().cloned() }
+    };
+    let adds_nothing = |field: &ChangedField<'_>| {
+        let is_list = matches!(field.pointer.as_str(), "/data/mapRoles" | "/data/mapUsers");
+        let (Some(old), Some(new)) = (entries(field.before), entries(field.after)) else {
+            return false;
+        };
+        // Of two entries for one identity only one counts, so their order may decide.
+        let identities: BTreeSet<String> = old.iter().map(identity).collect();
+        is_list && identities.len() == old.len() && new.iter().all(|entry| old.contains(entry))
+    };
+    context.verb == ChangeKind::Update && context.changed().iter().all(adds_nothing)
+}
+
+fn identity(entry: &Value) -> String {
+    [text(entry, "/rolearn"), text(entry, "/userarn")].concat()
 }
 
 fn parse_yaml(text: &str) -> Option<Value> {
@@ -61,7 +84,7 @@ fn check_identity_map(field: &ChangedField<'_>, old: &str, new: &str, out: &mut 
         let entries = if map.is_null() { &[] } else { map.as_array()?.as_slice() };
         let mut found = BTreeSet::new();
         for entry in entries {
-            let arn = [text(entry, "/rolearn"), text(entry, "/userarn")].concat();
+            let arn = identity(entry);
             let groups = strings(entry, "/groups").chain([""]);
             found.extend(groups.map(|group| (arn.clone(), group.to_owned())));
         }
@@ -121,33 +144,4 @@ fn check_argo_policy(field: &ChangedField<'_>, old: &str, new: &str, out: &mut F
         out.loosens(RULE, "no longer denies what it denied in Argo CD");
     }
     out.mark_examined(field.pointer.clone());
-}
-
-/// Source: Kubernetes documentation, "Customizing DNS Service".
-fn check_corefile(field: &ChangedField<'_>, old: &str, new: &str, out: &mut Findings) {
-    fn words(corefile: &str) -> impl Iterator<Item = Vec<&str>> {
-        let code = corefile.lines().map(|line| line.split('#').next().unwrap_or_default());
-        code.map(|line| line.split_whitespace().filter(|word| *word != "{").collect())
-    }
-    let is_balanced =
-        |corefile: &str| corefile.matches('{').count() == corefile.matches('}').count();
-    let kept: Vec<Vec<&str>> = words(new).collect();
-    // A line may gain zones or servers.
-    let is_kept =
-        |line: &[&str]| kept.iter().any(|other| line.iter().all(|word| other.contains(word)));
-    let says = words(old).find_map(|line| match line.first() {
-        Some(&"kubernetes") if !is_kept(&line) => Some("names of Services may no longer resolve"),
-        Some(&"forward") if !is_kept(&line) => {
-            Some("it asks other servers for outside names, and all such lookups fail if those do not answer or lead back to it")
-        }
-        Some(&("ready" | "health")) if !kept.iter().any(|other| other.first() == line.first()) => {
-            Some("CoreDNS no longer answers its probes")
-        }
-        _ => None,
-    });
-    let broken = (is_balanced(old) && !is_balanced(new))
-        .then_some("its braces no longer match, so CoreDNS cannot start");
-    if let Some(says) = broken.or(says) {
-        out.add_at(&field.pointer, OUTAGE, POSSIBLE, "config.corefile", says);
-    }
 }

@@ -21,6 +21,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     let id = &context.case.id;
     if id.kind == "ConfigMap"
         && (id.namespace.as_str(), id.name.as_str()) == ("kube-system", "aws-auth")
+        && !super::cluster_settings::admits_nobody_new(context)
     {
         out.flag(
             Flag::Escalation,

@@ -104,6 +104,6 @@ pub(super) fn add(context: &RuleContext<'_>, matches: &[Match<'_>], out: &mut Fi
 /// A new release of a program brings the options, probes and files that fit it. What would suggest
 /// an outage in an edit by hand is then said, and asks for no acknowledgement.
 pub(super) fn temper(context: &RuleContext<'_>, class: Class) -> Class {
-    let is_release = || context.plan().has_release(&context.case.id.namespace);
+    let is_release = || context.plan().has_release(context.case);
     if class == Class::Outage && is_release() { DISRUPTIVE } else { class }
 }

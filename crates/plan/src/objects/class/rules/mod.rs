@@ -6,6 +6,10 @@ mod admission;
 mod cluster;
 mod cluster_settings;
 mod config;
+mod corefile;
+mod evidence;
+mod mesh_access;
+mod mesh_routes;
 pub(super) mod culprits;
 pub(super) mod custom;
 pub(crate) mod crd;
@@ -16,7 +20,7 @@ mod neighbors;
 mod operator_fields;
 mod pod;
 mod pod_content;
-mod pod_security;
+pub(super) mod pod_security;
 mod schedule;
 mod sealed_secret;
 mod service;
@@ -44,6 +48,8 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     networking::evaluate(context, out);
     routing::evaluate(context, out);
     network_policy::evaluate(context, out);
+    mesh_access::evaluate(context, out);
+    mesh_routes::evaluate(context, out);
     config::evaluate(context, out);
     storage::evaluate(context, out);
     access::evaluate(context, out);
@@ -54,6 +60,7 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     sealed_secret::evaluate(context, out);
     custom::evaluate(context, out);
     neighbors::evaluate(context, out);
-    // Last, since it judges only what the others left open.
+    // These come last: they judge what the others left open, and lower what those only feared.
     hints::evaluate(context, out);
+    evidence::evaluate(context, out);
 }

@@ -8,7 +8,7 @@ use crate::objects::facts::edge_types;
 use crate::risk::quote;
 
 /// The types of the edges between two objects that do not fit. Either may be the changed one.
-const CONFLICTS: [&str; 13] = [
+const CONFLICTS: [&str; 16] = [
     edge_types::UNSELECTED,
     edge_types::QUOTA_UNMET,
     edge_types::QUOTA_EXCEEDED,
@@ -22,6 +22,9 @@ const CONFLICTS: [&str; 13] = [
     edge_types::INTRUDES,
     edge_types::CANNOT_GROW,
     edge_types::SAME_OUTPUT,
+    edge_types::SHUT_OUT,
+    edge_types::LEVEL_BROKEN,
+    edge_types::SCALED_TWICE,
 ];
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
@@ -83,6 +86,12 @@ fn describe(edge: &Edge) -> Option<(Class, String)> {
         edge_types::OUTSIDE_RANGE => {
             (OUTAGE, format!("new pods of {from} are refused: their {part} does not fit {to}"))
         }
+        edge_types::EVICTION_BLOCKED if part == "budgets" => (
+            DISRUPTIVE,
+            format!(
+                "{to} is one of several budgets for {from}, so no pod is evicted and node drains hang"
+            ),
+        ),
         edge_types::EVICTION_BLOCKED => {
             (DISRUPTIVE, format!("{to} lets no pod of {from} be evicted, so node drains hang"))
         }
@@ -118,6 +127,24 @@ fn describe(edge: &Edge) -> Option<(Class, String)> {
         edge_types::SAME_OUTPUT => (
             OUTAGE,
             format!("{from} and {to} both write Secret {part}, and keep overwriting each other"),
+        ),
+        edge_types::SHUT_OUT => {
+            let effect = match edge.to.kind.as_str() {
+                "Application" => "it can no longer sync",
+                "Ingress" => "the controller drops it for its snippet annotations",
+                _ => "it can no longer use it",
+            };
+            (OUTAGE, format!("{from} no longer admits {to}, so {effect}"))
+        }
+        edge_types::LEVEL_BROKEN => (
+            OUTAGE,
+            format!("new pods of {from} are refused by the Pod Security level of {to} ({part})"),
+        ),
+        edge_types::SCALED_TWICE => (
+            DISRUPTIVE,
+            format!(
+                "{to} and another autoscaler both set the replicas of {from}, and undo each other"
+            ),
         ),
         _ => return None,
     })

@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::objects::class::aliases::{MUTATING, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::network_policies::{
-    Direction, first_beyond, selector_covers,
+    Direction, allows_all, first_beyond, selector_covers,
 };
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{Side, edge_types};
@@ -23,7 +23,10 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
     for direction in Direction::BOTH {
         match context.verb {
-            ChangeKind::Create => check_isolation(context, direction, out),
+            ChangeKind::Create => {
+                check_isolation(context, direction, out);
+                check_lifted(context, direction, out);
+            }
             ChangeKind::Delete => check_closed(context, direction, out),
             ChangeKind::Update if context.touches("/spec/**") => {
                 check_isolation(context, direction, out);
@@ -76,6 +79,7 @@ fn restrictions<'a>(
 /// The first policy for a pod denies all that it does not list. Later ones only allow more.
 fn check_isolation(context: &RuleContext<'_>, direction: Direction, out: &mut Findings) {
     if !isolates(context.after(), direction.name())
+        || allows_all(context.after(), direction)
         || restrictions(context, Side::Before, direction).is_some()
     {
         return;
@@ -92,6 +96,21 @@ fn check_isolation(context: &RuleContext<'_>, direction: Direction, out: &mut Fi
     }
 }
 
+/// Policies add up, so a new one that allows everything lifts all others for its pods.
+fn check_lifted(context: &RuleContext<'_>, direction: Direction, out: &mut Findings) {
+    if isolates(context.after(), direction.name())
+        && allows_all(context.after(), direction)
+        && restrictions(context, Side::Before, direction).is_some()
+    {
+        let says = format!(
+            "lets all traffic {} anywhere through, whatever other policies restrict",
+            direction.preposition()
+        );
+        out.flag(Flag::Exposure, "policy.opened", says);
+        out.flags(&[Flag::GuardRemoved]);
+    }
+}
+
 fn check_closed(context: &RuleContext<'_>, direction: Direction, out: &mut Findings) {
     if isolates(context.before(), direction.name())
         && let Some(remaining) = restrictions(context, Side::After, direction)
@@ -101,7 +120,7 @@ fn check_closed(context: &RuleContext<'_>, direction: Direction, out: &mut Findi
         let (class, users) = match users.find(|edge| edge_types::part(&edge.by) == direction.name())
         {
             Some(edge) if edge.after => {
-                (MUTATING, ", except for all such pods of this folder".to_owned())
+                (MUTATING, ", except for the pods and declared ports of this folder".to_owned())
             }
             Some(edge) => (OUTAGE, format!(", which cuts off {}", quote::object(&edge.to))),
             None => (OUTAGE, String::new()),

@@ -13,6 +13,7 @@ use crate::objects::facts::edge_types;
 use crate::objects::facts::references;
 use crate::objects::facts::references::managed_by;
 use crate::objects::object_fields::{controller, id, label, list, members, text};
+use crate::risk::pattern::glob;
 use crate::risk::{cause, quote};
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
@@ -55,7 +56,10 @@ fn describe_listener_loss(old: &Value, new: Option<&Value>) -> Option<String> {
     };
     for field in ["hostname", "port", "protocol"] {
         let sides = [old, new].map(|side| side.get(field));
-        if old.get(field) != new.get(field) && new.get(field).is_some() {
+        let is_wildcard = field == "hostname"
+            && old.get(field).is_some()
+            && glob(text(new, "/hostname"), text(old, "/hostname"));
+        if old.get(field) != new.get(field) && new.get(field).is_some() && !is_wildcard {
             let values = cause::change(sides).unwrap_or_default();
             return Some(format!("no longer serves its clients ({field}: {values})"));
         }

@@ -154,7 +154,7 @@ const SAFE_SYSCTLS: [&str; 10] = [
 ];
 
 /// Describes the first way found in which a pod can access its host or the kernel.
-pub(super) fn describe_host_access(template: &Value) -> Option<&'static str> {
+pub(in crate::objects) fn describe_host_access(template: &Value) -> Option<&'static str> {
     let spec = |at: &str| is_true_at(template, &format!("/spec/{at}"));
     if spec("hostNetwork") || spec("hostPID") || spec("hostIPC") {
         return Some("shares the network, processes or memory of its node");

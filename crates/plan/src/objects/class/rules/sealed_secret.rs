@@ -14,14 +14,17 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     {
         return;
     }
-    let has_scope = |scope: &str| {
-        annotation(context.after(), &format!("sealedsecrets.bitnami.com/{scope}")) == "true"
-    };
-    let ciphertext = context.after().pointer("/spec/encryptedData");
+    let Some(ciphertext) = context.after().pointer("/spec/encryptedData") else { return };
     let mut deleted = context.plan().deletions(context.kind());
-    let Some(old) = deleted.find(|old| old.before.pointer("/spec/encryptedData") == ciphertext)
+    let Some(old) =
+        deleted.find(|old| old.before.pointer("/spec/encryptedData") == Some(ciphertext))
     else {
         return;
+    };
+    // The scope is part of the ciphertext, so a new annotation cannot widen it.
+    let has_scope = |scope: &str| {
+        let key = format!("sealedsecrets.bitnami.com/{scope}");
+        [old.before, context.after()].iter().all(|side| annotation(side, &key) == "true")
     };
     let is_same_namespace = old.id.namespace == context.case.id.namespace;
     if !(has_scope("cluster-wide") || is_same_namespace && has_scope("namespace-wide")) {

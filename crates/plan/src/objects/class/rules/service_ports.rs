@@ -46,18 +46,32 @@ pub(super) fn check(context: &RuleContext<'_>, out: &mut Findings) {
             out.add(OUTAGE, POSSIBLE, RULE, format!("clients no longer reach node port {was}"));
         }
         check_name(context, text(old, "/name"), out);
-        if old.get("appProtocol") != new.get("appProtocol") {
-            out.add(
-                DISRUPTIVE,
-                POSSIBLE,
-                RULE,
-                format!(
-                    "proxies now speak {} to port {port}, and fail if its pods do not",
-                    quote::word(text(new, "/appProtocol")).unwrap_or("another protocol")
-                ),
-            );
-        }
+        check_protocol(port, old, new, out);
     }
+}
+
+/// The protocol of a port as a mesh reads it: from `appProtocol`, or else from the start of its name.
+fn declared_protocol(port: &Value) -> Option<&str> {
+    const NAMES: [&str; 9] =
+        ["grpc", "http", "http2", "https", "mongo", "mysql", "redis", "tcp", "tls"];
+    let by_name = || text(port, "/name").split('-').next().filter(|start| NAMES.contains(start));
+    port.get("appProtocol").and_then(Value::as_str).or_else(by_name)
+}
+
+fn check_protocol(port: i64, old: &Value, new: &Value, out: &mut Findings) {
+    let [was, is] = [old, new].map(declared_protocol);
+    if old.get("appProtocol") == new.get("appProtocol") || was == is {
+        return;
+    }
+    // A proxy that starts to parse what was declared to be no HTTP resets the connections.
+    let is_http =
+        |protocol: &str| matches!(protocol, "http" | "http2" | "grpc" | "kubernetes.io/h2c");
+    let contradicts = was.is_some_and(|was| !is_http(was)) && is.is_some_and(is_http);
+    let says = format!(
+        "proxies now speak {} to port {port}, and fail if its pods do not",
+        is.and_then(quote::word).unwrap_or("another protocol")
+    );
+    out.add(if contradicts { OUTAGE } else { DISRUPTIVE }, POSSIBLE, RULE, says);
 }
 
 /// The ports that the selected pods declare on one side, as pairs of name and number.

@@ -13,7 +13,8 @@ use crate::objects::class::aliases::{
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{
-    Workload, controller, declared_pods, is_true_at, list, number, resolve_int_or_percent, text,
+    Workload, controller, declared_pods, is_true_at, list, members, number, resolve_int_or_percent,
+    text,
 };
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
@@ -83,6 +84,9 @@ fn check_deletion(context: &RuleContext<'_>, workload: Workload, out: &mut Findi
             }
         }
         Workload::Job => out.add(DISRUPTIVE, POSSIBLE, "job.deleted", "work in flight is lost"),
+        Workload::CronJob if is_true_at(context.before(), "/spec/suspend") => {
+            out.add(MUTATING, POSSIBLE, "cronjob.deleted", "was suspended; its old Jobs go too");
+        }
         Workload::CronJob => {
             out.add(DISRUPTIVE, CERTAIN, "cronjob.deleted", "its Jobs and their pods go too");
         }
@@ -233,7 +237,8 @@ fn narrower_placement(before: &Value, after: &Value) -> bool {
     let at = |object: &'static str| format!("/spec/template/spec/{object}");
     let (node, affinity, tolerations) = (at("nodeSelector"), at("affinity"), at("tolerations"));
     let kept = list(after, &tolerations);
-    before.pointer(&node) != after.pointer(&node)
+    let labels = |object| members(object, &node).collect::<Vec<_>>();
+    labels(after).iter().any(|wanted| !labels(before).contains(wanted))
         || before.pointer(&affinity) != after.pointer(&affinity)
         || list(before, &tolerations).iter().any(|old| !kept.contains(old))
 }

@@ -8,7 +8,7 @@ use super::{ContainerEdit, PodEdit};
 use crate::objects::class::aliases::{DISRUPTIVE, OUTAGE};
 use crate::objects::class::rule_context::Findings;
 use crate::objects::object_fields::{
-    claim_templates, containers, is_true_at, list, number, strings, text,
+    claim_templates, containers, is_true_at, list, number, security_setting, strings, text,
 };
 use crate::risk::quote;
 use crate::risk::settings::Setting;
@@ -152,16 +152,10 @@ pub(super) fn check_listen_port(
     }
 }
 
-/// A member of the security context, which a container inherits from its pod.
-fn security<'a>(pod: &'a Value, container: &'a Value, member: &str) -> Option<&'a Value> {
-    let own = container.get("securityContext").and_then(|context| context.get(member));
-    own.or_else(|| pod.pointer("/spec/securityContext")?.get(member))
-}
-
 /// What stops a program with these rights, going by its manifest alone.
 fn obstacle(pod: &Value, container: &Value) -> Option<String> {
-    let is_on = |member| security(pod, container, member) == Some(&Value::Bool(true));
-    let user = security(pod, container, "runAsUser").and_then(Value::as_i64);
+    let is_on = |member| security_setting(pod, container, member) == Some(&Value::Bool(true));
+    let user = security_setting(pod, container, "runAsUser").and_then(Value::as_i64);
     let has = |at, name| strings(container, at).any(|own| own == name);
     let may_bind = has("/securityContext/capabilities/add", "NET_BIND_SERVICE")
         || (user.is_none_or(|user| user == 0) && !has("/securityContext/capabilities/drop", "ALL"));
@@ -255,7 +249,9 @@ fn check_files(edit: &PodEdit<'_>, container: &ContainerEdit<'_>, out: &mut Find
                 format!("without subPath, {shown} becomes a folder instead of a file")
             }
             (Some(_), _) => continue,
-            (None, Some(new)) if is_file(old) && old_path.starts_with(path(new)) => {
+            (None, Some(new))
+                if is_file(old) && old_path.starts_with(&format!("{}/", path(new))) =>
+            {
                 format!("its mount now hides all other files in {}", quote::name(path(new)))
             }
             (None, _) => format!("its program loses the volume at {shown}"),

@@ -2,6 +2,8 @@
 //! disruption budget, an autoscaler or a claim of their namespace. Each is valid on its own, so only
 //! the pair shows the problem.
 
+pub(super) mod room;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::effect::Edge;
@@ -16,16 +18,17 @@ use crate::manifest::subset::quantity_in_nanos;
 use crate::objects::assessment::ChangeView;
 use crate::objects::label_selector;
 use crate::objects::object_fields::{
-    Workload, declared_pods, labels, list, members, number, resolve_int_or_percent, strings,
-    template, text,
+    Workload, containers, declared_pods, labels, list, members, number, resolve_int_or_percent,
+    strings, template, text,
 };
 
-const NEIGHBORS: [(&str, &str); 5] = [
+const NEIGHBORS: [(&str, &str); 6] = [
     ("", "ResourceQuota"),
     ("", "LimitRange"),
     ("", "PersistentVolumeClaim"),
     ("policy", "PodDisruptionBudget"),
     ("autoscaling", "HorizontalPodAutoscaler"),
+    ("keda.sh", "ScaledObject"),
 ];
 
 /// One pod, in the unit of [`quantity_in_nanos`].
@@ -42,7 +45,8 @@ pub(super) fn new_conflicts(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<
             NEIGHBORS.iter().for_each(|kind| required_lists::add_kind(lists, *kind, namespace));
         });
         let [before, after] = Side::BOTH.map(|side| Namespace::new(graph, namespace, side));
-        let (known, mut told) = (before.conflicts(), BTreeSet::new());
+        let known = before.conflicts();
+        let mut told = BTreeSet::new();
         // Each changed workload gets its finding. Of the others, one says enough.
         let is_changed = |id: &ResourceId| graph.node(id).is_some_and(|node| node.changed);
         let new = after.conflicts().into_iter().filter(|one| !known.contains(one));
@@ -64,8 +68,7 @@ fn may_conflict(change: &ChangeView<'_>) -> bool {
     }
     let [old, new] = [change.before, change.after].map(|object| {
         let pod = template(&id.group, &id.kind, object).unwrap_or(&Value::Null);
-        let resources: Vec<_> =
-            list(pod, "/spec/containers").iter().map(|one| one.get("resources")).collect();
+        let resources: Vec<_> = containers(pod).map(|one| one.get("resources")).collect();
         (resources, claims(pod).collect::<Vec<_>>())
     });
     !change.after.is_null()
@@ -122,7 +125,8 @@ impl<'a> Namespace<'a> {
         self.all("ResourceQuota").for_each(|quota| self.check_quota(quota, &mut found));
         self.all("PodDisruptionBudget").for_each(|budget| self.check_budget(budget, &mut found));
         for workload in &self.workloads {
-            self.check_ranges(*workload, &mut found);
+            found.extend(self.range_conflicts(*workload));
+            self.check_budget_count(*workload, &mut found);
             self.check_scalers(*workload, &mut found);
             self.check_claims(*workload, &mut found);
         }
@@ -178,7 +182,9 @@ impl<'a> Namespace<'a> {
                         .map(|container| self.effective(container, bound, resource))
                         .try_fold(0_i128, |sum, amount| Some(sum.saturating_add(amount?))),
                 };
-                if per_pod.is_none() {
+                // A quota demands the same of init containers, which add little to the total.
+                let lacks_amount = |container| self.effective(container, bound, resource).is_none();
+                if resource != "pods" && containers(workload.pod()).any(lacks_amount) {
                     let by = edge_label(edge_types::QUOTA_UNMET, key);
                     found.insert(edge(workload.id, quota.id, &by));
                 }
@@ -192,7 +198,8 @@ impl<'a> Namespace<'a> {
         }
     }
 
-    fn check_ranges(&self, workload: Object<'_>, found: &mut BTreeSet<Edge>) {
+    fn range_conflicts(&self, workload: Object<'_>) -> Vec<Edge> {
+        let mut conflicts = Vec::new();
         for (range, bounds) in self.container_bounds() {
             for resource in ["cpu", "memory"] {
                 let [least, most] = ["min", "max"]
@@ -203,12 +210,13 @@ impl<'a> Namespace<'a> {
                         .map(|bound| self.effective(container, bound, resource));
                     exceeds(limit, most) || exceeds(least, request) || exceeds(request, limit)
                 };
-                if workload.containers().iter().any(is_outside) {
+                if containers(workload.pod()).any(is_outside) {
                     let by = edge_label(edge_types::OUTSIDE_RANGE, resource);
-                    found.insert(edge(workload.id, range, &by));
+                    conflicts.push(edge(workload.id, range, &by));
                 }
             }
         }
+        conflicts
     }
 
     fn check_budget(&self, budget: Object<'_>, found: &mut BTreeSet<Edge>) {
@@ -224,16 +232,33 @@ impl<'a> Namespace<'a> {
         }
     }
 
+    /// The API evicts no pod that two budgets select.
+    fn check_budget_count(&self, workload: Object<'_>, found: &mut BTreeSet<Edge>) {
+        let selects = |budget: &Object<'_>| {
+            let selector = budget.value.pointer("/spec/selector");
+            selector.is_some_and(|wanted| label_selector::matches(wanted, labels(workload.pod())))
+        };
+        let budgets: Vec<_> = self.all("PodDisruptionBudget").filter(selects).collect();
+        if budgets.len() > 1 {
+            let by = edge_label(edge_types::EVICTION_BLOCKED, "budgets");
+            found.extend(budgets.iter().map(|budget| edge(workload.id, budget.id, &by)));
+        }
+    }
+
     fn scalers(&self, workload: Object<'_>) -> impl Iterator<Item = Object<'a>> {
-        self.all("HorizontalPodAutoscaler").filter(move |scaler| {
+        self.all("HorizontalPodAutoscaler").chain(self.all("ScaledObject")).filter(move |scaler| {
+            let kind = scaler.value.pointer("/spec/scaleTargetRef/kind").and_then(Value::as_str);
             text(scaler.value, "/spec/scaleTargetRef/name") == workload.id.name
-                && text(scaler.value, "/spec/scaleTargetRef/kind") == workload.id.kind
+                && kind.unwrap_or("Deployment") == workload.id.kind
         })
     }
 
     fn least_pods(&self, workload: Object<'_>) -> i64 {
         let least = match self.scalers(workload).next() {
-            Some(scaler) => number(scaler.value, "/spec/minReplicas").unwrap_or(1),
+            Some(scaler) => {
+                let fields = ["/spec/minReplicas", "/spec/minReplicaCount"].into_iter();
+                fields.filter_map(|field| number(scaler.value, field)).fold(1, i64::max)
+            }
             None => i64::try_from(declared_pods(workload.id, workload.value)).unwrap_or(0),
         };
         least.clamp(0, i32::MAX.into())
@@ -241,7 +266,11 @@ impl<'a> Namespace<'a> {
 
     /// A utilization is a share of the requests, so every container needs one.
     fn check_scalers(&self, workload: Object<'_>, found: &mut BTreeSet<Edge>) {
+        let has_several = self.scalers(workload).nth(1).is_some();
         for scaler in self.scalers(workload) {
+            if has_several {
+                found.insert(edge(workload.id, scaler.id, edge_types::SCALED_TWICE));
+            }
             let metrics = list(scaler.value, "/spec/metrics").iter();
             let shares = metrics.filter(|one| text(one, "/resource/target/type") == "Utilization");
             let is_cpu = scaler.value.pointer("/spec/targetCPUUtilizationPercentage").is_some();
