@@ -64,6 +64,8 @@ fn only_writes_to_a_target_are_denied() {
         "helm template web ./chart > out.yaml",
         "tofu plan",
         "tofu apply",
+        "(cd /tmp && true); kubectl -n scratch delete pod a",
+        "pnpm add helm",
         "flux reconcile kustomization apps --with-source",
         "flux create source git a --url=https://git.example/a --export",
         "argocd --grpc-web app sync web --prune",
@@ -95,6 +97,8 @@ fn only_writes_to_a_target_are_denied() {
         "argocd app sync web --revision feature",
         "argocd app actions run web restart --kind Deployment",
         "direnv exec . kubectl edit deploy web",
+        "microk8s kubectl -n shop edit deploy web",
+        "poetry run kubectl -n shop edit deploy web",
     ] {
         let reason = denial(&shop, denied, &[]).unwrap_or_else(|| panic!("{denied}"));
         assert!(reason.contains("No plan could be made"), "{denied}: {reason}");

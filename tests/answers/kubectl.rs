@@ -34,6 +34,7 @@ spec:
       - {name: proxy, image: 'example.org/proxy:1', resources: {limits: {cpu: 1}}}
 EOF
 done | kubectl apply -f -
+kubectl create cronjob nightly --image=example.org/job:1 --schedule='0 2 * * *' -- run
 ";
 
 const COMMANDS: &str = r#"
@@ -62,6 +63,7 @@ kubectl create configmap piped --from-literal=a=1 --dry-run=client -o yaml | kub
 kubectl create deployment made --image=example.org/my-app:1 --replicas=2 --port=80 -- run -v
 kubectl create service clusterip made --tcp=80:8080
 kubectl create cronjob made --image=example.org/job:1 --schedule='0 2 * * *'
+kubectl create job once --from=cronjob/nightly
 kubectl create pdb made --selector=app=web --min-available=50%
 kubectl create serviceaccount made
 kubectl apply -f - <<'EOF'
@@ -77,7 +79,9 @@ kubectl get pods
 
 /// Takes out what differs between any two runs.
 fn normalize(value: &mut Value) {
-    const VOLATILE: [&str; 11] = [
+    const VOLATILE: [&str; 13] = [
+        "batch.kubernetes.io/controller-uid",
+        "controller-uid",
         "clusterIP",
         "clusterIPs",
         "creationTimestamp",
@@ -119,7 +123,11 @@ fn commands_leave_the_objects_that_kubectl_leaves() {
     kubectl(other.name(), COMMANDS);
 
     let mark = project.cluster.mark();
-    plan(shop, COMMANDS, &["--name", "change", "--namespace", project.name()])
+    let options = ["--name", "change", "--namespace", project.name()];
+    let line = COMMANDS.lines().position(|line| line.contains("--from=cronjob")).unwrap() + 1;
+    let choice = format!("{line}=copy");
+    plan(shop, COMMANDS, &options).exits(1).says(&["live template", &choice]);
+    plan(shop, COMMANDS, &[&options[..], &["--choose", &choice]].concat())
         .exits(0)
         .says(&["`kubectl get`"]);
     assert_eq!(project.writes(mark), []);
@@ -127,7 +135,7 @@ fn commands_leave_the_objects_that_kubectl_leaves() {
     project.apply().exits(0);
 
     let [ours, theirs] = [project.name(), other.name()].map(|namespace| {
-        let listed = kubectl(namespace, "kubectl get deploy,cm,svc,cronjob,pdb,sa -o json");
+        let listed = kubectl(namespace, "kubectl get deploy,cm,svc,cronjob,job,pdb,sa -o json");
         let mut listed: Value = serde_json::from_str(&listed).unwrap();
         normalize(&mut listed);
         listed

@@ -105,6 +105,22 @@ impl Resolver<'_, '_, '_> {
         self.edit_file(path, Some(edited))
     }
 
+    /// A backup or a preview may go to a file that is no part of the project.
+    pub(super) fn save_output(&mut self, typed: &str) -> Result<(), WorkflowError> {
+        let is_in_project =
+            !self.existing_files(typed).is_empty() || self.new_file(typed).is_some();
+        // An agent's next command would read the file as it is now.
+        if is_in_project || self.args.is_intercepted() {
+            let message = format!("only running this command would tell what it writes to {typed}");
+            return Err(self.refuse(message, "give a diff or the whole file"));
+        }
+        self.warnings.push(format!(
+            "{}: line {}: ignored, because it saves output to {typed}, which no target reads",
+            self.input_name, self.line
+        ));
+        Ok(())
+    }
+
     fn only_file(&self, typed: &str) -> Result<String, WorkflowError> {
         match self.existing_files(typed).as_slice() {
             [path] => Ok(path.clone()),

@@ -12,6 +12,7 @@ use similar::{ChangeTag, TextDiff};
 
 use super::candidates::{Candidate, MAX_FILES};
 use super::paths::{list_some, prefer};
+use super::snippets::Syntax;
 use super::{LooseFile, Resolver};
 use crate::intake::edit::diff::FileDiff;
 use crate::intake::edit::{EditError, Reading, Standing, yaml};
@@ -44,6 +45,9 @@ impl Resolver<'_, '_, '_> {
         let original = self.files.original(path).map(|text| text.replace("\r\n", "\n"));
         let [old, middle, new] =
             [&original, &current, &text].map(|text| text.as_deref().unwrap_or_default());
+        if Syntax::of(path) != Syntax::Other {
+            self.ensure_filled_in(new, old)?;
+        }
         let earlier = self.earlier_line(path);
         if earlier != self.line
             && !changed_lines(middle, old).is_disjoint(&changed_lines(middle, new))
@@ -201,6 +205,7 @@ impl Resolver<'_, '_, '_> {
         if let Some(path) = typed.and_then(|typed| self.new_file(typed)) {
             return self.edit_file(&path, Some(text));
         }
+        self.ensure_filled_in(&text, "")?;
         let name = typed.map(|typed| typed.trim_start_matches("./").to_owned());
         if let Some(earlier) =
             self.loose.iter().find(|file| name.is_some() && file.name == name && file.text != text)

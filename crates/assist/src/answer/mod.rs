@@ -10,8 +10,10 @@ mod hidden_values;
 mod objects;
 mod obstacles;
 mod omissions;
+mod one_off;
 mod overlay;
 mod paths;
+mod placeholders;
 mod private_copy;
 mod question;
 mod quotes;
@@ -111,6 +113,9 @@ pub(super) fn plan(
     session: &mut Session<'_>,
 ) -> Result<PlanOutcome, WorkflowError> {
     report_ignored(&answer.ignored, &source.name, session);
+    for (line, note) in &answer.notes {
+        session.note(&format!("{}: line {line}: {note}", source.name));
+    }
     let input = Input { answer: &answer, source, trusted: &planning.trusted };
     let resolved = Resolver::new(&source.name, &planning, session)?.settle(input)?;
     finish::plan(resolved, planning, session)
@@ -121,8 +126,11 @@ fn report_ignored(ignored: &[Ignored], input_name: &str, session: &mut Session<'
     let reasons: BTreeSet<&str> = ignored.iter().map(|one| one.reason.as_str()).collect();
     for reason in reasons {
         let own: Vec<&Ignored> = ignored.iter().filter(|one| one.reason == reason).collect();
+        // A loop repeats its commands.
+        let places: BTreeSet<(u32, &str)> =
+            own.iter().map(|one| (one.line, one.name.as_str())).collect();
         let names: Vec<String> =
-            own.iter().map(|one| format!("{} (line {})", one.name, one.line)).collect();
+            places.iter().map(|(line, name)| format!("{name} (line {line})")).collect();
         let text = format!("{input_name}: ignored, because {reason}: {}", names.join(", "));
         if own.iter().any(|one| one.writes) { session.warn(&text) } else { session.note(&text) }
     }
@@ -287,6 +295,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
                 Change::Snippet(snippet) => self.add_snippet(snippet)?,
                 Change::Diff(diff) => self.add_diff(diff)?,
                 Change::Write { path, text, appends } => self.add_file(path, text, *appends)?,
+                Change::SaveOutput(path) => self.save_output(path)?,
                 Change::Remove { path, is_recursive } => self.remove(path, *is_recursive)?,
                 Change::Kustomize(folder, edit) => self.add_kustomize_edit(folder, edit)?,
                 Change::Yq(path, expression) => self.add_yq(path, expression)?,
@@ -305,6 +314,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
         for step in &steps {
             self.line = step.line;
             match &step.change {
+                Change::Kubectl(command) if self.leaves_out_one_off(command)? => {}
                 Change::Kubectl(command) => self.add_kubectl(command)?,
                 Change::Helm(command) => self.add_release(command)?,
                 Change::Stack(command) => self.add_stack(command)?,
@@ -312,6 +322,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
                 Change::Snippet(_)
                 | Change::Diff(_)
                 | Change::Write { .. }
+                | Change::SaveOutput(_)
                 | Change::Remove { .. }
                 | Change::Kustomize(..)
                 | Change::Yq(..)

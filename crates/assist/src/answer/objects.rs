@@ -60,6 +60,9 @@ impl<'a> Resolver<'a, '_, '_> {
                 }
                 Ok(())
             }
+            KubectlRequest::JobFromCronJob { name, source } => {
+                self.add_job_from(name, source, cluster)
+            }
         }
     }
 
@@ -140,12 +143,12 @@ impl<'a> Resolver<'a, '_, '_> {
         }
     }
 
-    fn namespace(&self, cluster: &ClusterChoice) -> Option<String> {
+    pub(super) fn namespace(&self, cluster: &ClusterChoice) -> Option<String> {
         cluster.namespace.clone().or_else(|| self.args.namespace.as_ref().map(ToString::to_string))
     }
 
     /// The objects that match, as the steps so far have left them, and what could not be read.
-    fn find(
+    pub(super) fn find(
         &mut self,
         query: &ObjectQuery,
         cluster: &ClusterChoice,
@@ -249,22 +252,32 @@ impl<'a> Resolver<'a, '_, '_> {
                 "check kind, name and namespace",
             ));
         }
+        if found.is_empty() {
+            self.note(&format!("this step changes nothing: no target has such a {kind}"));
+        }
         for mut object in found {
             let shown = object::display_id(&object.found.resource.id());
             if object.after.is_null() {
                 return Err(self.alternatives(object.line, self.line));
             }
             let now = self.session.now();
-            if self
-                .edited_definition(&object.found)
-                .is_some_and(|own| change.apply(&own, now).is_ok_and(|after| after == own))
-            {
+            let edited = self.edited_definition(&object.found);
+            let is_done = |own: &Value| change.apply(own, now).is_ok_and(|after| after == *own);
+            if edited.as_ref().is_some_and(is_done) {
                 self.note("the edits already have this change");
                 continue;
             }
             let after = change.apply(&object.after, now).map_err(|why| {
                 self.refuse(format!("{shown}: {why}"), "`kubectl` would refuse it too")
             })?;
+            if after == object.after && edited.is_some() {
+                self.warnings.push(format!(
+                    "{}: left out the step at line {}: it would undo the edits of {shown}",
+                    self.input_name, self.line
+                ));
+            } else if after == object.after {
+                self.note(&format!("this step changes nothing: {shown} has it already"));
+            }
             if let ObjectChange::Delete { propagation, .. } = change {
                 object.propagation = propagation;
             }
@@ -340,7 +353,7 @@ impl<'a> Resolver<'a, '_, '_> {
         objects.try_for_each(|object| self.add_manifest(object, verb, cluster, is_block))
     }
 
-    fn add_manifest(
+    pub(super) fn add_manifest(
         &mut self,
         mut body: Value,
         verb: &ManifestVerb,

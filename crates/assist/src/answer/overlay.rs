@@ -28,7 +28,7 @@ impl Resolver<'_, '_, '_> {
     pub(super) fn edited_definition(&self, object: &FoundObject) -> Option<Value> {
         self.files.edits().next()?;
         let own = |text: Option<String>| {
-            yaml::parse(&text?)?
+            yaml::parse_file(&text?)?
                 .into_iter()
                 .find(|one| yaml::names_object(one, &object.value) && yaml::is_complete(one))
         };

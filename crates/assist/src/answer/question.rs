@@ -175,7 +175,7 @@ fn short_diff(file: &FileChange, masker: &Masker) -> Vec<String> {
     };
     // A reading can give a secret another name, under which it would not be recognized.
     let mut secrets = Vec::new();
-    for document in before.as_deref().and_then(yaml::parse).unwrap_or_default() {
+    for document in before.as_deref().and_then(yaml::parse_file).unwrap_or_default() {
         masker.detector().for_each_secret(&Field::ROOT, &document, |_, secret| {
             secrets.push(secret.to_owned());
         });

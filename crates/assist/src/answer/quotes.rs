@@ -24,11 +24,13 @@ pub(super) struct Quote {
 /// The text of a file with other lines in place of quoted ones, if it is still well-formed.
 fn replace(path: &str, file: &str, quoted: &str, new: &str) -> Option<String> {
     let text = FileDiff::replacing(quoted, new).apply(file).ok()?;
-    let Some(before) = yaml::parse(file).filter(|_| Syntax::of(path) == Syntax::Yaml) else {
+    let Some(before) = yaml::parse_file(file).filter(|_| Syntax::of(path) == Syntax::Yaml) else {
         return Some(text);
     };
     let are_objects = |documents: &[Value]| documents.iter().all(yaml::has_identity);
-    yaml::parse(&text).filter(|after| are_objects(after) || !are_objects(&before)).map(|_| text)
+    yaml::parse_file(&text)
+        .filter(|after| are_objects(after) || !are_objects(&before))
+        .map(|_| text)
 }
 
 /// Whether a file has these lines exactly once, at any indentation.
@@ -89,21 +91,10 @@ impl Resolver<'_, '_, '_> {
             |file: &str| super::snippets::read(snippet, &path, file).map(|fit| fit.readings);
         let as_part_now = as_part(&current).unwrap_or_default();
 
-        // A block that repeats a value of the quote, or only has other values, is its new version.
-        let (old, new) = (settings(&quote.text), settings(&snippet.text));
-        let keys = |text: &str| -> Vec<String> {
-            let key = |line: &str| line.split([':', '=']).next().map(|key| key.trim().to_owned());
-            text.lines().filter_map(key).filter(|key| !key.is_empty()).collect()
-        };
-        let has_same_keys = keys(&quote.text) == keys(&snippet.text)
-            && !snippet
-                .text
-                .lines()
-                .any(|line| line.trim().starts_with("- ") || line.ends_with('{'));
-        let may_be_addition =
-            snippet.wording.speaks_of_adding() && old.iter().any(|line| !new.contains(line));
-        let is_new_version =
-            (has_same_keys || new.iter().any(|line| old.contains(line))) && !may_be_addition;
+        let drops_settings =
+            settings(&quote.text).iter().any(|line| !settings(&snippet.text).contains(line));
+        let may_be_addition = snippet.wording.speaks_of_adding() && drops_settings;
+        let is_new_version = is_new_version(&quote.text, &snippet.text) && !may_be_addition;
         let removed = vec![format!("the lines of the block at line {}", quote.line)];
         let mut readings = vec![Reading {
             removed: removed.clone(),
@@ -129,6 +120,46 @@ impl Resolver<'_, '_, '_> {
         self.apply_one_of(vec![Candidate { path, current, readings, is_anchored: true }])?;
         Ok(true)
     }
+}
+
+/// Whether a block has an entry of the quote, and repeats one of its values or all of its keys. A
+/// further port or probe can repeat a value too, but it is another entry.
+fn is_new_version(quote: &str, block: &str) -> bool {
+    let keys = |text: &str| -> Vec<String> {
+        text.lines().map(key).filter(|key| !key.is_empty()).map(str::to_owned).collect()
+    };
+    let has_items = block.lines().any(|line| line.trim().starts_with("- ") || line.ends_with('{'));
+    let has_same_keys = !has_items && keys(quote) == keys(block);
+    let (old_entries, old_settings) = (entries(quote), settings(quote));
+    entries(block).iter().any(|entry| old_entries.contains(entry))
+        && (has_same_keys || settings(block).iter().any(|line| old_settings.contains(line)))
+}
+
+fn key(line: &str) -> &str {
+    line.split([':', '=']).next().unwrap_or_default().trim()
+}
+
+/// What identifies each outermost entry of a block: its key, its name, or else all of its lines.
+fn entries(block: &str) -> Vec<String> {
+    let is_content =
+        |line: &&str| !line.trim().is_empty() && !line.trim().starts_with(['#', '}', ']']);
+    let lines: Vec<&str> = block.lines().filter(is_content).collect();
+    let indent = |line: &str| line.len() - line.trim_start().len();
+    let margin = lines.iter().map(|line| indent(line)).min().unwrap_or_default();
+    let identity = |entry: &[&str]| {
+        let entry: Vec<&str> = entry.iter().map(|line| line.trim()).collect();
+        let head = entry.first().copied().unwrap_or_default();
+        // In HCL, a block without labels can be repeated like an item.
+        let is_item = head.starts_with("- ") || (head.ends_with('{') && !head.contains(['"', '=']));
+        if !is_item {
+            key(head).to_owned()
+        } else if head.starts_with("- name:") {
+            head.to_owned()
+        } else {
+            entry.join("\n")
+        }
+    };
+    lines.chunk_by(|_, next| indent(next) > margin).map(identity).collect()
 }
 
 /// The lines that have a value, and do not merely open or close something.

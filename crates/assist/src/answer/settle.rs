@@ -263,9 +263,11 @@ impl Resolver<'_, '_, '_> {
                 Doubt::Fallback => Standing::Remote,
                 // A sentence with a command can be the whole answer.
                 Doubt::Mention if all.len() == steps.len() => Standing::Likely,
-                Doubt::Warning | Doubt::Condition | Doubt::Result | Doubt::Mention => {
-                    Standing::Possible
-                }
+                Doubt::Warning
+                | Doubt::Condition
+                | Doubt::Sequel
+                | Doubt::Result
+                | Doubt::Mention => Standing::Possible,
             };
             let mut offers = vec![
                 Offer::new("skip", Standing::Likely, format!("leaves out {what}")),

@@ -15,8 +15,8 @@ use super::candidates::{Candidate, MAX_FILES};
 use super::file_steps::NAME_THE_FILE;
 use super::paths::{list_some, prefer};
 use super::quotes::is_quoted;
-use crate::intake::Snippet;
-use crate::intake::edit::{EditError, Fit, lines, yaml};
+use crate::intake::edit::{EditError, Fit, Reading, Standing, lines, struck_lines, yaml};
+use crate::intake::{Snippet, Wording};
 
 /// Fields that only a kustomization has at its top.
 const KUSTOMIZE_FIELDS: [&str; 10] = [
@@ -64,9 +64,8 @@ struct Block<'b> {
 
 impl<'b> Block<'b> {
     fn new(snippet: &'b Snippet) -> Self {
-        let syntax = Some(snippet.language.as_str())
-            .filter(|word| !matches!(*word, "" | "text" | "txt" | "plaintext"))
-            .map(Syntax::of);
+        let syntax =
+            Some(snippet.language.as_str()).filter(|word| !word.is_empty()).map(Syntax::of);
         let parts = yaml::parse_shortened(&snippet.text)
             .filter(|_| syntax.is_none_or(|syntax| syntax == Syntax::Yaml));
         let all =
@@ -105,14 +104,37 @@ fn is_plain_yaml(path: &str, text: &str) -> bool {
 
 /// What a block can mean for a file.
 pub(super) fn read(snippet: &Snippet, path: &str, file: &str) -> Result<Fit, EditError> {
-    let Snippet { text, wording, .. } = snippet;
+    let mut fit = read_text(&snippet.text, &snippet.wording, path, file)?;
+    let Some(struck) = struck_lines::find(file, &snippet.text)? else { return Ok(fit) };
+    let rest = read_text(&struck.snippet, &snippet.wording, path, &struck.file);
+    // The block may have nothing but the lines that it strikes out, and the keys above them.
+    let mut reading = (rest.ok().and_then(|rest| rest.readings.into_iter().next()))
+        .unwrap_or_else(|| Reading::new("delete", Standing::Possible, struck.file));
+    reading.name = "delete";
+    reading.standing = if struck.is_by_words { Standing::Possible } else { Standing::Likely };
+    reading.removed.push("the lines that the block strikes out".to_owned());
+    if !is_plain_yaml(path, file) {
+        reading.add_to(&mut fit.readings);
+    } else if let Some(values) = yaml::parse_file(&reading.text) {
+        let is_same =
+            |known: &&mut Reading| yaml::parse_file(&known.text).as_ref() == Some(&values);
+        match fit.readings.iter_mut().find(is_same) {
+            Some(known) => known.standing = known.standing.min(reading.standing),
+            None => fit.readings.push(reading),
+        }
+    }
+    Ok(fit)
+}
+
+fn read_text(text: &str, wording: &Wording, path: &str, file: &str) -> Result<Fit, EditError> {
     #[cfg(feature = "opentofu")]
     if Syntax::of(path) == Syntax::Hcl {
         return crate::intake::edit::hcl::read(file, text, wording);
     }
-    match is_plain_yaml(path, file) {
-        true => yaml::read(path, file, text, wording),
-        false => lines::read(file, text, wording),
+    if is_plain_yaml(path, file) {
+        yaml::read(path, file, text, wording)
+    } else {
+        lines::read(file, text, wording)
     }
 }
 
@@ -206,7 +228,9 @@ impl Resolver<'_, '_, '_> {
         }
         ensure_complete(&snippet.text, self.line, "").map_err(|problem| self.problem(problem))?;
         if is_text {
-            self.note("this block is plain text, and is not read");
+            let (input, line) = (self.input_name, self.line);
+            self.warnings
+                .push(format!("{input}: line {line}: this block is plain text, and is not read"));
             return Ok(());
         }
         Err(self.refuse(

@@ -1,6 +1,8 @@
 //! Parses shell scripts into pipelines of words. Nothing is run: a word whose value only a shell
 //! could tell is marked as not literal.
 
+mod following;
+
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -20,23 +22,6 @@ const STACK_BYTES: usize = 64 << 20;
 const BRACKETS: [char; 2] = ['\u{e000}', '\u{e001}'];
 static PLACEHOLDER: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r"(^|[^<])<([A-Za-z][\w./:-]*)>").ok());
-
-/// Commands that can set any variable.
-const ASSIGNING: [&str; 13] = [
-    ".",
-    "declare",
-    "eval",
-    "getopts",
-    "let",
-    "local",
-    "mapfile",
-    "printf",
-    "read",
-    "readarray",
-    "source",
-    "typeset",
-    "unset",
-];
 
 /// The variables that are known to have a literal value.
 pub(super) type Variables = BTreeMap<String, String>;
@@ -79,13 +64,24 @@ pub(super) struct Command {
 }
 
 /// Commands that are joined by `|`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Pipeline {
     /// The line of the script, from 1.
     pub(super) line: u32,
     pub(super) commands: Vec<Command>,
+    /// What runs in parentheses, if it is a subshell and has no commands of its own.
+    pub(super) subshell: Vec<Self>,
     /// Whether it is in a loop, branch, function or substitution, or follows `||`.
     pub(super) is_conditional: bool,
+}
+
+impl Pipeline {
+    /// Makes it a part of the command at a line, such as `sh -c`.
+    pub(super) fn move_to(&mut self, line: u32, is_conditional: bool) {
+        self.line = line;
+        self.is_conditional |= is_conditional;
+        self.subshell.iter_mut().for_each(|inner| inner.move_to(line, is_conditional));
+    }
 }
 
 /// Every pipeline of a script, in order; `None` if it is not valid or nested too deeply.
@@ -153,6 +149,7 @@ struct Walker<'v> {
     is_conditional: bool,
     /// The line of the outermost command, while a substitution in it is read.
     outer_line: Option<u32>,
+    rounds: usize,
     line: u32,
 }
 
@@ -189,6 +186,11 @@ impl Walker<'_> {
     }
 
     fn pipeline(&mut self, pipeline: &ast::Pipeline) -> Option<()> {
+        if let [ast::Command::Compound(inner, None)] = pipeline.seq.as_slice()
+            && self.follow_compound(inner)?
+        {
+            return Some(());
+        }
         let (mut commands, mut line) = (Vec::new(), None);
         for command in &pipeline.seq {
             match command {
@@ -198,10 +200,15 @@ impl Walker<'_> {
                     self.line = *line.get_or_insert(self.outer_line.or(own).unwrap_or(self.line));
                     commands.push(self.simple(simple)?);
                 }
-                ast::Command::Compound(inner, _) => {
+                ast::Command::Compound(inner, redirects) => {
                     // A loop or an arithmetic command can set variables.
                     self.variables.iter_mut().for_each(|known| known.clear());
-                    self.conditionally(|walker| walker.compound(inner))?
+                    self.conditionally(|walker| walker.compound(inner))?;
+                    // It stands in the pipeline as a command without words.
+                    let mut command = Command::default();
+                    let mut redirects = redirects.iter().flat_map(|all| &all.0);
+                    redirects.try_for_each(|redirect| self.redirect(redirect, &mut command))?;
+                    commands.push(command);
                 }
                 ast::Command::Function(function) => {
                     self.conditionally(|walker| walker.compound(&function.body.0))?
@@ -209,47 +216,17 @@ impl Walker<'_> {
                 ast::Command::ExtendedTest(test) => drop(self.word(&test.expr.to_string())?),
             }
         }
-        let is_conditional = self.is_conditional || commands.len() < pipeline.seq.len();
+        let is_simple = |command: &ast::Command| matches!(command, ast::Command::Simple(_));
+        let is_conditional = self.is_conditional || !pipeline.seq.iter().all(is_simple);
         let is_certain = !is_conditional && commands.len() == 1;
         commands.iter().for_each(|command| self.follow_assignments(command, is_certain));
         self.found.push(Pipeline {
             line: line.unwrap_or(self.line).max(1),
             commands,
+            subshell: Vec::new(),
             is_conditional,
         });
         Some(())
-    }
-
-    /// Records `NAME=value` and `export NAME=value`. Whatever may set a variable makes it unknown.
-    fn follow_assignments(&mut self, command: &Command, is_certain: bool) {
-        let Some(known) = &mut self.variables else { return };
-        let assignments: Vec<(String, Word)> = match command.words.split_first() {
-            None => command.variables.clone(),
-            Some((program, arguments)) if program.text == "export" => {
-                arguments.iter().filter_map(Word::assignment).collect()
-            }
-            Some((program, _)) if ASSIGNING.contains(&program.text.as_str()) => {
-                return known.clear();
-            }
-            Some(_) => return,
-        };
-        for (name, value) in assignments {
-            // `NAME+=` and `NAME[0]=` change it in part.
-            let plain = name.split(['+', '[']).next().unwrap_or_default();
-            known.remove(plain);
-            if is_certain && value.is_literal && plain == name && !value.text.starts_with('(') {
-                known.insert(name, value.text);
-            }
-        }
-    }
-
-    /// The value of `$NAME` or `${NAME}`, if it is known and the shell would not split it.
-    fn expand(&self, raw: &str, is_quoted: bool) -> Option<&str> {
-        let name = raw.strip_prefix('$')?;
-        let name = name.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(name);
-        let value = self.variables.as_ref()?.get(name)?;
-        let is_one_word = !value.is_empty() && !value.contains([' ', '\t', '\n', '*', '?', '[']);
-        (is_quoted || is_one_word).then_some(value)
     }
 
     fn compound(&mut self, command: &ast::CompoundCommand) -> Option<()> {

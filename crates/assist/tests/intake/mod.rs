@@ -4,6 +4,7 @@ mod accepted;
 mod answers;
 mod gathering;
 mod refused;
+mod saved_answers;
 mod schema;
 mod stacks;
 

@@ -31,6 +31,8 @@ pub struct Block<'t> {
     /// Its lines, with line endings and without block quote markers (`>`).
     pub lines: Vec<Line<'t>>,
     quotes: usize,
+    /// Column of its opening fence, after any block quote markers.
+    fence_column: usize,
 }
 
 /// A line of a block.
@@ -92,8 +94,10 @@ impl<'t> Block<'t> {
             };
         };
         let margin = text.chars().take_while(|c| is_blank(*c)).count();
+        let unquoted = strip_quote_markers(text, quotes).unwrap_or(text);
+        let fence_column = unquoted.chars().count().saturating_sub(rest.chars().count());
         let (closed, column, lines) = (false, usize::MAX, Vec::new());
-        Some(Self { line, margin, fence, closed, column, lines, quotes })
+        Some(Self { line, margin, fence, closed, column, lines, quotes, fence_column })
     }
 
     /// Consumes a line and returns whether the block is still open; `None` if the line is not part
@@ -144,10 +148,12 @@ impl<'t> Block<'t> {
 
     /// The block's contents, without the indentation of its fence.
     pub fn contents(&self) -> String {
-        let margin = if self.quotes > 0 { 0 } else { self.margin };
+        let indent = |line: &Line<'_>| line.text.bytes().take_while(|c| b" \t".contains(c)).count();
+        // Lines that are further left than their fence keep their distances from each other.
+        let content = self.lines.iter().filter(|line| !line.text.trim().is_empty());
+        let margin = content.map(indent).fold(self.fence_column, usize::min);
         let line = |line: &Line<'_>| {
-            let spaces = line.text.bytes().take_while(|c| *c == b' ').count().min(margin);
-            line.text.get(spaces..).unwrap_or_default().replace("\r\n", "\n")
+            line.text.get(indent(line).min(margin)..).unwrap_or_default().replace("\r\n", "\n")
         };
         self.lines.iter().map(line).collect()
     }

@@ -43,6 +43,7 @@ pub use locate::locate;
 pub use reasoning::strip_reasoning;
 pub use shortened::{PATCH_FORMS, ensure_complete, shortened_lines};
 pub use stack::StackOptions;
+pub use typography::undo_typography;
 
 use operation::DraftOperation;
 use proposal::Header;

@@ -72,6 +72,13 @@ pub(super) fn normalize(text: &str) -> Option<NormalizedText> {
     (!undone.is_empty()).then_some(NormalizedText { text: out, undone, mixed })
 }
 
+/// YAML without typographic substitutions, and what was undone. `None` if it has none, or if plain
+/// quotes beside typographic ones show that those are meant.
+pub fn undo_typography(yaml: &str) -> Option<(String, Vec<&'static str>)> {
+    let restored = normalize(yaml).filter(|restored| restored.mixed.is_none())?;
+    Some((restored.text, restored.undone.into_keys().collect()))
+}
+
 /// The state of the line-by-line scan.
 #[derive(Default)]
 struct TypographyScanner {

@@ -4,6 +4,9 @@ use crate::intake::shell::Word;
 
 const SYNCS: &str = "they only make a controller fetch what is merged";
 const DELIVERS: &str = "they only deliver or check the change";
+const OPENS: &str = "they only open an editor";
+/// It holds only if the answer has a diff.
+pub(in crate::intake) const APPLIES_DIFF: &str = "they apply the diff of the answer";
 
 /// Programs that only read when they run in a container.
 const PROBES: [&str; 22] = [
@@ -15,20 +18,9 @@ const SENDING: [&str; 10] =
     ["-X", "-d", "-F", "-T", "--request", "--data", "--form", "--json", "--upload", "--post"];
 
 /// Programs that check files or look at a target.
-const CHECKERS: [&str; 12] = [
-    "checkov",
-    "conftest",
-    "k9s",
-    "kube-linter",
-    "kubeval",
-    "open",
-    "openssl",
-    "pre-commit",
-    "stern",
-    "tflint",
-    "tfsec",
-    "trivy",
-];
+const CHECKERS: &str = ": [ checkov conftest hey host k9s kill kube-linter kube-score kubeval nc \
+    open openssl ping pluto polaris pre-commit seq stat stern tflint tfsec trivy wait which";
+const EDITORS: [&str; 7] = ["$EDITOR", "code", "emacs", "nano", "nvim", "vi", "vim"];
 
 /// Why a command that has no translation can be left out of an answer's plan, if it can.
 pub(super) fn reason_to_ignore(program: &str, arguments: &[Word]) -> Option<&'static str> {
@@ -50,7 +42,10 @@ pub(super) fn reason_to_ignore(program: &str, arguments: &[Word]) -> Option<&'st
             Some(SYNCS)
         }
         ("argocd", ["app", "history" | "logs" | "manifests" | "resources", ..] | ["login", ..])
-        | ("git", ["fetch" | "grep" | "pull", ..])
+        | ("git", ["blame" | "fetch" | "grep" | "pull" | "rev-parse", ..])
+        | ("kubectl", ["proxy"])
+        | ("kustomize", ["version"])
+        | ("skaffold", ["dev" | "diagnose" | "render" | "run", ..])
         | ("exit" | "printf", _)
         | ("gh", ["pr", "checks" | "create" | "view", ..])
         | ("glab", ["mr", "create" | "view", ..]) => Some(DELIVERS),
@@ -60,7 +55,14 @@ pub(super) fn reason_to_ignore(program: &str, arguments: &[Word]) -> Option<&'st
         {
             Some(DELIVERS)
         }
-        _ => CHECKERS.contains(&program).then_some(DELIVERS),
+        ("git", ["apply", _]) | ("patch", []) if !has(&["-R", "--reverse"]) => Some(APPLIES_DIFF),
+        // In a pipe, they only format what another command prints.
+        ("sed", [_]) if !has(&["-i", "--in-place"]) => Some(DELIVERS),
+        ("awk", [script]) if !script.contains(['>', '|']) && !script.contains("system") => {
+            Some(DELIVERS)
+        }
+        _ if EDITORS.contains(&program) && !has(&["-", "+"]) => Some(OPENS),
+        _ => CHECKERS.split_whitespace().any(|known| known == program).then_some(DELIVERS),
     }
 }
 
@@ -73,8 +75,28 @@ fn verbs<'t>(texts: &[&'t str]) -> Vec<&'t str> {
     texts.iter().zip(previous).filter(is_verb).map(|(text, _)| *text).collect()
 }
 
+/// Whether `curl` or `wget` sends nothing, and saves nothing to a file.
+pub(super) fn only_fetches(program: &str, arguments: &[&str]) -> bool {
+    let joined = format!(" {} ", arguments.join(" "));
+    if program == "wget" {
+        let prints =
+            ["O- ", "O - ", "O /dev/null ", " --spider "].iter().any(|flag| joined.contains(flag));
+        return prints && !arguments.iter().any(|text| is_sending(text));
+    }
+    let rest = joined.replace("o /dev/null ", " ").replace("--output /dev/null ", " ");
+    let uses_file = |text: &str| {
+        let is_short = text.starts_with('-') && !text.starts_with("--");
+        (is_short && text.contains(['o', 'O', 'K'])) || text.starts_with("--output")
+    };
+    !rest.split_whitespace().any(|text| is_sending(text) || uses_file(text))
+}
+
+fn is_sending(argument: &str) -> bool {
+    let is_short = argument.starts_with('-') && !argument.starts_with("--");
+    SENDING.iter().any(|flag| argument.starts_with(flag)) || (is_short && argument.ends_with('X'))
+}
+
 fn is_probe(command: &[&str]) -> bool {
-    let is_sending = |text: &&str| SENDING.iter().any(|flag| text.starts_with(flag));
     match command {
         // With arguments, `env` runs another program.
         ["env", _, ..] | [] => false,
@@ -91,7 +113,7 @@ fn is_probe(command: &[&str]) -> bool {
                 .iter()
                 .any(|one| words.starts_with(one))
         }
-        ["curl" | "wget", rest @ ..] => !rest.iter().any(is_sending),
+        ["curl" | "wget", rest @ ..] => !rest.iter().any(|text| is_sending(text)),
         [program, ..] => PROBES.contains(program),
     }
 }

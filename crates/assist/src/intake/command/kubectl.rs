@@ -113,6 +113,13 @@ pub enum KubectlRequest {
     Objects(Vec<Selection>, ObjectChange),
     /// Apply, create or delete what manifests describe.
     Manifests(ManifestVerb, Vec<ManifestInput>),
+    /// `create job NAME --from=cronjob/SOURCE`.
+    JobFromCronJob {
+        /// The name of the Job.
+        name: String,
+        /// The name of the CronJob.
+        source: String,
+    },
 }
 
 /// Objects of one kind.
@@ -153,8 +160,14 @@ pub(super) fn translate(call: Call<'_>, later: &mut ShellState) -> Translation {
     let (first, second) = (flags.word(0).to_owned(), flags.word(1).to_owned());
     let has_subcommand = matches!(first.as_str(), "set" | "rollout" | "auth" | "config");
     let verb = if has_subcommand { format!("{first} {second}") } else { first.clone() };
+    let is_literal = call.arguments.iter().all(|word| word.is_literal);
     match verb.as_str() {
-        "config use-context" => later.context = Some(flags.word(2).to_owned()),
+        "config use-context" => {
+            (later.context, later.namespace) = (Some(flags.word(2).to_owned()), None);
+        }
+        "config set-context" if sets_only_namespace(&flags) && is_literal => {
+            later.namespace = flags.last("namespace").map(str::to_owned);
+        }
         _ => later.is_lost |= verb.starts_with("config set"),
     }
     if first == "kustomize" {
@@ -200,6 +213,12 @@ pub(super) fn translate(call: Call<'_>, later: &mut ShellState) -> Translation {
     Translation { destination: Some(destination), ..Translation::writes(&verb, change, FORMS) }
 }
 
+/// Whether the flags are those of `config set-context --current --namespace NAME`.
+fn sets_only_namespace(flags: &Flags) -> bool {
+    ["current", "namespace"].iter().all(|name| flags.last(name).is_some())
+        && flags.clone().finish(&["current", "namespace"]).is_ok()
+}
+
 /// Whether a command names only kinds that have a namespace. Manifests can name any.
 fn is_confined(flags: &Flags, start: usize) -> bool {
     let rest = flags.positional.get(start..).unwrap_or_default();
@@ -232,6 +251,9 @@ fn parse_request(verb: &str, flags: &mut Flags, call: Call<'_>) -> Result<Kubect
                 if verb == "apply" { ManifestVerb::Apply } else { ManifestVerb::Create },
                 inputs,
             ));
+        }
+        "create" if inputs.is_empty() && flags.last("from").is_some() => {
+            return parse_job_from(&words, &flags.require("from")?);
         }
         "create" if inputs.is_empty() => {
             let object = kubectl_create::generate(flags, None)?;
@@ -298,6 +320,18 @@ fn parse_request(verb: &str, flags: &mut Flags, call: Call<'_>) -> Result<Kubect
     match inputs.is_empty() {
         true => Ok(KubectlRequest::Objects(selections, change)),
         false => Err("it names both files and objects".to_owned()),
+    }
+}
+
+fn parse_job_from(words: &[String], from: &str) -> Result<KubectlRequest, String> {
+    match (words, from.split_once('/')) {
+        (
+            [kind, name],
+            Some(("cj" | "cronjob" | "cronjobs" | "cronjob.batch" | "cronjobs.batch", source)),
+        ) if kind == "job" => {
+            Ok(KubectlRequest::JobFromCronJob { name: name.clone(), source: source.to_owned() })
+        }
+        _ => Err("--from is translated only in `create job NAME --from=cronjob/NAME`".to_owned()),
     }
 }
 

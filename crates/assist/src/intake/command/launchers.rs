@@ -4,7 +4,7 @@ use super::programs::{leads_to_writer, name, takes_no_command};
 use crate::intake::shell::Word;
 
 /// Each with the number of words, other than options, between it and its command: `exec PROFILE`.
-const LAUNCHERS: [(&str, usize); 20] = [
+const LAUNCHERS: [(&str, usize); 27] = [
     ("asdf", 1),
     ("aws-sso", 1),
     ("aws-vault", 2),
@@ -16,15 +16,22 @@ const LAUNCHERS: [(&str, usize); 20] = [
     ("dotenv", 0),
     ("envchain", 1),
     ("infisical", 1),
+    ("k0s", 0),
+    ("k3s", 0),
     ("kubie", 3),
+    ("microk8s", 0),
     ("mise", 1),
     ("nix", 1),
     ("nix-shell", 0),
     ("npx", 0),
     ("op", 1),
+    ("pipenv", 1),
+    ("pnpm", 1),
+    ("poetry", 1),
     ("saml2aws", 1),
     ("sops", 2),
     ("uv", 1),
+    ("yarn", 1),
 ];
 
 /// The subcommands with which a launcher runs a command. `mise use terraform helm` runs none.

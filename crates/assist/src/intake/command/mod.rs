@@ -19,6 +19,7 @@ mod yq;
 use countersign_plan::manifest::diagnostic::Problem;
 
 pub use self::aws::StackCommand;
+pub(super) use self::checks::APPLIES_DIFF;
 use self::flags::Flags;
 pub use self::helm::HelmUpgrade;
 pub use self::kubectl::{Kubectl, KubectlRequest, ManifestInput, ManifestVerb, Selection};
@@ -123,15 +124,55 @@ pub struct ClusterChoice {
 struct ShellState {
     /// The working folder, relative to where the script starts.
     folder: String,
+    /// Where `cd -` and `popd` lead.
+    previous_folder: Option<String>,
+    pushed_folders: Vec<String>,
     /// Whether the folder or the kubeconfig was changed in a way that cannot be followed.
     is_lost: bool,
     /// Whether a wrapper has set variables that the command line does not show.
     has_hidden_variables: bool,
     kubeconfig: Option<String>,
     context: Option<String>,
+    /// The namespace that was set for that context.
+    namespace: Option<String>,
+}
+
+/// What the commands of one block of an answer leave to those of the next. The working folder is
+/// no part of it, because most blocks are written for the top of the repository.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ShellSession {
+    variables: Variables,
+    state: ShellState,
 }
 
 impl ShellState {
+    /// Only what chooses the cluster and the namespace.
+    fn cluster_choice(self) -> Self {
+        let Self { kubeconfig, context, namespace, .. } = self;
+        Self { kubeconfig, context, namespace, ..Self::default() }
+    }
+
+    /// Follows `cd`, `pushd` or `popd`.
+    fn change_folder(&mut self, program: &str, arguments: &[Word]) {
+        let next = match (program, arguments) {
+            ("popd", []) => self.pushed_folders.pop(),
+            ("cd", [folder]) if folder.text == "-" => self.previous_folder.clone(),
+            ("cd" | "pushd", [folder])
+                if folder.is_literal && !folder.text.starts_with(['-', '+']) =>
+            {
+                Some(self.path(&folder.text))
+            }
+            _ => None,
+        };
+        let Some(next) = next else {
+            self.is_lost = true;
+            return;
+        };
+        let left = std::mem::replace(&mut self.folder, next);
+        self.pushed_folders.extend((program == "pushd").then(|| left.clone()));
+        self.previous_folder = Some(left);
+    }
+
     fn path(&self, typed: &str) -> String {
         match self.folder.is_empty() || typed.starts_with('/') {
             true => typed.to_owned(),
@@ -152,10 +193,12 @@ impl Call<'_> {
     /// The cluster that the flags choose, or else earlier commands. `context` is the flag's name.
     fn cluster(&self, flags: &Flags, context: &str, is_confined: bool) -> ClusterChoice {
         let kubeconfig = flags.last("kubeconfig").map(|file| self.state.path(file));
+        let is_current = kubeconfig.is_none() && flags.last(context).is_none();
+        let namespace = self.state.namespace.as_deref().filter(|_| is_current);
         ClusterChoice {
             kubeconfig: kubeconfig.or_else(|| self.state.kubeconfig.clone()),
             context: flags.last(context).or(self.state.context.as_deref()).map(str::to_owned),
-            namespace: flags.last("namespace").map(str::to_owned),
+            namespace: flags.last("namespace").or(namespace).map(str::to_owned),
             is_confined,
         }
     }
@@ -201,21 +244,26 @@ pub fn leaves_targets_alone(script: &str) -> bool {
 /// # Errors
 /// It is not valid shell.
 pub fn read_script(script: &str) -> Result<Vec<Invocation>, Problem> {
-    read_script_with(script, None)
+    read_script_in(script, None)
 }
 
-/// As [`read_script`]. With `variables`, those with literal values are expanded.
-pub(super) fn read_script_with(
+/// As [`read_script`]. In a `session`, variables with literal values are expanded.
+pub(super) fn read_script_in(
     script: &str,
-    variables: Option<&mut Variables>,
+    mut session: Option<&mut ShellSession>,
 ) -> Result<Vec<Invocation>, Problem> {
-    let mut reader = ScriptReader::default();
+    let state = session.as_ref().map(|session| session.state.clone()).unwrap_or_default();
+    let mut reader = ScriptReader { state, found: Vec::new() };
+    let variables = session.as_mut().map(|session| &mut session.variables);
     let pipelines = shell::parse_with(script, variables).ok_or_else(|| {
         Problem::new("these commands are not valid shell, or are nested too deeply")
             .at(1, 1)
             .hint("write each command on a line of its own, with literal arguments")
     })?;
     pipelines.iter().for_each(|pipeline| reader.pipeline(pipeline, 0));
+    if let Some(session) = session {
+        session.state = reader.state.cluster_choice();
+    }
     Ok(reader.found)
 }
 
@@ -227,7 +275,7 @@ pub(super) fn read_arguments(words: Vec<Word>, stdin: Option<String>) -> Vec<Inv
         ..Command::default()
     };
     let mut reader = ScriptReader::default();
-    reader.pipeline(&Pipeline { line: 1, commands: vec![command], is_conditional: false }, 0);
+    reader.pipeline(&Pipeline { line: 1, commands: vec![command], ..Pipeline::default() }, 0);
     reader.found
 }
 
@@ -239,6 +287,11 @@ struct ScriptReader {
 
 impl ScriptReader {
     fn pipeline(&mut self, pipeline: &Pipeline, depth: usize) {
+        if !pipeline.subshell.is_empty() {
+            let outer = self.state.clone();
+            pipeline.subshell.iter().for_each(|inner| self.pipeline(inner, depth));
+            return self.leave_subshell(outer);
+        }
         if !pipeline.is_conditional
             && !self.state.is_lost
             && let Some(edit) = SedEdit::parse_pipeline(&pipeline.commands, &self.state)
@@ -266,6 +319,15 @@ impl ScriptReader {
         }
     }
 
+    /// The folder and the variables of a subshell end with it. What it wrote to a kubeconfig stays.
+    fn leave_subshell(&mut self, outer: ShellState) {
+        let inner = std::mem::replace(&mut self.state, outer);
+        self.state.is_lost |= inner.is_lost;
+        if inner.kubeconfig == self.state.kubeconfig {
+            (self.state.context, self.state.namespace) = (inner.context, inner.namespace);
+        }
+    }
+
     /// Records a command, and returns what it prints.
     fn command(
         &mut self,
@@ -279,6 +341,15 @@ impl ScriptReader {
         state.has_hidden_variables |= launchers::sets_variables(&command.words, words);
         variables.iter().for_each(|(name, value)| programs::set_variable(&mut state, name, value));
         let Some((program, arguments)) = words.split_first() else {
+            if let Some((file, appends)) = &command.stdout {
+                self.found.push(Invocation {
+                    line: pipeline.line,
+                    name: ">".to_owned(),
+                    effect: programs::write_output(file, *appends, None, &state),
+                    reason_to_ignore: None,
+                    destination: None,
+                });
+            }
             self.state = state;
             return None;
         };
@@ -288,10 +359,9 @@ impl ScriptReader {
                 .and_then(|script| shell::parse(&script))
         {
             let outer = std::mem::replace(&mut self.state, state);
-            for one in inner {
-                let is_conditional =
-                    one.is_conditional || pipeline.is_conditional || has_more_arguments;
-                self.pipeline(&Pipeline { line: pipeline.line, is_conditional, ..one }, depth + 1);
+            for mut inner in inner {
+                inner.move_to(pipeline.line, pipeline.is_conditional || has_more_arguments);
+                self.pipeline(&inner, depth + 1);
             }
             self.state = outer;
             return None;
@@ -313,8 +383,9 @@ impl ScriptReader {
             found.effect = Effect::Changes(Vec::new());
             found.destination = Some(Destination::Unknown(TargetKind::of_program(name)));
         }
-        // The working folder after a subshell or a branch is not that of its last `cd`.
-        self.state.is_lost |= pipeline.is_conditional && self.state.folder != state.folder;
+        // What holds after a branch is not what its last command has set.
+        self.state.is_lost |= pipeline.is_conditional
+            && (self.state.folder != state.folder || self.state.namespace != state.namespace);
         found.output = found.output.filter(|_| is_literal);
         if let (Some((file, appends)), Effect::Reads) = (&command.stdout, &found.effect) {
             found.effect = programs::write_output(file, *appends, found.output.take(), &state);
@@ -338,25 +409,25 @@ impl ScriptReader {
         {
             found.destination = Some(Destination::AnyCluster(choice.clone()));
         }
-        let reason_to_ignore =
-            checks::reason_to_ignore(name, arguments).filter(|_| command.stdout.is_none());
-        let is_word = |word: &&str| {
-            word.len() < 40
-                && word
-                    .chars()
-                    .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "- ".contains(c))
-        };
-        let name: Vec<&str> = [name, found.verb.as_str()].into_iter().filter(is_word).collect();
-        let name = Some(name.join(" ").trim().to_owned())
-            .filter(|name| !name.is_empty())
-            .unwrap_or_else(|| "a command".to_owned());
+        let reason_to_ignore = checks::reason_to_ignore(name, arguments)
+            .filter(|_| command.stdout.is_none() && !matches!(found.effect, Effect::Changes(_)));
         self.found.push(Invocation {
             line: pipeline.line,
-            name,
+            name: display_name(name, &found.verb),
             effect: found.effect,
             reason_to_ignore,
             destination: found.destination,
         });
         found.output
     }
+}
+
+/// A program and its verb, as far as they are plain words. Anything else may be a secret.
+fn display_name(program: &str, verb: &str) -> String {
+    let is_plain = |word: &&str| {
+        let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "- ".contains(c);
+        (1..40).contains(&word.len()) && word.chars().all(is_allowed)
+    };
+    let words: Vec<&str> = [program, verb.trim()].into_iter().filter(is_plain).collect();
+    if words.is_empty() { "a command".to_owned() } else { words.join(" ") }
 }

@@ -3,7 +3,7 @@
 
 use super::{
     Call, Effect, KustomizeEdit, ManifestInput, OTHER_WRITERS, SedEdit, ShellState, TOOLS,
-    Translation, YqExpression, kustomize, launchers, sed, yq,
+    Translation, YqExpression, checks, kustomize, launchers, sed, yq,
 };
 use crate::intake::edit::diff;
 use crate::intake::shell::{Command, Stdin, Word};
@@ -135,7 +135,9 @@ pub(super) fn inner_script(program: &str, arguments: &[Word], command: &Command)
 /// Follows the variables that redirect a tool.
 pub(super) fn set_variable(state: &mut ShellState, name: &str, value: &Word) {
     match name {
-        "KUBECONFIG" if value.is_literal => state.kubeconfig = Some(state.path(&value.text)),
+        "KUBECONFIG" if value.is_literal => {
+            (state.kubeconfig, state.namespace) = (Some(state.path(&value.text)), None);
+        }
         "HOME" | "KUBECONFIG" => state.is_lost = true,
         _ => {
             state.is_lost |=
@@ -158,6 +160,7 @@ pub(super) fn write_output(
             Effect::Changes(vec![Change::Write { path: state.path(&file.text), text, appends }])
         }
         _ if file.text.starts_with("/tmp/") => Effect::Reads,
+        _ if file.is_literal => Effect::Changes(vec![Change::SaveOutput(state.path(&file.text))]),
         _ => {
             Effect::Refused("only running it would tell what it writes to a file".to_owned(), FORMS)
         }
@@ -173,13 +176,8 @@ pub(super) fn translate(program: &str, call: Call<'_>, state: &mut ShellState) -
     let with = |verb: &str, effect| Translation { effect, ..Translation::reads(verb, None) };
     let reads = |output| Translation::reads("", output);
     match (program, plain.as_slice()) {
-        ("cd" | "pushd" | "popd", folders) => {
-            match folders {
-                [folder] if arguments.iter().all(|word| word.is_literal) => {
-                    state.folder = state.path(folder)
-                }
-                _ => state.is_lost = true,
-            }
+        ("cd" | "pushd" | "popd", _) => {
+            state.change_folder(program, arguments);
             reads(None)
         }
         ("export", _) => {
@@ -242,8 +240,12 @@ pub(super) fn translate(program: &str, call: Call<'_>, state: &mut ShellState) -
                 ),
             )
         }
-        // Applies the diff of the same answer, which was saved to a file.
-        ("git", ["apply", _]) if !has(&["-R", "--reverse"]) => Translation::reads("apply", None),
+        ("git", ["apply", _]) if has(&["--check", "--stat"]) && !has(&["--apply"]) => {
+            Translation::reads("apply", None)
+        }
+        ("git", ["apply", _]) => {
+            with("apply", Effect::Refused("its diff is in a file".to_owned(), FORMS))
+        }
         ("git", [verb, ..])
             if GIT_READERS.contains(verb)
                 || (matches!(*verb, "checkout" | "switch") && has(&["-b", "-c"])) =>
@@ -270,25 +272,7 @@ pub(super) fn translate(program: &str, call: Call<'_>, state: &mut ShellState) -
             let why = || "this script or flag has no translation".to_owned();
             Translation::writes("", edit.map(Change::Sed).ok_or_else(why), sed::FORMS)
         }
-        ("curl", _)
-            if !has(&[
-                "-X",
-                "-d",
-                "-F",
-                "-T",
-                "-o",
-                "-O",
-                "-K",
-                "--request",
-                "--data",
-                "--form",
-                "--json",
-                "--upload",
-                "--output",
-            ]) =>
-        {
-            reads(None)
-        }
+        ("curl" | "wget", _) if checks::only_fetches(program, &texts) => reads(None),
         _ if READERS.contains(&program) => reads(None),
         _ => with("", Effect::Refused("this program has no translation".to_owned(), FORMS)),
     }

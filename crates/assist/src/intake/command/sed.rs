@@ -1,4 +1,4 @@
-//! Translates `sed -i` with `s/OLD/NEW/` and `/PATTERN/d`, also after `grep -rl PATTERN | xargs`.
+//! Translates `sed -i` with `s/OLD/NEW/` and `d`, also after `grep -rl PATTERN | xargs`.
 //! Source: the manual of GNU sed 4.9.
 
 use regex::{Regex, RegexBuilder};
@@ -6,7 +6,7 @@ use regex::{Regex, RegexBuilder};
 use super::ShellState;
 use crate::intake::shell::{Command, Word};
 
-pub(super) const FORMS: &str = "of `sed -i`, `s/OLD/NEW/` with or without `g`, and `/PATTERN/d` are translated; for anything else, give a diff";
+pub(super) const FORMS: &str = "of `sed -i`, `s/OLD/NEW/` and `d` are translated, for `/PATTERN/`, `/FIRST/,/LAST/` or `/FIRST/,+N`; for anything else, give a diff";
 
 /// The size limit of a compiled pattern.
 const MAX_PATTERN_BYTES: usize = 1 << 20;
@@ -20,7 +20,39 @@ pub struct SedEdit {
     pub paths: Vec<String>,
     /// What a file in those folders must have.
     pub containing: Option<Regex>,
-    script: Vec<Instruction>,
+    script: Vec<(Option<Address>, Instruction)>,
+}
+
+/// The lines that an instruction is for: each that matches, and those up to the end.
+#[derive(Clone, Debug)]
+struct Address {
+    first: Regex,
+    end: RangeEnd,
+}
+
+#[derive(Clone, Debug)]
+enum RangeEnd {
+    /// After this many further lines.
+    Count(usize),
+    /// With the next line that matches.
+    Pattern(Regex),
+}
+
+impl Address {
+    /// Whether it selects a line. `start` has the number of the line that has opened its range.
+    fn selects(&self, line: &str, number: usize, start: &mut Option<usize>) -> bool {
+        match (&self.end, *start) {
+            (RangeEnd::Count(count), Some(first)) if number - first <= *count => true,
+            (RangeEnd::Pattern(last), Some(_)) => {
+                start.take_if(|_| last.is_match(line));
+                true
+            }
+            (RangeEnd::Count(_) | RangeEnd::Pattern(_), _) => {
+                *start = self.first.is_match(line).then_some(number);
+                start.is_some()
+            }
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -31,7 +63,7 @@ enum Instruction {
         replacement: String,
         is_global: bool,
     },
-    Delete(Regex),
+    Delete,
 }
 
 impl SedEdit {
@@ -58,9 +90,10 @@ impl SedEdit {
         let mut script = Vec::new();
         for mut rest in scripts {
             while !rest.is_empty() {
-                let instruction;
+                let (address, instruction);
+                (address, rest) = parse_address(rest, is_extended)?;
                 (instruction, rest) = parse_instruction(rest, is_extended)?;
-                script.push(instruction);
+                script.push((address, instruction));
             }
         }
         let paths = plain.into_iter().map(|path| state.path(path)).collect();
@@ -95,12 +128,15 @@ impl SedEdit {
     /// The text of a file afterwards; `None` if a line grows beyond all bounds.
     pub fn apply(&self, text: &str) -> Option<String> {
         let mut edited = String::new();
-        'lines: for whole in text.split_inclusive('\n') {
+        let mut range_starts = vec![None; self.script.len()];
+        'lines: for (number, whole) in text.split_inclusive('\n').enumerate() {
             let mut line = whole.trim_end_matches('\n').to_owned();
-            for instruction in &self.script {
+            for ((address, instruction), start) in self.script.iter().zip(&mut range_starts) {
+                if address.as_ref().is_some_and(|address| !address.selects(&line, number, start)) {
+                    continue;
+                }
                 match instruction {
-                    Instruction::Delete(pattern) if pattern.is_match(&line) => continue 'lines,
-                    Instruction::Delete(_) => {}
+                    Instruction::Delete => continue 'lines,
                     Instruction::Substitute { pattern, replacement, is_global } => {
                         if line.len().saturating_mul(replacement.len()) > MAX_LINE_BYTES {
                             return None;
@@ -116,11 +152,26 @@ impl SedEdit {
     }
 }
 
+/// The address at the start of a script, if it has one, and the rest.
+fn parse_address(script: &str, is_extended: bool) -> Option<(Option<Address>, &str)> {
+    let Some(rest) = script.strip_prefix('/') else { return Some((None, script)) };
+    let (first, rest) = split_at_delimiter(rest, '/')?;
+    let (end, rest) = if let Some(rest) = rest.strip_prefix(",/") {
+        let (last, rest) = split_at_delimiter(rest, '/')?;
+        (RangeEnd::Pattern(compile(&last, is_extended)?), rest)
+    } else if let Some(rest) = rest.strip_prefix(",+") {
+        let (count, rest) = rest.split_at(rest.find(|letter: char| !letter.is_ascii_digit())?);
+        (RangeEnd::Count(count.parse().ok()?), rest)
+    } else {
+        (RangeEnd::Count(0), rest)
+    };
+    Some((Some(Address { first: compile(&first, is_extended)?, end }), rest.trim_start()))
+}
+
 /// The first instruction of a script, and the rest.
 fn parse_instruction(script: &str, is_extended: bool) -> Option<(Instruction, &str)> {
-    let (instruction, rest) = if let Some(rest) = script.strip_prefix('/') {
-        let (pattern, rest) = split_at_delimiter(rest, '/')?;
-        (Instruction::Delete(compile(&pattern, is_extended)?), rest.strip_prefix('d')?)
+    let (instruction, rest) = if let Some(rest) = script.strip_prefix('d') {
+        (Instruction::Delete, rest)
     } else {
         let mut letters = script.strip_prefix('s')?.chars();
         let delimiter = letters.next().filter(|letter| "/|#@,:!%~".contains(*letter))?;

@@ -15,6 +15,7 @@ mod marks;
 mod node;
 mod place;
 mod readings;
+pub mod struck_lines;
 pub mod yaml;
 mod yaml_tree;
 

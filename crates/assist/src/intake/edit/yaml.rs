@@ -25,6 +25,12 @@ pub fn parse(snippet: &str) -> Option<Vec<Value>> {
         .then_some(values)
 }
 
+/// The documents of a file, which may have what no snippet may, such as `mode: 0755`.
+pub fn parse_file(file: &str) -> Option<Vec<Value>> {
+    let documents = read::documents(file, &Limits::default()).ok()?;
+    Some(documents.into_iter().map(|document| document.value).collect())
+}
+
 /// As [`parse`], for a snippet that may have marks such as `...` in place of lines.
 pub fn parse_shortened(snippet: &str) -> Option<Vec<Value>> {
     parse(&Marked::new(snippet, "").text)
@@ -92,7 +98,7 @@ pub fn read(path: &str, file: &str, snippet: &str, wording: &Wording) -> Result<
     // Lines that are no YAML are those of a text in it, such as a file in a ConfigMap.
     if parts.iter().any(|part| part.value.is_string()) {
         let mut fit = lines::read(file, snippet, wording)?;
-        fit.readings.retain(|reading| parse(&reading.text).is_some());
+        fit.readings.retain(|reading| parse_file(&reading.text).is_some());
         return if fit.readings.is_empty() { Err(does_not_fit("it is no YAML")) } else { Ok(fit) };
     }
     if !parts.iter().all(|part| part.value.is_object() || part.value.is_array()) {

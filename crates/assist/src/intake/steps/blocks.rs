@@ -2,27 +2,55 @@
 //! command in a sentence becomes a step, or is listed as ignored.
 
 use countersign_change::intake::fenced_block::{Block, Blocks};
+use countersign_change::intake::undo_typography;
 use countersign_plan::manifest::diagnostic::Problem;
 
 use super::wording::{self, Doubt, Wording};
-use super::{Change, Hedge, Location, MAX_STEPS, Reader, Snippet, is_script, prose};
+use super::{Change, Hedge, Location, MAX_STEPS, Reader, Snippet, prose, script};
 use crate::intake::edit::diff;
 
-const SHELLS: [&str; 8] =
-    ["bash", "sh", "shell", "zsh", "console", "shell-session", "terminal", "powershell"];
+const SHELLS: [&str; 14] = [
+    "bash",
+    "cmd",
+    "console",
+    "fish",
+    "kubectl",
+    "powershell",
+    "pwsh",
+    "sh",
+    "sh-session",
+    "shell",
+    "shell-session",
+    "shellscript",
+    "terminal",
+    "zsh",
+];
+/// The languages of fences that say nothing about their text.
+const UNTYPED: [&str; 7] = ["", "log", "none", "output", "plaintext", "text", "txt"];
 
-/// A heading that puts everything under it in doubt.
-pub(super) struct Section {
-    level: usize,
-    hedge: Hedge,
+/// A block in doubt, to which the next ones may belong.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Aside {
+    /// A rollback can have any number of steps, up to the next heading.
+    Fallback,
+    /// An alternative goes on where the text says so.
+    Other,
 }
 
-/// The level of a heading. A line in bold is the lowest.
-fn heading_level(line: &str) -> Option<usize> {
-    let line = line.trim();
-    let level = line.chars().take_while(|letter| *letter == '#').count();
-    let is_bold = line.starts_with("**") && line.trim_end_matches(':').ends_with("**");
-    (level > 0).then_some(level).or(is_bold.then_some(7))
+/// Whether a block is a diff, whatever its fence says. No line of YAML begins with a plus sign.
+fn is_diff(language: &str, text: &str) -> bool {
+    let may_be_mislabelled = language.is_empty() || matches!(language, "yaml" | "yml" | "hcl");
+    // The borders of a table do, in a program's output.
+    let is_marked =
+        |line: &str| (line.starts_with('+') && !line.starts_with("+-")) || line.starts_with("@@ ");
+    matches!(language, "diff" | "patch" | "udiff")
+        || diff::starts_with_header(text)
+        || (may_be_mislabelled && text.lines().any(is_marked) && !script::has_commands(text))
+}
+
+/// The text of some lines. Spaces at their ends would hide where a paragraph ends.
+fn join(lines: &[(u32, &str)]) -> String {
+    lines.iter().flat_map(|(_, line)| [line.trim_end(), "\n"]).collect()
 }
 
 impl Reader {
@@ -36,8 +64,6 @@ impl Reader {
                 .filter(|(number, _)| (from..to).contains(number))
                 .collect()
         };
-        let join =
-            |lines: &[(u32, &str)]| -> String { lines.iter().map(|(_, line)| *line).collect() };
         let sparing = wording::sparing_clauses(&join(&blocks.around));
         let (mut earlier, mut previous) = (Vec::new(), 0);
         for (index, block) in blocks.blocks.iter().enumerate().take(MAX_STEPS + 1) {
@@ -57,8 +83,7 @@ impl Reader {
                 None => &after,
             };
             if wanted(block) {
-                self.hedge = self.hedge_for(block.line, Doubt::raised_by(&lead));
-                self.read_block(block, &lead, after, location);
+                self.read_block_after(&lead, block, after, location);
             }
         }
         self.read_sentences(&text_between(previous, u32::MAX), !blocks.blocks.is_empty());
@@ -78,50 +103,41 @@ impl Reader {
         }
     }
 
-    /// Follows the headings, and reads the commands outside of fences.
-    fn read_sentences(&mut self, lines: &[(u32, &str)], has_fences: bool) {
-        for (number, line) in lines {
-            if let Some(level) = heading_level(line) {
-                self.section.take_if(|section| section.level >= level);
-                let hedge = self.hedge_for(*number, Doubt::raised_by(line));
-                if self.section.is_none() {
-                    self.section = hedge.map(|hedge| Section { level, hedge });
-                }
-            }
-            let is_indented_code = line.starts_with("    ") || line.starts_with("$ ");
-            let spans: Vec<&str> = match is_indented_code && is_script(line) {
-                true => vec![line.trim()],
-                false => {
-                    line.split('`').skip(1).step_by(2).filter(|span| is_script(span)).collect()
-                }
-            };
-            let reads_sentences = self.reads_sentences;
-            for span in spans.into_iter().filter(|_| reads_sentences) {
-                let lead = line.split(span).next().unwrap_or_default().trim_end_matches('`');
-                // Two words, such as `kubectl delete`, can be the name of a command.
-                let is_mention = has_fences || span.split_whitespace().count() < 3;
-                let mention = Hedge { line: *number, doubt: Doubt::Mention };
-                let hedge = self.hedge_for(*number, Doubt::raised_by(lead));
-                self.hedge = hedge.or(is_mention.then_some(mention));
-                self.read_script(span, *number);
-            }
-        }
+    /// Reads a block with the doubt that the text before it raises, or that it inherits.
+    fn read_block_after(&mut self, lead: &str, block: &Block<'_>, after: &str, location: Location) {
+        let inherited = self
+            .aside
+            .take()
+            .filter(|aside| *aside == Aside::Fallback || wording::continues_previous_step(lead));
+        let sequel = inherited.map(|_| Hedge { line: block.line, doubt: Doubt::Sequel });
+        let hedge = self.hedge_for(block.line, Doubt::raised_by(lead)).or(sequel);
+        let count_writes = |reader: &Self| {
+            reader.answer.steps.len()
+                + reader.answer.ignored.iter().filter(|one| one.writes).count()
+        };
+        let writes_before = count_writes(self);
+        self.hedge = hedge;
+        self.read_block(block, lead, after, location);
+
+        let own = if wording::offers_fallback(lead) { Aside::Fallback } else { Aside::Other };
+        let begins_aside = hedge.is_some() && count_writes(self) > writes_before;
+        self.aside = inherited.or(begins_aside.then_some(own));
     }
 
     fn read_block(&mut self, block: &Block<'_>, lead: &str, after: &str, location: Location) {
         let (text, line) = (block.contents(), block.line.saturating_add(1));
         let language =
             block.fence.info.split([' ', ':', '{']).next().unwrap_or_default().to_ascii_lowercase();
-        let is_untyped = matches!(language.as_str(), "" | "text" | "txt" | "plaintext");
+        let is_untyped = UNTYPED.contains(&language.as_str());
         let mut near = location.mentioned.iter().take(2).flatten().chain(&location.named);
         let is_file = text.starts_with("#!") && near.any(|path| path.ends_with(".sh"));
-        let is_commands =
-            (SHELLS.contains(&language.as_str()) && !is_file) || (is_untyped && is_script(&text));
+        let is_commands = (SHELLS.contains(&language.as_str()) && !is_file)
+            || (is_untyped && script::has_commands(&text));
         let is_unnamed =
             location.named.is_none() && location.mentioned.first().is_none_or(Vec::is_empty);
         let follows_commands = std::mem::take(&mut self.follows_commands);
         if is_unnamed && !is_commands && wording::announces_result(lead) {
-            if follows_commands && !lead.trim().contains(['\n', '.']) {
+            if follows_commands && wording::only_announces_result(lead) {
                 return self.ignore(
                     line,
                     "this block",
@@ -138,27 +154,37 @@ impl Reader {
             );
         } else if text.lines().any(diff::is_search_marker) {
             self.add_diffs(diff::parse_replacements(&text, &location), line);
-        } else if matches!(language.as_str(), "diff" | "patch" | "udiff")
-            || diff::starts_with_header(&text)
-        {
+        } else if is_diff(&language, &text) {
             self.add_diffs(diff::parse(&text, &location), line);
         } else if is_commands {
             let count = self.answer.steps.len();
             self.read_script(&text, line);
             self.follows_commands = self.answer.steps.len() == count;
         } else if !self.read_clanker(&text, line) {
-            for (offset, named, text) in prose::split_files(&text) {
-                let named = named.or_else(|| location.named.clone());
-                let comments = text.lines().filter_map(|line| line.split_once("# "));
-                let remarks: String = comments.flat_map(|(_, comment)| [comment, "\n\n"]).collect();
-                let snippet = Snippet {
-                    language: language.clone(),
-                    location: Location { named, ..location.clone() },
-                    wording: Wording::new(lead, &(remarks + after)),
-                    text,
-                };
-                self.add_step(line.saturating_add(offset), Change::Snippet(snippet));
-            }
+            let language = if is_untyped { String::new() } else { language };
+            let snippet = Snippet { language, text, location, wording: Wording::default() };
+            self.add_snippets(snippet, line, lead, after);
+        }
+    }
+
+    /// Adds a step for each file that a block has.
+    fn add_snippets(&mut self, mut block: Snippet, line: u32, lead: &str, after: &str) {
+        let is_yaml = matches!(block.language.as_str(), "yaml" | "yml" | "json");
+        if let Some((text, undone)) = undo_typography(&block.text).filter(|_| is_yaml) {
+            undone.into_iter().for_each(|what| self.note(line, what));
+            block.text = text;
+        }
+        for (offset, named, text) in prose::split_files(&block.text) {
+            let named = named.or_else(|| block.location.named.clone());
+            let comments = text.lines().filter_map(|line| line.split_once("# "));
+            let remarks: String = comments.flat_map(|(_, comment)| [comment, "\n\n"]).collect();
+            let snippet = Snippet {
+                language: block.language.clone(),
+                location: Location { named, ..block.location.clone() },
+                wording: Wording::new(lead, &(remarks + after)),
+                text,
+            };
+            self.add_step(line.saturating_add(offset), Change::Snippet(snippet));
         }
     }
 }

@@ -4,6 +4,9 @@
 mod blocks;
 mod clanker;
 pub(super) mod prose;
+mod saved_text;
+mod script;
+mod sentences;
 mod wording;
 
 use countersign_core::document::proposal::Intent;
@@ -17,17 +20,15 @@ use countersign_change::intake::{
 use countersign_project::config::Limits;
 
 use super::command::{
-    self, Effect, HelmUpgrade, Invocation, Kubectl, KustomizeEdit, ModuleCommand, SedEdit,
-    StackCommand, YqExpression,
+    HelmUpgrade, Kubectl, KustomizeEdit, ModuleCommand, SedEdit, ShellSession, StackCommand,
+    YqExpression,
 };
 use super::edit::diff::{self, FileDiff};
-use super::shell::Variables;
 
 const MAX_STEPS: usize = 200;
 
-/// With one of these, a text without a language is a script.
-const FIRST_COMMANDS: &str = "argocd aws az cat cd docker eksctl flux gcloud git helm kubectl \
-    kustomize oc pulumi rm sed sudo terraform terragrunt tofu yq";
+/// Manifests, Proposals and templates have one of these.
+const DOCUMENT_FIELDS: [&str; 4] = ["apiVersion", "kind", "operations", "Resources"];
 
 /// What an answer asks for.
 #[derive(Clone, Debug, Default)]
@@ -36,6 +37,8 @@ pub struct Answer {
     pub steps: Vec<Step>,
     /// The blocks and commands that are no steps.
     pub ignored: Vec<Ignored>,
+    /// What was mended to read it, with the line.
+    pub notes: Vec<(u32, &'static str)>,
     /// What it says about itself.
     pub intent: Intent,
 }
@@ -89,6 +92,8 @@ pub enum Change {
         /// Whether the text is added to its end.
         appends: bool,
     },
+    /// A command that only reads sends its output to this file.
+    SaveOutput(String),
     /// A command deletes a file or a folder.
     Remove {
         /// Its path.
@@ -117,7 +122,7 @@ pub enum Change {
 /// The text of a fenced block.
 #[derive(Clone, Debug)]
 pub struct Snippet {
-    /// The language of its fence, in lower case.
+    /// The language of its fence, in lower case; empty for plain text.
     pub language: String,
     /// Its text.
     pub text: String,
@@ -150,9 +155,9 @@ impl Answer {
     pub fn read(source: &Source, limits: &Limits) -> Result<Option<Self>, IntakeError> {
         let Ok(text) = decode_source(source) else { return Ok(None) };
         let Ok(text) = strip_reasoning(text) else { return Ok(None) };
-        let variables = Some(Variables::new());
-        let mut reader = Reader { variables, reads_sentences: true, ..Reader::default() };
-        if !reader.read_whole(&text, limits) {
+        let session = Some(ShellSession::default());
+        let mut reader = Reader { session, reads_sentences: true, ..Reader::default() };
+        if !reader.read_whole(&saved_text::normalize(&text), limits) {
             return Ok(None);
         }
         reader.finish(source).map(Some)
@@ -204,9 +209,11 @@ struct Reader {
     is_intercepted: bool,
     /// Whether commands outside of fences are read.
     reads_sentences: bool,
-    /// The shell variables that earlier blocks have set. `None` if variables are not followed.
-    variables: Option<Variables>,
-    section: Option<blocks::Section>,
+    /// What the commands of earlier blocks have set. `None` if that is not followed.
+    session: Option<ShellSession>,
+    section: Option<sentences::Section>,
+    /// How far the doubt about the previous block can reach.
+    aside: Option<blocks::Aside>,
     /// The hedge of the steps that are being read.
     hedge: Option<Hedge>,
     /// Whether the previous block had only commands that read.
@@ -240,7 +247,7 @@ impl Reader {
             return true;
         }
         let blocks = Blocks::parse(text);
-        if is_script(text) && blocks.blocks.iter().all(|block| block.margin > 0) {
+        if script::has_commands(text) && blocks.blocks.iter().all(|block| block.margin > 0) {
             self.read_script(text, 1);
             return true;
         }
@@ -249,9 +256,15 @@ impl Reader {
             self.add_diffs(diff::parse_replacements(text, &Location::default()), 1);
             return true;
         }
-        if answer::has_own_reader(text, &blocks, limits) {
+        let fenced = saved_text::fence_indented_code(text);
+        let with_indented = Blocks::parse(&fenced);
+        // "Run this:" above indented commands happens to be YAML, but of no document that is known.
+        let is_prose = with_indented.blocks.len() > blocks.blocks.len()
+            && !DOCUMENT_FIELDS.iter().any(|field| text.contains(field));
+        if !is_prose && answer::has_own_reader(text, &blocks, limits) {
             return false;
         }
+        let blocks = with_indented;
         if let Some((line, _)) = blocks
             .around
             .iter()
@@ -266,6 +279,10 @@ impl Reader {
 
     fn add_step(&mut self, line: u32, change: Change) {
         self.answer.steps.push(Step { line, hedge: self.hedge, change });
+    }
+
+    fn note(&mut self, line: u32, text: &'static str) {
+        self.answer.notes.push((line, text));
     }
 
     /// Lists something that changes nothing.
@@ -298,45 +315,6 @@ impl Reader {
         }
     }
 
-    fn read_script(&mut self, text: &str, first_line: u32) {
-        let script = prose::strip_prompts(text);
-        let found = match command::read_script_with(&script, self.variables.as_mut()) {
-            Ok(found) => found,
-            Err(problem) => return self.refuse("this script", problem.at(first_line, 1)),
-        };
-        let (lines, of_block) = (script.lines().collect::<Vec<_>>(), self.hedge);
-        for invocation in found {
-            let line = first_line + invocation.line - 1;
-            // A comment speaks for the commands up to the next empty line.
-            let above = lines.iter().take(usize::try_from(invocation.line - 1).unwrap_or_default());
-            let paragraph = (first_line..line).rev().zip(above.rev());
-            let mut comments = (paragraph.take_while(|(_, text)| !text.trim().is_empty()))
-                .filter_map(|(number, text)| Some((number, text.strip_prefix('#')?)));
-            let of_comment = comments.find_map(|(number, comment)| {
-                let has_step_above = self.answer.steps.iter().any(|step| step.line < number);
-                let doubt = Doubt::raised_by(comment).filter(|_| has_step_above)?;
-                Some(Hedge { line: number, doubt })
-            });
-            self.hedge = of_block.or(of_comment.filter(|_| !self.is_intercepted));
-            self.add_invocation(line, invocation);
-        }
-    }
-
-    fn add_invocation(&mut self, line: u32, invocation: Invocation) {
-        let name = format!("`{}`", invocation.name);
-        if let Some(reason) = invocation.reason_to_ignore.filter(|_| !self.is_intercepted) {
-            return self.ignore(line, &name, reason);
-        }
-        match invocation.effect {
-            Effect::Reads => self.ignore(line, &name, "they change no target"),
-            Effect::Changes(all) => all.into_iter().for_each(|change| self.add_step(line, change)),
-            Effect::Refused(why, forms) => {
-                let problem = Problem::new(format!("{name} cannot be planned: {why}"));
-                self.refuse(&name, problem.at(line, 1).hint(forms));
-            }
-        }
-    }
-
     /// Returns whether the text is a plan of Clanker.
     fn read_clanker(&mut self, text: &str, line: u32) -> bool {
         match clanker::read(text) {
@@ -349,16 +327,4 @@ impl Reader {
         }
         true
     }
-}
-
-/// Whether a text starts like a command, rather than like prose or YAML.
-fn is_script(text: &str) -> bool {
-    let mut lines =
-        text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let first = lines.next().unwrap_or_default().trim_start_matches("$ ");
-    text.starts_with("#!/")
-        || first.split_once(' ').is_some_and(|(word, rest)| {
-            FIRST_COMMANDS.split_whitespace().any(|known| known == word)
-                && !rest.starts_with([':', '=', '{'])
-        })
 }

@@ -9,6 +9,9 @@ use super::{Location, wording};
 /// How many paths of one text are considered.
 const MAX_PATHS: usize = 20;
 
+const OLD_VERSION: [&str; 5] = ["before", "old", "from", "change this", "replace this"];
+const NEW_VERSION: [&str; 6] = ["after", "new", "to", "to this", "with", "with this"];
+
 static PATH: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(r"(?-u)[\w./@+-]*\w\.(?:ya?ml|json|tf|tofu|tfvars|hcl|tpl|tftpl|template|conf|cfg|ini|toml|properties|sh|py|sql|txt|md|rego|xml|env)\b").ok()
 });
@@ -87,14 +90,30 @@ fn has_word(text: &str, folder: &str) -> bool {
     wording::words(text).iter().any(is_folder)
 }
 
-/// Splits a block at comments that name a file. Returns the offset, path and text of each part.
+/// Whether a line is a comment with nothing but one of these labels.
+fn is_label(line: &str, labels: &[&str]) -> bool {
+    let comment = line.trim_start().strip_prefix('#').or(line.trim_start().strip_prefix("//"));
+    comment.is_some_and(|text| labels.contains(&wording::words(text).join(" ").as_str()))
+}
+
+/// Splits a block at comments that name a file, and at `# Before` and `# After`.
+/// Returns the offset, path and text of each part.
 pub(super) fn split_files(text: &str) -> Vec<(u32, Option<String>, String)> {
     let mut parts = vec![(0, None, String::new())];
     let mut may_start = true;
+    let has_label = |labels: &[&str]| text.lines().any(|line| is_label(line, labels));
+    let has_versions = has_label(&OLD_VERSION) && has_label(&NEW_VERSION);
     for (offset, line) in (1_u32..).zip(text.split_inclusive('\n')) {
         let is_comment = line.starts_with("# ") || line.starts_with("// ");
         match (only_path(line).filter(|_| is_comment && may_start), parts.last_mut()) {
             (Some(path), _) => parts.push((offset, Some(path), String::new())),
+            (None, Some((_, path, _)))
+                if has_versions
+                    && (is_label(line, &OLD_VERSION) || is_label(line, &NEW_VERSION)) =>
+            {
+                let path = path.clone();
+                parts.push((offset, path, String::new()));
+            }
             (None, Some((_, _, part))) => part.push_str(line),
             (None, None) => {}
         }
@@ -106,26 +125,4 @@ pub(super) fn split_files(text: &str) -> Vec<(u32, Option<String>, String)> {
     }
     parts.retain(|(_, _, part)| !part.trim().is_empty());
     parts
-}
-
-/// In a transcript, blanks the output and removes the `$ ` before each command.
-pub(super) fn strip_prompts(text: &str) -> String {
-    if !text.trim_start().starts_with("$ ") {
-        return text.to_owned();
-    }
-    let (mut continues, mut is_document) = (false, false);
-    let line = |line: &str| {
-        let kept = match line.strip_prefix("$ ") {
-            Some(command) => {
-                is_document = command.contains("<<");
-                command
-            }
-            None if continues || is_document => line.strip_prefix("> ").unwrap_or(line),
-            None => "",
-        };
-        continues = kept.ends_with(['\\', '|']);
-        is_document &= !matches!(kept, "EOF" | "END");
-        format!("{kept}\n")
-    };
-    text.lines().map(line).collect()
 }

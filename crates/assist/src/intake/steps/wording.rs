@@ -32,9 +32,15 @@ static WARNING: Pattern = LazyLock::new(|| {
     let verbs = r"(?:avoid|(?:do\W+not|don.t|never)\W+(?:apply|do|run|use))";
     Regex::new(&format!(r"{START}(?:but |please )?{verbs}\b(?:[^.\n]|\.\S)*\z")).ok()
 });
-static RESULT: Pattern = LazyLock::new(|| {
-    let words = r"output|should (?:see|show|print|get|report|list|return|include|contain|now)|ends? up|you(?:.ll| will) (?:get|see)|renders?|rendered|produces?|results? in|currently|expect(?:ed)?";
-    Regex::new(&format!(r"(?i)\b(?:{words})\b(?:[^.\n]|\.\S)*\z")).ok()
+const RESULT_WORDS: &str = r"output|should (?:see|show|print|get|report|list|return|include|contain|now)|ends? up|you(?:.ll| will) (?:get|see)|renders?|rendered|produces?|results? in|currently|expect(?:ed)?";
+static RESULT: Pattern =
+    LazyLock::new(|| Regex::new(&format!(r"(?i)\b(?:{RESULT_WORDS})\b(?:[^.\n]|\.\S)*\z")).ok());
+static ONLY_RESULT: Pattern = LazyLock::new(|| {
+    let filler = "be|contain|include|like|looks?|now|should|show|something|the following|this";
+    Regex::new(&format!(r"(?i)^[^.\n]*\b(?:{RESULT_WORDS})(?: (?:{filler}))*\W*\z")).ok()
+});
+static SEQUEL: Pattern = LazyLock::new(|| {
+    Regex::new(r"(?i)^\W*(?:and|then|next|after that|afterwards|followed by|plus|with)\b").ok()
 });
 static REMOVING: Pattern = LazyLock::new(|| {
     let stems = r"remov|delet|drop|replac|swap|switch|renam|omit|strip|instead|no longer|rid of|gone\b|take[sn]? out|keep only|only keep";
@@ -82,6 +88,8 @@ pub enum Doubt {
     Condition,
     /// The text warns against it.
     Warning,
+    /// It follows a step that is in doubt, and may belong to it.
+    Sequel,
     /// It may show a result.
     Result,
     /// It is a command inside a sentence, which may only speak of it.
@@ -92,11 +100,12 @@ impl Doubt {
     /// The doubt that the words before a step raise.
     pub(super) fn raised_by(lead: &str) -> Option<Self> {
         let paragraph = lead.trim_end().rsplit("\n\n").next().unwrap_or_default();
-        match () {
-            () if says(&WARNING, lead) => Some(Self::Warning),
-            () if says(&FALLBACK, paragraph) => Some(Self::Fallback),
-            () if says(&CONDITION, lead) || says(&FALLBACK, lead) => Some(Self::Condition),
-            () => None,
+        if says(&WARNING, lead) {
+            Some(Self::Warning)
+        } else if offers_fallback(paragraph) {
+            Some(Self::Fallback)
+        } else {
+            (says(&CONDITION, lead) || offers_fallback(lead)).then_some(Self::Condition)
         }
     }
 
@@ -106,6 +115,7 @@ impl Doubt {
             Self::Fallback => "offers it as a rollback or a last resort",
             Self::Condition => "offers it as an alternative, or under a condition",
             Self::Warning => "warns against it",
+            Self::Sequel => "has it after a rollback or an alternative",
             Self::Result => "may show it as a result",
             Self::Mention => "has it inside a sentence",
         }
@@ -115,6 +125,20 @@ impl Doubt {
 /// Whether the words before a block announce a result, as "You should see:" does.
 pub(super) fn announces_result(lead: &str) -> bool {
     says(&RESULT, lead)
+}
+
+/// Whether they do nothing else. "It is currently low, so set:" does.
+pub(super) fn only_announces_result(lead: &str) -> bool {
+    says(&ONLY_RESULT, lead)
+}
+
+pub(super) fn offers_fallback(lead: &str) -> bool {
+    says(&FALLBACK, lead)
+}
+
+/// Whether the words before a block tie it to the previous one, as "and then:" or no words do.
+pub(super) fn continues_previous_step(lead: &str) -> bool {
+    lead.trim().is_empty() || says(&SEQUEL, lead)
 }
 
 /// The clauses that say to leave something as it is.
