@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 /// Hosts that send their clients elsewhere to log in or to get content.
-const COMPANIONS: [(&str, &str); 6] = [
+const COMPANIONS: [(&str, &str); 8] = [
     ("://ghcr.io/", "https://pkg-containers.githubusercontent.com"),
     ("https://github.com/", "https://release-assets.githubusercontent.com"),
     (".github.io", "https://release-assets.githubusercontent.com"),
     ("docker.io/", "https://auth.docker.io"),
     ("docker.io/", "https://production.cloudflare.docker.com"),
     ("://quay.io/", "https://cdn01.quay.io"),
+    ("://charts.bitnami.com", "https://repo.broadcom.com/bitnami-files"),
+    ("://charts.bitnami.com", "oci://registry-1.docker.io/bitnamicharts"),
 ];
 
 /// The key `allow` of `[gitops]`: the sources that the manifests use now, and where those usually lead.
@@ -28,4 +30,16 @@ pub(crate) fn allow_lines(sources: &BTreeSet<String>) -> Vec<String> {
     lines.extend(allowed.iter().map(|source| format!("  {},", json!(source))));
     lines.push("]".to_owned());
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bitnamis_index_and_its_charts_are_on_other_hosts() {
+        let lines = allow_lines(&["https://charts.bitnami.com/bitnami".to_owned()].into()).concat();
+        assert!(lines.contains("\"https://repo.broadcom.com/bitnami-files\""), "{lines}");
+        assert!(lines.contains("\"oci://registry-1.docker.io/bitnamicharts\""), "{lines}");
+    }
 }
