@@ -12,6 +12,7 @@ use crate::support::tcp_server::{Listener, Port};
 
 pub(super) const CHART: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
+const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
 pub(super) fn serve(answer: impl Fn(&Request) -> Vec<u8> + Send + Sync + 'static) -> Listener {
     Port::free().open(move |peer| {
@@ -82,6 +83,16 @@ impl Registry {
             state.store(MANIFEST, manifest.as_bytes())["digest"].as_str().unwrap().to_owned();
         state.tags.insert(tag.to_owned(), digest);
     }
+
+    /// Points a tag at an image index that lists its manifest.
+    pub(super) fn wrap_in_index(&self, tag: &str) {
+        let mut state = self.state();
+        let manifest = state.blobs[&state.tags[tag]].clone();
+        let listed = state.store(MANIFEST, &manifest);
+        let index = json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": [listed]});
+        let stored = state.store(INDEX, index.to_string().as_bytes());
+        state.tags.insert(tag.to_owned(), stored["digest"].as_str().unwrap().to_owned());
+    }
 }
 
 impl State {
@@ -121,18 +132,21 @@ impl State {
             }
             _ => {
                 self.asked.push(path.to_owned());
-                self.answer_for_manifest(name)
+                self.answer_for_manifest(name, request.head.field("accept").unwrap_or_default())
             }
         }
     }
 
-    fn answer_for_manifest(&mut self, reference: &str) -> Vec<u8> {
+    fn answer_for_manifest(&mut self, reference: &str, accepted: &str) -> Vec<u8> {
         if let Some(status) = self.refusals.pop() {
             return build_response(status, "Retry-After: 0\r\n", b"");
         }
         let digest = self.tags.get(reference).map_or(reference, String::as_str);
-        let fields = format!("Content-Type: {MANIFEST}\r\nDocker-Content-Digest: {digest}\r\n");
-        match self.blobs.get(digest) {
+        let found = self.blobs.get(digest);
+        let is_index = found.is_some_and(|bytes| String::from_utf8_lossy(bytes).contains(INDEX));
+        let kind = if is_index { INDEX } else { MANIFEST };
+        let fields = format!("Content-Type: {kind}\r\nDocker-Content-Digest: {digest}\r\n");
+        match found.filter(|_| accepted.contains(kind)) {
             Some(bytes) => build_response("200 OK", &fields, bytes),
             None => build_response("404 Not Found", "", b""),
         }

@@ -8,7 +8,7 @@ use countersign_plan::manifest::{Limits, read, text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::http::{Place, Redirects};
+use super::http::{Place, Redirects, Request};
 use super::{Fetched, archive, version};
 use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Built, Failure};
@@ -41,17 +41,34 @@ impl Engine {
             chosen.and_then(|chosen| versions.get(chosen)).ok_or("there is no such version")?;
         let redirects = if digest.is_some() { Redirects::Anywhere } else { Redirects::Allowed };
         let location = self.follow(&place, link, redirects)?;
+        let get = || self.get_archive(&location, &place, redirects);
         let bytes = match digest {
             _ if location.url.scheme() == "oci" => {
                 self.linked_chart(&location, digest.as_deref())?
             }
-            Some(digest) => self.by_digest(digest, || self.get(&location, redirects))?,
-            None => self.get(&location, redirects)?,
+            Some(digest) => self.by_digest(digest, get)?,
+            None => get()?,
         };
         let files = archive::unpack(&bytes, self.setup.settings.max_download_bytes)?;
         let digest = format!("sha256:{}", Digest::of(&bytes));
         let tree = Tree::of_files(digest.clone(), archive::chart_root(files));
         Ok((tree, Download { digest, pinned: false }))
+    }
+
+    /// Helm sends the login of a repository to every path of its server.
+    fn get_archive(
+        &self,
+        archive: &Place,
+        index: &Place,
+        redirects: Redirects,
+    ) -> Fetched<Vec<u8>> {
+        let is_same_server = archive.url.origin() == index.url.origin();
+        match self.logins().for_file(index.url.as_str()).filter(|_| is_same_server) {
+            Some(login) => {
+                self.request(archive, Request::get(Some(&login), redirects))?.into_body()
+            }
+            None => self.get(archive, redirects),
+        }
     }
 
     fn index(&self, place: &Place) -> Fetched<Arc<Index>> {

@@ -16,6 +16,10 @@ use crate::gitops::value::Fields;
 
 /// The media type of the layer that holds a chart.
 const CHART: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
+/// A deprecated one that Helm reads too.
+const LEGACY_CHART: &str = "application/tar+gzip";
+/// The most manifests that an image index may list.
+const MAX_MANIFESTS: usize = 32;
 
 /// Who pulls an artifact.
 #[derive(Clone, Copy, Debug)]
@@ -37,13 +41,48 @@ impl<'m> Puller<'m> {
         }
     }
 
-    fn layer(self, manifest: &Value) -> Fetched<&Value> {
+    fn layer(self, manifest: &Value) -> Option<&Value> {
         let fits = |layer: &&Value| match (self, layer.text("mediaType")) {
             // Helm sorts layers by digest, so the signature of a chart may come first.
             (Self::ArgoCd, found) => found.ends_with("tar") || found.ends_with("gzip"),
-            (Self::Helm | Self::Flux(_), found) => ["", found].contains(&self.media_type()),
+            (Self::Helm, found) => [CHART, LEGACY_CHART].contains(&found),
+            (Self::Flux(wanted), found) => wanted.is_empty() || wanted == found,
         };
-        Ok(manifest.list("layers").iter().find(fits).ok_or("it has no such layer")?)
+        manifest.list("layers").iter().find(fits)
+    }
+
+    /// The layer of a manifest, or of one that an image index lists.
+    fn find_layer(self, bytes: &[u8], registry: &Registry<'_>) -> Fetched<Value> {
+        let top = json(bytes)?;
+        let mut layers = Vec::from_iter(self.layer(&top).cloned());
+        for listed in self.manifests_in(&top)? {
+            let manifest = json(&registry.by_digest("manifests", listed.text("digest"))?)?;
+            layers.extend(self.layer(&manifest).cloned());
+        }
+        let first = layers.first().ok_or("it has no such layer")?;
+        // Helm takes the one that arrives last.
+        if layers.iter().any(|other| other.at("digest") != first.at("digest")) {
+            return Err("its image index has several charts".to_owned());
+        }
+        Ok(first.clone())
+    }
+
+    /// The entries of an image index that are read. Flux takes one by its platform, as
+    /// `go-containerregistry` does.
+    fn manifests_in(self, index: &Value) -> Fetched<Vec<&Value>> {
+        let is_default = |entry: &&Value| {
+            let platform = ["platform/os", "platform/architecture"].map(|field| entry.text(field));
+            !entry.has("platform") || platform == ["linux", "amd64"]
+        };
+        let all = index.list("manifests");
+        match self {
+            Self::Helm if all.len() > MAX_MANIFESTS => {
+                Err("its image index is too long".to_owned())
+            }
+            Self::Helm => Ok(all.iter().collect()),
+            Self::Flux(_) => Ok(Vec::from_iter(all.iter().find(is_default))),
+            Self::ArgoCd => Ok(Vec::new()),
+        }
     }
 
     fn tag(self, revision: Revision<'_>, registry: &Registry<'_>) -> Fetched<String> {
@@ -83,16 +122,14 @@ impl Engine {
             } else {
                 registry.manifest(&puller.tag(revision, &registry)?)?
             };
-            let manifest = json(&bytes)?;
-            let layer = puller.layer(&manifest)?;
+            let layer = puller.find_layer(&bytes, &registry)?;
             let packed = registry.by_digest("blobs", layer.text("digest"))?;
             let content = archive::read(&packed, self.setup.settings.max_download_bytes)?;
             let digest = Digest::of(&bytes);
             let id = format!("{digest} {}", puller.media_type());
+            let is_chart = matches!(puller, Puller::Helm) || layer.text("mediaType") == CHART;
             let tree = match puller {
-                _ if layer.text("mediaType") == CHART => {
-                    Tree::of_files(id, archive::chart_root(content.into_files()))
-                }
+                _ if is_chart => Tree::of_files(id, archive::chart_root(content.into_files())),
                 Puller::ArgoCd => {
                     let mut tree = Tree::of_files(format!("{id}links"), content.files);
                     tree.links = content.links;
@@ -121,8 +158,8 @@ impl Engine {
         } else {
             registry.manifest(reference)?
         };
-        let manifest = json(&bytes)?;
-        let layer = Puller::Helm.layer(&manifest)?.text("digest");
+        let layer = Puller::Helm.find_layer(&bytes, &registry)?;
+        let layer = layer.text("digest");
         let listed = format!("sha256:{}", digest.unwrap_or_default().trim_start_matches("sha256:"));
         let is_listed = listed == layer || listed == format!("sha256:{}", Digest::of(&bytes));
         if link.named_from.is_some() && !is_listed {

@@ -10,7 +10,8 @@ use super::{Fetched, address};
 use crate::gitops::engine::Engine;
 use crate::gitops::value::Fields;
 
-const MANIFESTS: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json";
+const MANIFESTS: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \
+    application/vnd.docker.distribution.manifest.v2+json";
 const MAX_TAG_PAGES: usize = 100;
 const HUB_SERVER: &str = "registry-1.docker.io";
 const HUB_TOKENS: &str = "https://auth.docker.io/token";
