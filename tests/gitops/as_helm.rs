@@ -123,6 +123,71 @@ fn an_index_leads_to_other_hosts_if_it_has_the_digest() {
 }
 
 #[test]
+fn a_chart_may_have_the_deprecated_media_type_or_be_in_an_image_index() {
+    let (fixture, registry) = with_versions(&["2.0.0"]);
+    let chart = package(fixture.home.path(), &fixture.path().join("charts/echo"), "1.0.0");
+    registry.push("1.0.0", &[("application/tar+gzip", &chart)]);
+    registry.wrap_in_index("2.0.0");
+    for version in ["1.0.0", "2.0.0"] {
+        let line = format!("helm pull --plain-http {}/echo --version {version}", registry.url());
+        run(&mut command(fixture.home.path(), &line));
+        assert_eq!(built_version(&fixture.deploy(&release(&registry.url(), version))), version);
+    }
+}
+
+#[test]
+fn the_login_of_a_repository_goes_to_its_whole_server_and_no_other() {
+    let (mut fixture, registry) = with_versions(&["1.0.0", "2.0.0"]);
+    let read = |version| std::fs::read(fixture.home.path().join(format!("echo-{version}.tgz")));
+    let (near, far) = (read("1.0.0").unwrap(), Digest::of(&read("2.0.0").unwrap()));
+    let entries = [
+        ("1.0.0", "../files/echo-1.0.0.tgz".to_owned(), Digest::of(&near)),
+        ("2.0.0", format!("{}/sha256:{far}", registry.storage), far),
+    ]
+    .map(|(version, url, digest)| {
+        json!({"apiVersion": "v2", "name": "echo", "version": version, "urls": [url], "digest": digest})
+    });
+    let index = json!({"apiVersion": "v1", "entries": {"echo": entries}}).to_string();
+    let server = serve(move |request| match request.head.field("authorization") {
+        None => build_response("401 Unauthorized", "", b""),
+        Some(_) if request.target().ends_with(".tgz") => build_response("200 OK", "", &near),
+        Some(_) => build_response("200 OK", "", index.as_bytes()),
+    });
+    let url = format!("http://{}/charts", server.address());
+    fixture.settings.allow = vec![url.clone()];
+    let add = format!("helm repo add own {url} --username alice --password secret");
+    run(&mut command(fixture.home.path(), &add));
+    for version in ["1.0.0", "2.0.0"] {
+        let theirs = pulled_by_helm(&fixture, "own/echo", version);
+        assert_eq!(built_version(&fixture.deploy(&release(&url, version))), theirs);
+    }
+    assert_eq!(registry.state().storage_logins, ["", ""]);
+}
+
+#[test]
+fn the_functions_of_a_resource_set_give_what_they_give_in_helm() {
+    let calls = r#"title "red team's a_b 2nd-x.y"; until 3; until -2; until 0; add 1 "2" 3.7; add1 4; sub 1 3
+        mul 2 3 4; div -7 2; mod -7 2; max 1 5 2; min 4 2; int "12"; int64 2.9; add 2000000 1 | quote
+        append (list 1) 2; prepend (list 1) 2; concat (list 1) (list 2 3); without (list 1 2 1) 1
+        uniq (list 2 1 2 "2"); sortAlpha (list "b" "B" "a"); pick (dict "a" 1 "b" 2) "a" "c"
+        omit (dict "a" 1 "b" 2) "a""#;
+    let calls = calls.split([';', '\n']).map(|call| format!("- << {} | toJson >>\n", call.trim()));
+    let template = format!(
+        "apiVersion: example.org/v1\nkind: Sample\nmetadata: {{name: all}}\nresults:\n{}",
+        calls.collect::<String>()
+    );
+    let fixture = Fixture::new(Renderer::Flux);
+    fixture.write("../oracle/Chart.yaml", "{apiVersion: v2, name: oracle, version: 1.0.0}");
+    fixture
+        .write("../oracle/templates/all.yaml", &template.replace("<<", "{{").replace(">>", "}}"));
+    let theirs = yaml(&run(&mut command(fixture.home.path(), "helm template oracle")));
+    let set = object("ResourceSet", "all", &json!({"resourcesTemplate": template}).to_string());
+    let objects = fixture.deploy(&[set]);
+    assert_eq!(unknown(&objects), "");
+    assert_eq!(objects["Sample all"]["results"], theirs["results"]);
+}
+
+#[test]
 fn ranges_mean_what_they_mean_to_helm() {
     // In ascending order.
     let versions = "0.0.3 0.0.4 0.2.3 0.2.9 0.3.0 1.0.0-alpha 1.0.0 1.2.0 1.2.7 1.4.0-rc.1 1.4.0 \

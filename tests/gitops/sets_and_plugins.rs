@@ -4,7 +4,7 @@ use countersign_core::document::effect::Renderer;
 use countersign_project::config::{Config, GitopsPlugin};
 use serde_json::json;
 
-use super::{Fixture, object, unknown, yaml};
+use super::{Fixture, object, stream, unknown, yaml};
 
 #[test]
 fn a_set_builds_its_templates_for_each_static_input() {
@@ -71,6 +71,35 @@ resources: [{apiVersion: v1, kind: ConfigMap, metadata: {name: << inputs.all.tea
         unknown(&deploy(provider, &spec.replace("all.team", "all.typo")))
             .contains("cannot be evaluated")
     );
+}
+
+#[test]
+fn a_selector_takes_the_providers_in_git_that_have_its_labels() {
+    let provider = |name: &str, stage: &str, kind: &str| {
+        let spec = format!("{{type: {kind}, defaultValues: {{name: {name}}}}}");
+        let mut provider = object("ResourceSetInputProvider", name, &spec);
+        provider["metadata"]["labels"] = json!({"stage": stage});
+        provider
+    };
+    let fixture = Fixture::new(Renderer::Flux);
+    // The set is built before the Kustomization that has this one.
+    fixture.write("late/blue.yaml", &stream(&[provider("blue", "prod", "Static")]));
+    let deploy = |stage: &str| {
+        let spec = format!(
+            "inputsFrom: [{{selector: {{matchLabels: {{stage: {stage}}}}}}}]
+resources: [{{apiVersion: v1, kind: ConfigMap, metadata: {{name: << inputs.name >>}}}}]"
+        );
+        fixture.deploy(&[
+            object("ResourceSet", "all", &spec),
+            object("Kustomization", "late", "path: late"),
+            provider("red", "prod", "Static"),
+            provider("previews", "test", "GitHubPullRequest"),
+        ])
+    };
+    let names = ["ConfigMap blue", "ConfigMap red", "ResourceSetInputProvider blue"];
+    assert_eq!(Vec::from_iter(deploy("prod").keys()), names);
+    assert!(unknown(&deploy("test")).contains("from a service"));
+    assert!(unknown(&deploy("other")).contains("providers in the cluster"));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! What an application sees while it is built: the repository, and objects that others deploy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use base64::Engine as _;
@@ -22,11 +22,21 @@ use super::value::{Fields, digest, plain};
 /// Cluster, kind, namespace and name.
 type Key = [String; 4];
 
+/// Cluster, kind and namespace.
+type Scope = [String; 3];
+
 /// Where to find the objects that applications refer to.
 #[derive(Default)]
 pub(super) struct Index {
     objects: BTreeMap<Key, Arc<Output>>,
     cluster_secrets: BTreeMap<Key, Value>,
+}
+
+impl Index {
+    fn names(&self, scope: &Scope) -> BTreeSet<String> {
+        let within = self.objects.keys().filter(|key| key.starts_with(scope));
+        within.map(|[.., name]| name.clone()).collect()
+    }
 }
 
 /// One pass over all applications.
@@ -42,12 +52,24 @@ pub(super) struct Context<'c> {
     current: Index,
     /// The digest of the output in which each lookup found its object.
     answers: Mutex<Vec<(Key, Option<String>)>>,
+    /// The names that each listing found.
+    listings: Mutex<Vec<(Scope, BTreeSet<String>)>>,
 }
 
 impl<'c> Context<'c> {
     pub(super) fn new(engine: &'c Engine, entry: &'c EntryPoint, local: &'c Arc<Tree>) -> Self {
-        let (capabilities, previous, current, answers) = Default::default();
-        Self { engine, entry, local, new_root: None, capabilities, previous, current, answers }
+        let (capabilities, previous, current, answers, listings) = Default::default();
+        Self {
+            engine,
+            entry,
+            local,
+            new_root: None,
+            capabilities,
+            previous,
+            current,
+            answers,
+            listings,
+        }
     }
 
     pub(super) fn add(&mut self, by: &Application, output: &Arc<Output>) {
@@ -74,8 +96,11 @@ impl<'c> Context<'c> {
     pub(super) fn finish_pass(&mut self) -> bool {
         let answers =
             std::mem::take(self.answers.get_mut().unwrap_or_else(PoisonError::into_inner));
+        let listings =
+            std::mem::take(self.listings.get_mut().unwrap_or_else(PoisonError::into_inner));
         let last = |key| self.current.objects.get(key).map(|output| &output.digest);
         let settled = answers.iter().all(|(key, seen)| last(key) == seen.as_ref())
+            && listings.iter().all(|(scope, seen)| self.current.names(scope) == *seen)
             && self.previous.cluster_secrets == self.current.cluster_secrets;
         self.previous = std::mem::take(&mut self.current);
         self.capabilities.finish_pass() && settled
@@ -85,6 +110,14 @@ impl<'c> Context<'c> {
     pub(super) fn cluster_secrets(&self, home: &str) -> Vec<&Value> {
         let all = self.previous.cluster_secrets.iter();
         all.filter(|([cluster, ..], _)| cluster == home).map(|(_, secret)| secret).collect()
+    }
+
+    /// The names of the objects of a kind in the namespace of an application.
+    pub(super) fn names(&self, by: &Application, kind: &str) -> BTreeSet<String> {
+        let scope = [by.home.as_str(), kind, by.namespace()].map(str::to_owned);
+        let names = &self.previous.names(&scope) | &self.current.names(&scope);
+        self.listings.lock().unwrap_or_else(PoisonError::into_inner).push((scope, names.clone()));
+        names
     }
 
     /// The object that `reference` names by `kind`, `name` and perhaps `namespace`.

@@ -96,7 +96,7 @@ pub(super) fn selected_names(selector: &Value) -> Vec<String> {
     rules.flat_map(|one| one.list("values")).chain(labels).map(plain).collect()
 }
 
-pub(super) fn selects(selector: &Value, labels: &BTreeMap<String, String>) -> bool {
+pub(in crate::gitops) fn selects(selector: &Value, labels: &BTreeMap<String, String>) -> bool {
     let holds = |rule: &Value| {
         let value = labels.get(rule.text("key"));
         let is_listed = rule.list("values").iter().any(|one| value == Some(&plain(one)));

@@ -1,5 +1,6 @@
 //! The common functions of Sprig and Argo CD for Go templates. Any other makes the effect unknown.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use base64::Engine as _;
@@ -16,10 +17,14 @@ use crate::gitops::value::{Fields, normalize, parse, plain};
 /// The limit on the result of a function or template.
 pub(super) const MAX_BYTES: usize = 1 << 20;
 
-const NAMES: &str = "b64dec b64enc base coalesce contains default dict dig dir empty first fromJson \
-    fromYaml fromYamlArray get has hasKey hasPrefix hasSuffix indent join last list lower nindent \
-    normalize quote regexFind regexMatch regexReplaceAll replace sha256sum split splitList squote \
-    ternary toJson toString toYaml trim trimAll trimPrefix trimSuffix trunc upper";
+const NAMES: &str = "add add1 append b64dec b64enc base coalesce concat contains default dict dig dir div \
+    empty first fromJson fromYaml fromYamlArray get has hasKey hasPrefix hasSuffix indent int int64 join last \
+    list lower max min mod mul nindent normalize omit pick prepend quote regexFind regexMatch regexReplaceAll \
+    replace sha256sum sortAlpha split splitList squote sub ternary title toJson toString toYaml trim trimAll \
+    trimPrefix trimSuffix trunc uniq until upper without";
+
+/// The longest list that `until` makes.
+const MAX_ITEMS: usize = 10_000;
 
 pub(in crate::gitops) fn used_in(text: &str) -> FuncMap {
     let mut all = FuncMap::new();
@@ -107,14 +112,91 @@ fn call(name: &str, arguments: &[Value]) -> Option<Value> {
             let line = format!("\n{}", " ".repeat(u8::try_from(count.as_u64()?).ok()?.into()));
             json!(format!("\n{text}").replace('\n', &line).get(usize::from(name == "indent")..)?)
         }
-        _ => on_strings(name, &arguments.iter().map(Value::as_str).collect::<Option<Vec<_>>>()?)?,
+        _ => {
+            let texts = || arguments.iter().map(Value::as_str).collect::<Option<Vec<_>>>();
+            let integers = || arguments.iter().map(integer).collect::<Option<Vec<_>>>();
+            on_collections(name, arguments)
+                .or_else(|| on_strings(name, &texts()?))
+                .or_else(|| on_integers(name, &integers()?))?
+        }
     })
+}
+
+fn on_collections(name: &str, arguments: &[Value]) -> Option<Value> {
+    Some(match (name, arguments) {
+        ("append", [Value::Array(items), item]) => items.iter().chain([item]).cloned().collect(),
+        ("prepend", [Value::Array(items), item]) => {
+            [item].into_iter().chain(items).cloned().collect()
+        }
+        ("concat", lists) => {
+            let lists = lists.iter().map(Value::as_array).collect::<Option<Vec<_>>>()?;
+            lists.into_iter().flatten().cloned().collect()
+        }
+        ("without", [Value::Array(items), unwanted @ ..]) => {
+            items.iter().filter(|item| !unwanted.contains(item)).cloned().collect()
+        }
+        ("uniq", [Value::Array(items)]) => {
+            let mut seen = BTreeSet::new();
+            items.iter().filter(|item| seen.insert(item.to_string())).cloned().collect()
+        }
+        ("sortAlpha", [Value::Array(items)]) => {
+            let mut texts = items.iter().map(Value::as_str).collect::<Option<Vec<_>>>()?;
+            texts.sort_unstable();
+            json!(texts)
+        }
+        ("pick" | "omit", [Value::Object(members), keys @ ..]) => {
+            let is_kept = |key: &String| keys.iter().any(|named| named == key) == (name == "pick");
+            let kept = members.iter().filter(|(key, _)| is_kept(key));
+            kept.map(|(key, value)| (key.clone(), value.clone())).collect()
+        }
+        ("until", [count]) => {
+            let count = count.as_i64()?;
+            let length =
+                usize::try_from(count.unsigned_abs()).ok().filter(|all| *all <= MAX_ITEMS)?;
+            (0_i64..).take(length).map(|index| index * count.signum()).collect()
+        }
+        _ => return None,
+    })
+}
+
+/// `None` for a text such as `010`, which Sprig reads as octal and its slim fork as decimal.
+fn integer(value: &Value) -> Option<i64> {
+    let fraction = value.as_f64().filter(|_| value.is_f64());
+    let text = fraction.map_or_else(|| plain(value), |number| number.trunc().to_string());
+    text.parse::<i64>().ok().filter(|number| number.to_string() == text)
+}
+
+fn on_integers(name: &str, arguments: &[i64]) -> Option<Value> {
+    let result = match (name, arguments) {
+        ("int" | "int64", &[number]) => Some(number),
+        ("add1", &[number]) => number.checked_add(1),
+        ("add", all) => all.iter().copied().try_fold(0, i64::checked_add),
+        ("mul", [first, rest @ ..]) => rest.iter().copied().try_fold(*first, i64::checked_mul),
+        ("sub", &[left, right]) => left.checked_sub(right),
+        ("div", &[left, right]) => left.checked_div(right),
+        ("mod", &[left, right]) => left.checked_rem(right),
+        ("max", all) => all.iter().copied().max(),
+        ("min", all) => all.iter().copied().min(),
+        _ => None,
+    };
+    result.map(Value::from)
+}
+
+/// As `strings.Title` in Go, to which digits and `_` are part of a word.
+fn title(text: &str) -> String {
+    let before = [' '].into_iter().chain(text.chars());
+    let capitalize = |(before, letter): (char, char)| {
+        let is_in_word = before.is_ascii_alphanumeric() || before == '_';
+        if is_in_word { letter } else { letter.to_ascii_uppercase() }
+    };
+    before.zip(text.chars()).map(capitalize).collect()
 }
 
 fn on_strings(name: &str, arguments: &[&str]) -> Option<Value> {
     Some(match (name, arguments) {
         ("lower", &[text]) => json!(text.to_lowercase()),
         ("upper", &[text]) => json!(text.to_uppercase()),
+        ("title", &[text]) if text.is_ascii() => json!(title(text)),
         ("trim", &[text]) => json!(text.trim()),
         ("normalize", &[text]) => json!(normalize(text)),
         ("base", &[text]) => json!(split(text.trim_end_matches('/')).1),

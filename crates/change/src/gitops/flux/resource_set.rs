@@ -8,13 +8,14 @@ use serde_json::{Value, json};
 use super::source::not_in_git;
 use super::{set_common_metadata, template};
 use crate::gitops::application::Application;
+use crate::gitops::argocd::clusters::selects;
 use crate::gitops::context::Context;
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::output::{Object, Output};
 use crate::gitops::pattern::fixed_part;
 use crate::gitops::tree::locate;
-use crate::gitops::value::{Fields, unknown};
+use crate::gitops::value::{Fields, plain, unknown};
 
 const PROVIDER: &str = "ResourceSetInputProvider";
 /// The operator's limit.
@@ -68,12 +69,7 @@ fn providers(
         Provider { name: name.to_owned(), inputs: sets }
     };
     let mut all = vec![provider("ResourceSet", set.name(), set.spec().list("inputs").to_vec())];
-    let names = set.spec().list("inputsFrom").iter().map(|reference| reference.text("name"));
-    for name in names.collect::<BTreeSet<_>>() {
-        if name.is_empty() {
-            let reason = "the Flux Operator selects its inputs among the providers in the cluster";
-            return Err(Failure::new(reason).because("name each provider in `inputsFrom`"));
-        }
+    for name in &provider_names(context, set)? {
         let reference = json!({"kind": PROVIDER, "name": name});
         let object =
             context.lookup(set, &reference, inputs).ok_or_else(|| not_in_git(&reference))?;
@@ -87,6 +83,33 @@ fn providers(
         all.push(provider(PROVIDER, name, vec![values]));
     }
     Ok(all)
+}
+
+/// The providers that `inputsFrom` names, and those in Git that it selects.
+fn provider_names(context: &Context<'_>, set: &Application) -> Built<BTreeSet<String>> {
+    let mut names = BTreeSet::new();
+    for reference in set.spec().list("inputsFrom") {
+        if !reference.text("name").is_empty() {
+            names.insert(reference.text("name").to_owned());
+            continue;
+        }
+        let mut selected = context.names(set, PROVIDER);
+        selected.retain(|name| {
+            let named = json!({"kind": PROVIDER, "name": name});
+            // Only the selected ones are inputs of the set.
+            context.lookup(set, &named, &mut Inputs::default()).is_some_and(|provider| {
+                let labels = provider.members("metadata/labels").into_iter();
+                let labels = labels.map(|(name, value)| (name.clone(), plain(value))).collect();
+                selects(reference.at("selector"), &labels)
+            })
+        });
+        if selected.is_empty() {
+            let reason = "the Flux Operator selects its inputs among the providers in the cluster";
+            return Err(Failure::new(reason).because("no provider in Git has those labels"));
+        }
+        names.extend(selected);
+    }
+    Ok(names)
 }
 
 /// Every combination of one set of inputs from each provider, under the providers' names.

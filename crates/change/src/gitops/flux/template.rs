@@ -8,7 +8,7 @@ use crate::gitops::argocd::functions::{from_go, to_go, used_in};
 use crate::gitops::argocd::template::execute;
 use crate::gitops::failure::Built;
 use crate::gitops::output::parse_documents;
-use crate::gitops::value::{digest, plain};
+use crate::gitops::value::digest;
 
 /// The layout of Go's YAML library, which `nindent` in a template counts on.
 const GO_INDENT: Indent = Indent { map: 2, list: 0, item: 2 };
@@ -22,7 +22,6 @@ pub(super) fn evaluate(text: &str, inputs: &Value) -> Built<Vec<Value>> {
         .missing_key(MissingKey::Error)
         .funcs(used_in(text))
         .func("inputs", move |_| Ok(inputs.clone()))
-        .func("int", |arguments| with_one(arguments, "int", to_integer))
         .func("slugify", |arguments| with_one(arguments, "slugify", slugify))
         .func("toYaml", |arguments| with_one(arguments, "toYaml", to_yaml))
         .func("mustToYaml", |arguments| with_one(arguments, "mustToYaml", to_yaml));
@@ -82,11 +81,6 @@ fn with_one(
     let result = if let [argument] = arguments { function(&from_go(argument)) } else { None };
     let wrong = || TemplateError::Exec(format!("{name} cannot be evaluated for this value"));
     result.as_ref().map(to_go).ok_or_else(wrong)
-}
-
-fn to_integer(value: &Value) -> Option<Value> {
-    let text = value.as_f64().map_or_else(|| plain(value), |number| number.trunc().to_string());
-    text.parse::<i64>().ok().map(Value::from)
 }
 
 fn to_yaml(value: &Value) -> Option<Value> {
