@@ -51,7 +51,7 @@ lines := [{"change": holding.change, "before": cost_of[holding.before], "after":
 # An object that is only missing from a build saves nothing.
 is_unbuilt(change) if {
 	is_object(change.before)
-	change.before.metadata.annotations["countersign.invalid/cause"] == "unbuilt"
+	change.before.metadata.annotations["countersign.invalid/cause"] in {"unbuilt", "root-missing"}
 }
 
 money := {side: [total(side, 0), total(side, 1)] | some side in ["before", "after"]}

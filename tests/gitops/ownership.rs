@@ -86,6 +86,38 @@ fn a_renamed_owner_moves_its_objects() {
 }
 
 #[test]
+fn a_removed_owner_may_prune_before_it_is_deleted() {
+    let orphans = |more: &str| kustomization("db", &format!("deletionPolicy: Orphan\n{more}"));
+    let no_finalizer =
+        |more: &str| object("Application", "db", &format!("source: {{path: db}}\n{more}"));
+    for (old, script, expected) in [
+        (orphans(""), REMOVE, "guard-too-late"),
+        (orphans(""), MOVE, "moved"),
+        (orphans("suspend: true"), REMOVE, "left behind"),
+        (orphans("prune: false"), REMOVE, "left behind"),
+        // Its last build still has the claim, or fails.
+        (orphans(""), "rm db/map.yaml", "untouched"),
+        (orphans(""), "rm -r db", "left behind"),
+        (no_finalizer(PRUNES), MOVE, "moved"),
+        (no_finalizer(PRUNES), "rm db/*; touch db/README", "left behind"),
+        (no_finalizer(""), MOVE, "untouched"),
+    ] {
+        let (controller, web) = match old["kind"].as_str() {
+            Some("Application") => (Renderer::Argocd, application("web", PRUNES)),
+            _ => (Renderer::Flux, kustomization("web", "")),
+        };
+        let mut after = vec![web.clone()];
+        if !script.starts_with("rm -r") {
+            let mut renamed = old.clone();
+            renamed["metadata"]["name"] = json!("database");
+            after.push(renamed);
+        }
+        let found = fate(&fixture(controller, CLAIM), &[old.clone(), web], script, &after);
+        assert_eq!(found, expected, "{old}; {script}");
+    }
+}
+
+#[test]
 fn a_release_that_moves_to_another_kustomization_may_take_its_claim_along() {
     for (more, expected) in [("", "owner-recreated"), ("prune: false", "untouched")] {
         let fixture = fixture(Renderer::Flux, CLAIM);
@@ -161,6 +193,22 @@ fn an_application_follows_its_sync_options_and_those_of_the_object() {
 }
 
 #[test]
+fn an_argo_cd_before_3_4_ignores_the_defaults_of_an_application() {
+    let db =
+        application("db", "syncPolicy: {automated: {prune: true}, syncOptions: [Prune=false]}");
+    for (version, expected) in [("v3.3.14", "deleted"), ("v3.4.0", "left behind")] {
+        let name = "argocd-application-controller";
+        let controller = json!({
+            "apiVersion": "apps/v1", "kind": "StatefulSet",
+            "metadata": {"name": name, "labels": {"app.kubernetes.io/name": name}},
+            "spec": {"template": {"spec": {"containers": [{"image": format!("argocd:{version}")}]}}},
+        });
+        let roots = [controller, db.clone()];
+        assert_eq!(fate(&fixture(Renderer::Argocd, CLAIM), &roots, REMOVE, &roots), expected);
+    }
+}
+
+#[test]
 fn argo_cd_prunes_a_definition_but_does_not_delete_it_with_its_application() {
     let roots = [application("web", PRUNES), application("db", PRUNES)];
     for (script, after, kind) in [
@@ -189,8 +237,30 @@ fn a_root_that_points_elsewhere_prunes_what_the_new_place_lacks() {
         object("FluxInstance", "flux", &json!({"sync": sync}).to_string())
     };
     let root = |path: &str| object("Kustomization", "flux-system", &format!("path: {path}"));
+    let patched = |kind: &str, field: &str, value: &str| {
+        let patch = json!([{"op": "replace", "path": field, "value": value}]).to_string();
+        let of_controller =
+            "{apiVersion: apps/v1, kind: Deployment, metadata: {name: helm-controller}}";
+        let of_profile = "- {op: remove, path: /spec/serviceAccountName}";
+        let mut instance = instance(URL, "cluster");
+        instance["spec"]["kustomize"]["patches"] = json!([
+            {"patch": of_controller},
+            {"target": {"kind": kind}, "patch": of_profile},
+            {"target": {"kind": kind}, "patch": patch},
+        ]);
+        instance
+    };
     let db = kustomization("db", "");
+    let plain = || instance(URL, "cluster");
     for (old, new, is_copied, expected) in [
+        (plain(), patched("Kustomization", "/spec/path", "next"), false, "root-switched"),
+        (plain(), patched("Kustomization", "/spec/interval", "1h"), false, "untouched"),
+        (
+            plain(),
+            patched("GitRepository", "/spec/url", "https://other.example/a"),
+            false,
+            "unbuilt",
+        ),
         (instance(URL, "cluster"), instance(URL, "next"), false, "root-switched"),
         (instance(URL, "cluster"), instance(URL, "next"), true, "untouched"),
         (instance(URL, "cluster"), instance(URL, "./cluster/"), false, "untouched"),

@@ -138,3 +138,19 @@ fn a_download_is_a_note_and_no_change() {
     let text = team.says("cs review plans/two*", 0, "echo 2.0.0");
     assert!(text.contains("Downloads ") && !text.contains("RemoteSources"), "{text}");
 }
+
+#[test]
+fn a_root_folder_that_moves_stops_the_controller() {
+    let sync = json!({"kind": "GitRepository", "url": super::URL, "ref": "refs/heads/main", "path": "cluster"});
+    for root in [
+        object("FluxInstance", "flux", &json!({"sync": sync}).to_string()),
+        object("Kustomization", "flux-system", "path: cluster"),
+    ] {
+        let roots = stream(&[root, object("Kustomization", "db", "path: db")]);
+        let team = team("flux", "", &[("cluster/all.yaml", &roots), ("db/claim.yaml", CLAIM)]);
+        let moved = review(&team, "git mv cluster next; sed -i s/cluster/next/ next/all.yaml");
+        let sentence = "Removes the controller's root folder, so it stops updating";
+        assert_begins(&moved, "data-loss", sentence);
+        team.says("cs review plans/two* || true", 0, "(1) copy all that must stay");
+    }
+}

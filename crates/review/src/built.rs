@@ -50,7 +50,8 @@ pub(super) fn is_bookkeeping(effect: &Effect, change: &Change) -> bool {
 /// missing from a build.
 pub(super) fn has_no_text(effect: &Effect, change: &Change) -> bool {
     record_of(effect, change).is_some()
-        || (effect.target.is_entry_point() && Cause::of(&change.before) == Some(Cause::Unbuilt))
+        || (effect.target.is_entry_point()
+            && Cause::of(&change.before).is_some_and(Cause::lacks_build))
 }
 
 fn text<'v>(record: &'v Value, member: &str) -> &'v str {
@@ -136,7 +137,7 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
             }
             item.verb = match cause {
                 Cause::Moved => "move",
-                Cause::Unbuilt => "unbuilt",
+                Cause::Unbuilt | Cause::RootMissing => "unbuilt",
                 Cause::GuardTooLate | Cause::RootSwitched => item.verb,
                 _ if change.after.is_null() => item.verb,
                 Cause::OwnerRecreated
@@ -175,7 +176,7 @@ fn way_on(cause: Cause, owner: &str, is_flux: bool) -> Option<Line> {
             (vec![Span::text("give the HelmRelease "), setting], "rename the chart.")
         }
         Cause::GuardTooLate => (vec![Span::text("only turn pruning off")], "remove the object."),
-        Cause::RootSwitched => (
+        Cause::RootSwitched | Cause::RootMissing => (
             vec![Span::text("copy all that must stay to the new place")],
             "point the root at it; (3) point this target at it, and remove the old one.",
         ),
@@ -213,6 +214,9 @@ pub(super) fn action(first: &ChangeItem, objects: &Line) -> Option<Line> {
         Cause::Unbuilt => {
             let start = vec![Span::text("Cannot build "), owner];
             [start, around(", so ", vec![Span::text(" may be deleted")])].concat()
+        }
+        Cause::RootMissing => {
+            around("Removes the controller's root folder, so it stops updating ", Vec::new())
         }
         Cause::RootSwitched => around("Deletes ", Vec::new()),
         Cause::OwnerRecreated

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::effect::{Class, Flag};
 use countersign_core::document::ids::ResourceId;
 use countersign_core::document::plan::PlanDocument;
-use countersign_plan::built::marks::Cause;
 
 use super::built::{self, Story};
 use super::change::ChangeItem;
@@ -104,7 +103,8 @@ fn describe(group: &[&ChangeItem]) -> Option<Consequence> {
     }
     line.extend((!effects.is_empty()).then(|| Span::text(": ")));
     line.extend(effects);
-    let is_unbuilt = matches!(first.story, Some(Story::AtRisk { cause: Cause::Unbuilt, .. }));
+    let is_unbuilt =
+        matches!(first.story, Some(Story::AtRisk { cause, .. }) if cause.lacks_build());
     if first.class >= Class::Outage && !is_unbuilt {
         line.extend(dependents(first, group));
     }

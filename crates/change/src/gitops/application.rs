@@ -42,9 +42,17 @@ pub(super) struct Application {
     pub(super) destination: String,
     /// The position of the application that deploys it.
     pub(super) parent: Option<usize>,
+    /// Whether Git gives its cluster an Argo CD that reads `Prune=` and `Delete=` only from objects.
+    pub(super) has_old_argo_cd: bool,
 }
 
 impl Application {
+    /// One that is in the entry point's cluster, and deploys to it.
+    pub(super) fn in_own_cluster(kind: Kind, object: Value, parent: Option<usize>) -> Self {
+        let (home, destination) = Default::default();
+        Self { kind, object, home, destination, parent, has_old_argo_cd: false }
+    }
+
     pub(super) fn name(&self) -> &str {
         self.object.text("metadata/name")
     }

@@ -18,6 +18,7 @@ use super::helm::Release;
 use super::inputs::Inputs;
 use super::kustomize::Place;
 use super::output::Output;
+use super::prune::note_old_argo_cd;
 use super::tree::{Tree, join, locate};
 use super::value::Fields;
 use super::{RenderError, argocd, flux};
@@ -106,6 +107,8 @@ impl Engine {
             let Some(mut nodes) = context.pass() else { break };
             if context.finish_pass() {
                 nodes.iter_mut().for_each(|node| self.bind_gaps(node, local));
+                self.assign_failed_downloads(entry, &nodes);
+                note_old_argo_cd(&mut nodes);
                 let clusters = argocd::clusters::declared(&context, "").into_iter();
                 return deployment(nodes, clusters.map(|one| (one.server, one.name)).collect());
             }
@@ -128,8 +131,7 @@ impl Context<'_> {
         let usual = if self.entry.controller == Renderer::Flux { "flux-system" } else { "argocd" };
         let namespace = self.entry.namespace.as_deref().unwrap_or(usual);
         let object = json!({"metadata": {"namespace": namespace}});
-        let (home, destination) = Default::default();
-        Application { kind: Kind::EntryPoint, object, home, destination, parent: None }
+        Application::in_own_cluster(Kind::EntryPoint, object, None)
     }
 
     /// Builds all applications, level by level; `None` if there are too many.
@@ -177,7 +179,8 @@ impl Context<'_> {
                 }
                 Kind::EntryPoint | Kind::ResourceSet | Kind::ApplicationSet => home.clone(),
             };
-            Some(Application { kind, object, home, destination, parent: Some(position) })
+            let parent = Some(position);
+            Some(Application { kind, object, home, destination, parent, has_old_argo_cd: false })
         };
         let children: Vec<Application> = output.controls.iter().filter_map(child).collect();
         if parent.kind == Kind::EntryPoint
@@ -217,7 +220,7 @@ impl Context<'_> {
         !inputs.paths.is_empty() && output.is_some_and(|output| output.controls.iter().any(is_it))
     }
 
-    fn build(&self, application: &Application) -> Node {
+    pub(super) fn build(&self, application: &Application) -> Node {
         let mut inputs = Inputs::default();
         let built = match application.kind {
             Kind::EntryPoint => self.build_entry_point(application, &mut inputs),

@@ -115,6 +115,14 @@ impl RenderError {
         }
     }
 
+    /// Whether a server stayed busy.
+    pub(crate) fn is_busy(&self) -> bool {
+        if let Self::Shared(error) = self {
+            return error.is_busy();
+        }
+        matches!(self, Self::Busy { .. })
+    }
+
     /// What to do next; empty if the message is enough.
     pub fn hint(&self) -> &'static str {
         match self {
@@ -128,7 +136,8 @@ impl RenderError {
             }
             Self::Unsupported { hint, .. } => hint,
             Self::Busy { .. } => {
-                "run this again later; against a rate limit, log in to that server or add a mirror in `[gitops]`"
+                "run this again later, or log in to that server; if it stays away, give it a mirror or take it out of \
+                 `allow` in `[gitops]`, in a pull request that changes only countersign.toml"
             }
             Self::Cache(_) => "delete it",
             Self::Shared(error) => error.hint(),

@@ -258,7 +258,7 @@ impl Engine {
         let mut known: BTreeSet<String> = old.iter().map(|node| node.fingerprint()).collect();
         let changed: Vec<_> =
             new.iter().filter(|node| !known.remove(&node.fingerprint())).collect();
-        let transition = Transition::new(before, after);
+        let transition = self.conclude(Transition::new(self, before, after))?;
         let marker = Marker::new(&transition, &old, self.setup.signs_sources);
         if changed.is_empty() && known.is_empty() && !marker.finds_recreation() {
             return Ok(found);

@@ -112,6 +112,9 @@ impl<'t, 'd> Marker<'t, 'd> {
         let (mut reasons, mut risk) = (Vec::new(), None);
         for owner in owners {
             match self.transition.fate(&object, owner) {
+                _ if self.transition.is_root_missing => {
+                    risk = risk.or_else(|| Some(Risk::new(Cause::RootMissing, owner)));
+                }
                 _ if is_kept_definition(file, owner) => {
                     reasons.push("Helm does not delete what is in `crds`".to_owned());
                 }

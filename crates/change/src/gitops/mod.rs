@@ -22,6 +22,7 @@ mod folder;
 mod helm;
 mod inputs;
 mod kustomize;
+mod last_sync;
 mod manifests;
 mod marking;
 mod output;

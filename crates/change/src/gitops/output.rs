@@ -16,6 +16,7 @@ use super::capabilities::{apis_of, is_lenient_flux};
 use super::engine::Engine;
 use super::failure::{Built, Failure};
 use super::flux::generated;
+use super::prune::is_old_argo_cd;
 use super::tree::Blob;
 use super::value::{Fields, digest};
 
@@ -51,6 +52,8 @@ pub(super) struct Output {
     pub(super) apis: BTreeMap<String, bool>,
     /// Whether it has a kustomize-controller that takes an unset variable for an empty one.
     pub(super) has_lenient_flux: bool,
+    /// Whether it has an Argo CD that reads `Prune=` and `Delete=` only from objects.
+    pub(super) has_old_argo_cd: bool,
     /// The custom kinds that it uses.
     pub(super) custom_kinds: BTreeSet<String>,
 }
@@ -88,6 +91,7 @@ impl Output {
             let (group, kind) = value.group_kind();
             found.apis.extend(apis_of(value).into_iter().map(|api| (api, *is_chart_crd)));
             found.has_lenient_flux |= is_lenient_flux(value);
+            found.has_old_argo_cd |= is_old_argo_cd(value);
             found.secret_values.extend(secret_values(value));
             found.controls.extend(generated::artifacts(value));
             let is_source = matches!(group, "source.toolkit.fluxcd.io" | "fluxcd.controlplane.io");

@@ -10,7 +10,10 @@ use serde_json::Value;
 
 use super::application::{Application, ENTRY_POINT, Kind};
 use super::discover::{Deployment, Node};
+use super::engine::Engine;
+use super::failure::Built;
 use super::flux;
+use super::last_sync::Dropped;
 use super::prune::{when_dropped, when_removed};
 use super::value::Fields;
 
@@ -20,6 +23,10 @@ pub(super) struct Transition<'d> {
     pub(super) after: &'d Deployment,
     /// The new applications by id. Several parents may deploy different versions of one.
     by_id: BTreeMap<String, Vec<&'d Node>>,
+    /// What each removed application may prune before it is deleted, by its address.
+    last_syncs: BTreeMap<*const Node, Dropped>,
+    /// Whether the change removes the folder that the controller's root points at.
+    pub(super) is_root_missing: bool,
 }
 
 /// What an owner does with an object that it loses.
@@ -47,7 +54,11 @@ impl Risk {
 }
 
 impl<'d> Transition<'d> {
-    pub(super) fn new(before: &'d Deployment, after: &'d Deployment) -> Self {
+    pub(super) fn new(
+        engine: &Engine,
+        before: &'d Deployment,
+        after: &'d Deployment,
+    ) -> Built<Self> {
         let mut by_id: BTreeMap<String, Vec<&Node>> = BTreeMap::new();
         for node in &after.nodes {
             by_id.entry(node.application.id()).or_default().push(node);
@@ -56,7 +67,22 @@ impl<'d> Transition<'d> {
         if let Some(root) = after.root_application() {
             by_id.insert(ENTRY_POINT.to_owned(), vec![root]);
         }
-        Self { before, after, by_id }
+        let is_root_missing = engine.loses_root(before, after);
+        let mut transition =
+            Self { before, after, by_id, last_syncs: BTreeMap::new(), is_root_missing };
+        transition.last_syncs = transition.find_last_syncs(engine)?;
+        Ok(transition)
+    }
+
+    fn find_last_syncs(&self, engine: &Engine) -> Built<BTreeMap<*const Node, Dropped>> {
+        let removed = self.before.nodes.iter().filter(|old| self.successors(old).is_empty());
+        let edited: Vec<&Node> = removed.filter(|old| !self.has_same_inputs(old)).collect();
+        if edited.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let context = engine.context_between(self.before, self.after);
+        let last_sync = |old: &Node| Ok((std::ptr::from_ref(old), context.dropped_by(old)?));
+        edited.into_iter().map(last_sync).collect()
     }
 
     /// The same application after the change.
@@ -112,7 +138,19 @@ impl<'d> Transition<'d> {
             }
             fate @ (Fate::Deleted | Fate::AtRisk(_)) => (when_removed(object, application), fate),
         };
-        setting.map_or(otherwise, |setting| left_behind(owner, setting))
+        match setting {
+            None => otherwise,
+            Some(_) if self.is_pruned_by_last_sync(object, owner) => {
+                Fate::AtRisk(Risk::new(Cause::GuardTooLate, owner))
+            }
+            Some(setting) => left_behind(owner, setting),
+        }
+    }
+
+    fn is_pruned_by_last_sync(&self, object: &Value, removed: &Node) -> bool {
+        let dropped = self.last_syncs.get(&std::ptr::from_ref(removed));
+        dropped.is_some_and(|dropped| dropped.contains(object))
+            && when_dropped(object, &removed.application, self.before.entry.controller).is_none()
     }
 
     /// Why an object may be deleted although `owner` still has it.

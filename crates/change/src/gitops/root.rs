@@ -11,6 +11,7 @@ use super::application::{Application, Kind};
 use super::context::Context;
 use super::discover::{Deployment, Node};
 use super::engine::Engine;
+use super::flux::instance::Root;
 use super::output::{Object, Output};
 use super::tree::{join, locate};
 use super::value::Fields;
@@ -22,9 +23,6 @@ pub(super) struct NewRoot {
     pub(super) source: Arc<Output>,
 }
 
-/// The fields of a FluxInstance's `sync` that select its source.
-const SOURCE_FIELDS: [&str; 3] = ["kind", "url", "ref"];
-
 impl Deployment {
     /// The application that deploys the entry point's folder, including itself.
     pub(super) fn root_application(&self) -> Option<&Node> {
@@ -34,14 +32,14 @@ impl Deployment {
         }
     }
 
-    /// The FluxInstance of the controller's own cluster, with its namespace.
-    fn flux_instance(&self) -> Option<(&Value, &str)> {
+    /// The root of the FluxInstance in the controller's own cluster.
+    fn generated_root(&self) -> Option<Root> {
         let own = self.nodes.iter().filter(|node| node.application.destination.is_empty());
         own.filter(|_| self.entry.controller == Renderer::Flux).find_map(|node| {
             let mut controls = node.output.as_ref()?.controls.iter();
             let instance = controls.find(|object| object.text("kind") == "FluxInstance")?;
             let default = node.application.default_namespace();
-            Some((instance, instance.text_or("metadata/namespace", default)))
+            Root::of(instance, instance.text_or("metadata/namespace", default))
         })
     }
 }
@@ -77,32 +75,46 @@ impl Engine {
         before: &Deployment,
         after: &Deployment,
     ) -> Option<(Application, Option<Value>)> {
-        let ((old, _), (new, namespace)) = (before.flux_instance()?, after.flux_instance()?);
-        let (old, new) = (old.at("spec/sync"), new.at("spec/sync"));
-        let folder = |sync: &Value| locate("", sync.text("path").trim_start_matches('/')).ok();
-        let entry = join(self.setup.prefix.trim_end_matches('/'), &before.entry.path.prefix());
-        let has_other_source = SOURCE_FIELDS.iter().any(|field| old.at(field) != new.at(field));
-        let is_switched = has_other_source || folder(old) != folder(new);
-        if old.is_null() || new.is_null() || folder(old) != locate("", &entry).ok() || !is_switched
-        {
+        let (old, new) = (before.generated_root()?, after.generated_root()?);
+        if old == new {
             return None;
         }
-        let metadata = json!({"name": new.text_or("name", namespace), "namespace": namespace});
-        // A source that is not in Git means this repository, if it is a GitRepository.
-        let kind = if has_other_source { new.text("kind") } else { "GitRepository" };
-        let object = json!({
-            "apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization", "metadata": metadata,
-            "spec": {"path": new.at("path"), "prune": true, "sourceRef": {"kind": kind, "name": metadata.at("name")}},
-        });
-        let revision = if kind == "GitRepository" { "name" } else { "tag" };
-        let source = json!({
-            "apiVersion": "source.toolkit.fluxcd.io/v1", "kind": kind, "metadata": metadata,
-            "spec": {"url": new.at("url"), "ref": {revision: new.at("ref")}},
-        });
-        let (home, destination) = Default::default();
-        let application =
-            Application { kind: Kind::Kustomization, object, home, destination, parent: Some(0) };
-        Some((application, has_other_source.then_some(source)))
+        let (old, new) = (old.patched(self), new.patched(self));
+        let has_other_source = !new.has_source_of(&old);
+        let is_switched = has_other_source || old.folder() != new.folder();
+        if old.folder() != self.entry_folder(before) || !is_switched {
+            return None;
+        }
+        // The entry point is built without the root's other settings, so its successor is too.
+        let mut object = new.kustomization;
+        let mut source = object.at("spec/sourceRef").clone();
+        if !has_other_source {
+            // A source that is not in Git means this repository, if it is a GitRepository.
+            source.put("kind", "GitRepository");
+        }
+        object.put(
+            "spec",
+            json!({"path": object.at("spec/path"), "prune": true, "sourceRef": source}),
+        );
+        let application = Application::in_own_cluster(Kind::Kustomization, object, Some(0));
+        Some((application, has_other_source.then_some(new.source)))
+    }
+
+    /// Whether a change removes the entry point's folder, and Git shows that the root points at it. The
+    /// controller then fails to build, so it never sees what the change says about another root.
+    pub(super) fn loses_root(&self, before: &Deployment, after: &Deployment) -> bool {
+        let Some(folder) = self.entry_folder(before) else { return false };
+        if !before.tree.is_folder(&folder) || after.tree.contains(&folder) {
+            return false;
+        }
+        let generated = || before.generated_root()?.patched(self).folder();
+        before.root_application().is_some() || generated() == Some(folder)
+    }
+
+    /// The entry point's path in the repository.
+    fn entry_folder(&self, deployment: &Deployment) -> Option<String> {
+        let prefix = self.setup.prefix.trim_end_matches('/');
+        locate("", &join(prefix, &deployment.entry.path.prefix())).ok()
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use countersign_core::document::effect::{FileChange, SourceScope};
 use countersign_core::document::exit_code::Code;
 use countersign_plan::manifest::{Limits, read};
-use countersign_project::config::Config;
+use countersign_project::config::{Config, DownloadConsent};
 use countersign_project::git::Difference;
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
@@ -81,7 +81,10 @@ impl ChangeSet {
     ) -> Result<(), WorkflowError> {
         let target = config.target(&name.0, &name.1).map_err(WorkflowError::general)?;
         let compared = builds.compare(config, &name.0, &name.1, &self.before, &self.after);
-        let diff = compared.map_err(|error| error.of_target(&name.1))?;
+        let diff = match compared {
+            Err(error) if error.is_busy() && self.leaves_alone(&name, tree, builds, config) => None,
+            compared => compared.map_err(|error| error.of_target(&name.1))?,
+        };
         let Some((diff, settings)) = diff.zip(target.render_settings()) else {
             self.built.insert(name, BuiltChange::default());
             return Ok(());
@@ -118,6 +121,31 @@ impl ChangeSet {
         }
         self.built.insert(name, built);
         Ok(())
+    }
+
+    /// Whether the change has only rules, plans and documents, and a build without downloads shows
+    /// that the target deploys none of them. A server that stays busy must not block the rule change
+    /// that replaces it.
+    fn leaves_alone(
+        &self,
+        (environment, target): &TargetName,
+        tree: &WorkTree,
+        builds: &Builds,
+        config: &Config,
+    ) -> bool {
+        let is_document = |Difference { path, .. }: &Difference| {
+            path.ends_with(".md") || config.not_deployed.matches(path, false)
+        };
+        if !self.source_differences(tree, config).all(is_document) {
+            return false;
+        }
+        // An application that lacks a download pins every file that it could read.
+        let mut offline = config.clone();
+        offline.gitops.consent = DownloadConsent::Withheld;
+        let is_empty =
+            |diff: BuildDiff| diff.failure.is_none() && diff.differences().next().is_none();
+        let compared = builds.compare(&offline, environment, target, &self.before, &self.after);
+        compared.is_ok_and(|diff| diff.is_none_or(is_empty))
     }
 }
 

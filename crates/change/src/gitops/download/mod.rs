@@ -20,17 +20,18 @@ mod transport;
 pub(super) mod version;
 mod zone;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use countersign_core::document::ids::Digest;
-use countersign_project::config::DownloadConsent;
+use countersign_project::config::{DownloadConsent, TargetPath};
 use countersign_project::files::{self, Mode};
 use countersign_project::git::{ObjectId, redact_urls};
 use url::Url;
 
 use super::cache::Memo;
+use super::discover::{EntryPoint, Node};
 use super::engine::Engine;
 use super::failure::{Built, Failure};
 use super::inputs::{Download, Inputs};
@@ -51,9 +52,16 @@ pub struct FailedDownload {
     pub name: String,
     /// What the network or the server said. Untrusted text.
     pub cause: String,
+    /// The folders of the entry points that need it.
+    entry_points: BTreeSet<String>,
 }
 
 impl FailedDownload {
+    /// Whether an application below this entry point needs it, on either side of a change.
+    pub fn is_needed_by(&self, entry_point: &TargetPath) -> bool {
+        self.entry_points.contains(entry_point.as_str())
+    }
+
     /// The words for it in the reason of an unknown effect.
     pub fn reason(&self) -> String {
         format!("{} cannot be downloaded", self.name)
@@ -94,8 +102,8 @@ pub(super) struct Downloads {
     indexes: Memo<Fetched<Arc<index::Index>>>,
     own_commits: Memo<bool>,
     own_revisions: Memo<Option<ObjectId>>,
-    /// The cause of each failure, by the name of the source.
-    failed: Mutex<BTreeMap<String, String>>,
+    /// By the name of the source.
+    failed: Mutex<BTreeMap<String, FailedDownload>>,
     tokens: Memo<Fetched<String>>,
     #[cfg(feature = "download")]
     transport: Memo<Fetched<Arc<transport::Transport>>>,
@@ -111,7 +119,19 @@ impl Engine {
     /// The downloads that have failed so far.
     pub(crate) fn failed_downloads(&self) -> Vec<FailedDownload> {
         let failed = self.downloads.failed.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        failed.into_iter().map(|(name, cause)| FailedDownload { name, cause }).collect()
+        failed.into_values().collect()
+    }
+
+    /// Notes which of the failed downloads the applications of an entry point need.
+    pub(super) fn assign_failed_downloads(&self, entry: &EntryPoint, nodes: &[Node]) {
+        let mut failed = self.downloads.failed.lock().unwrap_or_else(PoisonError::into_inner);
+        for download in failed.values_mut() {
+            let reason = download.reason();
+            let mut gaps = nodes.iter().flat_map(|node| &node.inputs.gaps);
+            if gaps.any(|gap| gap.reason.contains(&reason)) {
+                download.entry_points.insert(entry.path.as_str().to_owned());
+            }
+        }
     }
 
     /// Calls `fetch` with the URL or its mirror, once, and records the result.
@@ -145,9 +165,11 @@ impl Engine {
         let (tree, download) = found.map_err(|cause| {
             inputs.unavailable.insert(url.to_owned());
             let mut failed = self.downloads.failed.lock().unwrap_or_else(PoisonError::into_inner);
-            failed.insert(name.clone(), cause.clone());
-            let failed = FailedDownload { name: name.clone(), cause };
-            Failure::new(failed.reason()).because(failed.cause)
+            let download =
+                FailedDownload { name: name.clone(), cause, entry_points: BTreeSet::new() };
+            let failure = Failure::new(download.reason()).because(&download.cause);
+            failed.entry(name.clone()).or_insert(download);
+            failure
         })?;
         inputs.downloads.insert(name, download);
         Ok(tree)

@@ -1,6 +1,7 @@
 //! What Flux's source, kustomize and helm controllers do before they apply objects.
 
 pub(super) mod generated;
+pub(super) mod instance;
 pub(super) mod kustomization;
 pub(super) mod release;
 pub(super) mod resource_set;

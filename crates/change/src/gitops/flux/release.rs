@@ -54,7 +54,12 @@ pub(in crate::gitops) fn build(
     })
 }
 
-fn post_render(engine: &Engine, objects: &[Object], settings: &Value) -> Built<Vec<Object>> {
+/// Applies the `patches` and `images` of `settings`.
+pub(super) fn post_render(
+    engine: &Engine,
+    objects: &[Object],
+    settings: &Value,
+) -> Built<Vec<Object>> {
     let blob = to_file(objects);
     let tree = &Tree::of_files(blob.id().to_owned(), Files::from([("all.yaml".into(), blob)]));
     let mut file = json!({"resources": ["all.yaml"]});

@@ -136,7 +136,7 @@ pub(super) fn unedited_releases(context: &PlanningContext<'_>) -> Vec<TargetEdit
 }
 
 /// Whether the target matches `--env` and `--target`.
-fn is_selected(args: &PlanRequest, environment: &Label, target: &Label) -> bool {
+pub(super) fn is_selected(args: &PlanRequest, environment: &Label, target: &Label) -> bool {
     args.env.as_ref().is_none_or(|wanted| wanted == environment)
         && args.target.as_ref().is_none_or(|wanted| wanted == target)
 }

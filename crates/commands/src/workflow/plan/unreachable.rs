@@ -1,5 +1,5 @@
-//! Keeps an outage of a chart's server from replacing a built plan, and with it its approvals, by an
-//! unknown effect.
+//! Keeps an outage of a chart's server from replacing a built plan, and with it its approvals, by one
+//! that shows less.
 
 use std::collections::BTreeSet;
 
@@ -9,11 +9,12 @@ use countersign_core::document::effect::{FileChange, SourceScope};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::source_edit::SourceEdit;
+use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
 use countersign_review::{Untrusted, shell_quote};
 
-use super::edits::EditsToPlan;
+use super::edits::{EditsToPlan, is_selected};
 use super::{PlanningContext, existing};
 use crate::workflow::Session;
 
@@ -32,26 +33,86 @@ pub(super) fn protect_built_plans(
     context: &PlanningContext<'_>,
     session: &Session<'_>,
 ) -> Result<(), WorkflowError> {
-    let affected: Vec<_> =
-        failed.iter().flat_map(|download| affected_by(download, found)).collect();
-    if affected.is_empty() {
+    if failed.is_empty() {
         return Ok(());
     }
-    for (name, plan) in existing::valid_plans(&found.taken, context, session) {
-        let is_left_alone = !found.changes.plans.contains(&name)
+    let affected: Vec<_> =
+        failed.iter().flat_map(|download| affected_by(download, found)).collect();
+    let plans = existing::valid_plans(&found.taken, context, session);
+    for (name, plan) in &plans {
+        let plan = plan.document();
+        let is_left_alone = !found.changes.plans.contains(name)
             || context.args.name.as_ref().is_some_and(|other| other.as_str() != name);
-        let loss = affected.iter().find(|one| one.would_replace(plan.document(), found));
-        if let Some(Affected { download, .. }) = loss.filter(|_| !is_left_alone) {
+        if is_left_alone {
+            continue;
+        }
+        let in_diff = affected.iter().find(|one| one.would_replace(plan, found));
+        let cause = in_diff.map(|one| one.download).or_else(|| {
+            let download = needed_download(plan, failed, found, context)?;
+            (has_same_edits(plan, &plans, found) && would_lose_changes(plan, found))
+                .then_some(download)
+        });
+        if let Some(download) = cause {
             let folder = shell_quote(&format!("plans/{name}"));
             let source = Untrusted::value(&download.name);
             let message = format!("{source} cannot be downloaded, so {folder} is left as it is");
             return Err(WorkflowError::new(Code::Error, message)
                 .because(sanitize_prose(&download.cause))
                 .hint("run this again when the source is available; approvals still count then")
-                .hint(format!("or delete {folder}, to plan the change as an unknown effect")));
+                .hint(format!("or delete {folder}, to plan the change without that source")));
         }
     }
     Ok(())
+}
+
+/// A failed download of the plan's target, if that is being planned. A source that fails on both sides
+/// is in no diff, but other applications are built with its APIs and values, or declared by it.
+fn needed_download<'f>(
+    plan: &PlanDocument,
+    failed: &'f [FailedDownload],
+    found: &EditsToPlan,
+    context: &PlanningContext<'_>,
+) -> Option<&'f FailedDownload> {
+    let (environment, target) = target_of(plan);
+    let is_planned = is_selected(context.args, &environment, &target)
+        && (context.args.source.files().is_empty() || new_files(plan, found).is_some());
+    let folder = &context.trusted.config.target(&environment, &target).ok()?.as_directory()?.path;
+    failed.iter().find(|download| is_planned && download.is_needed_by(folder))
+}
+
+/// Whether the edits of a plan are current, and its target has got no others since.
+fn has_same_edits(plan: &PlanDocument, all: &[(String, Plan)], found: &EditsToPlan) -> bool {
+    let sources = &plan.proposal.sources;
+    // An application that cannot be built may seem to read files that no target has read so far.
+    let others = all.iter().map(|(_, other)| other.document());
+    let unread = others.filter(|other| other.effect.target.is_edits());
+    let known: BTreeSet<&String> =
+        unread.chain([plan]).flat_map(|one| paths_of(&one.proposal.sources)).collect();
+    !sources.is_empty()
+        && found.changes.have_same_sources(&[plan], sources)
+        && paths_of(&found.changes.source_edits_of(&target_of(plan)))
+            .all(|path| known.contains(path))
+}
+
+/// Whether the new build lacks a change of the plan, or has it otherwise.
+fn would_lose_changes(plan: &PlanDocument, found: &EditsToPlan) -> bool {
+    let (old, new) = (plan.effect.files(), new_files(plan, found).unwrap_or_default());
+    let is_gone = |file: &&FileChange| new.iter().all(|other| other.path != file.path);
+    // Such a plan is from an outage itself, and the new one shows more.
+    let builds_more = old
+        .iter()
+        .filter(is_gone)
+        .any(|file| mentions(std::slice::from_ref(file), "\nkind: UnknownEffect\n"));
+    !builds_more && old.iter().any(|file| !new.contains(file))
+}
+
+fn new_files<'f>(plan: &PlanDocument, found: &'f EditsToPlan) -> Option<&'f [FileChange]> {
+    let edits = found.targets.iter().find(|edits| edits.name() == target_of(plan))?;
+    Some(&edits.files)
+}
+
+fn target_of(plan: &PlanDocument) -> TargetName {
+    (plan.proposal.environment.clone(), plan.proposal.target.clone())
 }
 
 fn affected_by<'f>(download: &'f FailedDownload, found: &'f EditsToPlan) -> Vec<Affected<'f>> {

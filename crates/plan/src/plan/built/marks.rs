@@ -70,12 +70,14 @@ pub enum Cause {
     GuardTooLate,
     /// The controller's root is pointed at a place that lacks it.
     RootSwitched,
+    /// The folder that the controller's root points at is removed, so the controller stops.
+    RootMissing,
     /// Only the old side can be built.
     Unbuilt,
 }
 
 impl Cause {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Moved,
         Self::OwnerRecreated,
         Self::Reinstalled,
@@ -83,6 +85,7 @@ impl Cause {
         Self::OtherCluster,
         Self::GuardTooLate,
         Self::RootSwitched,
+        Self::RootMissing,
         Self::Unbuilt,
     ];
 
@@ -96,6 +99,7 @@ impl Cause {
             Self::OtherCluster => "other-cluster",
             Self::GuardTooLate => "guard-too-late",
             Self::RootSwitched => "root-switched",
+            Self::RootMissing => "root-missing",
             Self::Unbuilt => "unbuilt",
         }
     }
@@ -104,6 +108,11 @@ impl Cause {
     pub fn of(before: &Value) -> Option<Self> {
         let written = annotation(before, CAUSE);
         Self::ALL.into_iter().find(|cause| cause.as_str() == written)
+    }
+
+    /// Whether the object is only missing from the new build, so that its deletion is no fact.
+    pub fn lacks_build(self) -> bool {
+        matches!(self, Self::Unbuilt | Self::RootMissing)
     }
 
     pub(super) fn rule(self) -> String {
@@ -119,6 +128,7 @@ impl Cause {
             Self::OtherCluster => "it is created anew in another cluster, without its data",
             Self::GuardTooLate => "its owner may see this commit before it stops pruning",
             Self::RootSwitched => "the root is pointed at a folder or source that lacks it",
+            Self::RootMissing => "a root that is then set by hand prunes whatever its folder lacks",
             Self::Unbuilt => "without a build, nothing shows that it stays",
         }
     }

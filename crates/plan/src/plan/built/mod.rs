@@ -75,7 +75,7 @@ fn explain_deletion(cause: Cause, assessment: &mut Assessment) {
     if cause != Cause::RootSwitched {
         doubt(assessment);
     }
-    if cause == Cause::Unbuilt {
+    if cause.lacks_build() {
         // These sentences tell of a deletion as a fact.
         assessment.reasons.iter_mut().for_each(|reason| reason.says.clear());
     }
