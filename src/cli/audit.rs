@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use countersign_commands::workflow::audit::{
-    Audit, AuditRequest, Bound, Kind, Review, Row, UNREAD_LEDGER, audit,
-};
+use countersign_commands::workflow::audit::{Audit, AuditRequest, Bound, Kind, Review, Row, audit};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_project::workflow_error::WorkflowError;
@@ -80,7 +78,7 @@ pub(super) fn run(args: &AuditArgs, session: &mut Session<'_, '_>) -> Result<Cod
     let found = audit(&request, &mut session.workflow())?;
     let passed = !found.rows.iter().any(Row::is_finding);
     if session.json() {
-        let Audit { tip, rows, not_checked } = &found;
+        let Audit { tip, rows, not_checked, .. } = &found;
         session.print_json(&json!({
             "passed": passed, "tip": tip.as_str(), "counts": counts(rows), "rows": rows, "notChecked": not_checked,
         }));
@@ -158,7 +156,7 @@ fn text(row: &Row) -> String {
     }
 }
 
-fn summary(Audit { tip, rows, not_checked }: &Audit) -> String {
+fn summary(Audit { tip, rows, not_checked, has_unread_ledger }: &Audit) -> String {
     let kinds: Vec<String> =
         counts(rows).into_iter().map(|(kind, count)| format!("{count} {}", word(kind))).collect();
     let kinds =
@@ -179,7 +177,7 @@ fn summary(Audit { tip, rows, not_checked }: &Audit) -> String {
         overdue.len()
     ));
     text.push_str("Hint: run `git fetch` first, so that branch and ledger are of the same time\n");
-    if !uncovered.is_empty() && not_checked.iter().any(|line| line.starts_with(UNREAD_LEDGER)) {
+    if !uncovered.is_empty() && *has_unread_ledger {
         text.push_str("Hint: only the ledger shows what passed under a standing approval, so run this where it can be read\n");
     } else if !uncovered.is_empty() {
         text.push_str("Hint: an uncovered change stays on record; once it is explained, begin later audits with `--since COMMIT`\n");

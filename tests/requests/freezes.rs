@@ -87,6 +87,10 @@ fn an_emergency_carries_no_waiting_change_along() {
     office.ok(&plan("feature", "s/web:1/web:2/"));
     office.ok(&plan("both", "s/web:1/web:2/; s/replicas: 2/replicas: 3/"));
     office.says(&apply_alone("both"), 19, "also makes the change of plans/feature");
+    // Hiding what waits does not help.
+    office.ok("cp -r plans/both both; mv plans moved; ln -s moved plans");
+    office.says("cs apply both --trusted .", 19, "cannot be listed");
+    office.ok("rm -r plans both; mv moved plans");
     office.ok(&format!("rm -r plans/both; {}", plan("fix", "s/replicas: 2/replicas: 3/")));
     office.ok(&apply_alone("fix"));
     assert!(office.read("manifests/web.yaml").contains("web:1"));

@@ -188,13 +188,13 @@ fn later_freeze(
 ) -> Result<Option<Refusal>, WorkflowError> {
     let plan = examined.plan();
     let Some(newest) = protected_config(&step.tree)? else { return Ok(None) };
-    let Some(frozen) = freeze::refusal(plan, examined.basis(), &newest, session.now()) else {
-        return Ok(None);
+    let now = session.now();
+    let last_attempt = || {
+        let selection = LedgerSelection::for_plan(plan.bytes());
+        let ledger = selection.open(&step.trusted, &mut session.workflow()).ok()?;
+        ledger.attempts(plan.digest()).ok()?.pop()
     };
-    let selection = LedgerSelection::for_plan(plan.bytes());
-    let last =
-        selection.open(&step.trusted, &mut session.workflow())?.attempts(plan.digest())?.pop();
-    Ok((!last.as_ref().is_some_and(freeze::is_half_done)).then_some(frozen))
+    Ok(freeze::refusal(plan, examined.basis(), &newest, now, last_attempt))
 }
 
 /// Whether a controller deploys what the plan's target builds, so that an apply only records it.

@@ -21,7 +21,7 @@ use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purp
 use countersign_core::instant::Instant;
 use countersign_core::trust::sshsig;
 use countersign_gate::approval::ApprovalError;
-use countersign_gate::{OfflineChecks, Refusal, Submission};
+use countersign_gate::{Attestations, OfflineChecks, Refusal, Submission};
 use countersign_project::files;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -162,6 +162,7 @@ pub fn approve(
 /// A plan to approve or reject, with the results of the offline checks.
 struct PlanUnderReview<'t> {
     folder: PlanFolder,
+    attestations: Attestations,
     trusted: Cow<'t, Trusted>,
     examined: OfflineChecks,
     /// Whether an apply has started and may have made some of the changes.
@@ -198,10 +199,10 @@ fn examine_for_review<'t>(
     submission: &Submission,
     session: &mut Session<'_>,
 ) -> Result<PlanUnderReview<'t>, WorkflowError> {
-    let papers = folder.attestations(&[], session)?;
+    let attestations = folder.attestations(&[], session)?;
     let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
     let examined = folder
-        .check_offline(&papers, &trusted, submission, ledger.as_deref(), session)
+        .check_offline(&attestations, &trusted, submission, ledger.as_deref(), session)
         .map_err(|refusal| refusal.to_error(&folder.display_path))?;
     let rounds = ledger.as_ref().map(|ledger| ledger.attempts(examined.plan().digest()));
     let last = rounds.and_then(Result::ok).and_then(|rounds| rounds.last().cloned());
@@ -211,7 +212,7 @@ fn examine_for_review<'t>(
     }
     let applied_in = emergency::applied_in(last.as_ref(), &examined, ledger.as_deref())?;
     let begun = last.is_some_and(|round| round.state.may_be_partial());
-    Ok(PlanUnderReview { folder, trusted, examined, begun, applied_in })
+    Ok(PlanUnderReview { folder, attestations, trusted, examined, begun, applied_in })
 }
 
 /// Fails if the plan differs from the one that the person reviewed.

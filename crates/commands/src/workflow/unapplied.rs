@@ -44,8 +44,12 @@ pub(super) fn carried_along(
         return None;
     }
     freeze::in_force(emergency, &trusted.config, session.now())?;
-    // A plan that cannot be read cannot be applied after the freeze either, so it does not wait.
-    plans(trusted, session).ok()?.into_iter().find_map(|Unapplied { path, .. }| {
+    let unapplied = match plans(trusted, session) {
+        Ok(unapplied) => unapplied,
+        Err(error) => return Some(Refusal::WaitingUnknown(error.message().to_owned())),
+    };
+    unapplied.into_iter().find_map(|Unapplied { path, .. }| {
+        // A plan that cannot be read cannot be applied after the freeze either, so it does not wait.
         let folder =
             plan_folder::open(&path, trusted.config.limits.max_plan_bytes, session).ok()?;
         let waiting = folder.plan().ok()?;

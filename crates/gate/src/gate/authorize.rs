@@ -145,8 +145,9 @@ pub fn authorize(cleared: ClearedPlan, live: AuthorizeInputs<'_>) -> Result<Auth
     let rechecked = recheck_under_lock(plan, (&counted, trust.1), &live, &lock).and_then(|found| {
         // Observing the target can take minutes, in which a freeze may have begun.
         let (plan, now, _) = &found;
-        let frozen = freeze::refusal(plan, basis.as_ref(), &live.trusted.config, *now);
-        frozen.filter(|_| !rounds.last().is_some_and(freeze::is_half_done)).map_or(Ok(found), Err)
+        let last_attempt = || rounds.last().cloned();
+        freeze::refusal(plan, basis.as_ref(), &live.trusted.config, *now, last_attempt)
+            .map_or(Ok(found), Err)
     });
     let (plan, now, expires_at) = match rechecked {
         Ok(found) => found,

@@ -21,25 +21,26 @@ pub fn in_force(plan: &Plan, config: &Config, time: Instant) -> Option<Freeze> {
     config.freeze_at(&document.proposal.environment, time)
 }
 
-/// Refuses a plan of a frozen environment, unless its `basis` is an emergency.
+/// Refuses a plan of a frozen environment, unless its `basis` is an emergency, or its last apply has
+/// stopped half-way: leaving it so would not lower the risk.
+///
+/// `last_attempt` may read a remote ledger, so it is called only in a freeze.
 pub fn refusal(
     plan: &Plan,
     basis: Option<&Basis>,
     config: &Config,
     time: Instant,
+    last_attempt: impl FnOnce() -> Option<ApplyAttempt>,
 ) -> Option<Refusal> {
     if matches!(basis, Some(Basis::Emergency(_))) {
         return None;
     }
     let Freeze { until, reason, .. } = in_force(plan, config, time)?;
+    if last_attempt().is_some_and(|attempt| attempt.state.may_be_partial()) {
+        return None;
+    }
     let environment = plan.document().proposal.environment.clone();
     Some(Refusal::Frozen { environment, until, reason })
-}
-
-/// Such an apply may be finished in spite of a freeze or a higher class: stopping half-way would not
-/// lower the risk.
-pub fn is_half_done(attempt: &ApplyAttempt) -> bool {
-    attempt.state.is_open() && attempt.state.may_be_partial()
 }
 
 /// An object to which `emergency` would also make a change of `waiting`, an earlier plan of its target

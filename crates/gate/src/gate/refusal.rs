@@ -168,6 +168,9 @@ pub enum Refusal {
         /// An object that both change in the same way.
         object: Box<ResourceId>,
     },
+    /// It is not known which plans a freeze holds back, so an emergency could apply one of them.
+    #[error("the plans that wait for the end of the freeze cannot be listed: {0}")]
+    WaitingUnknown(String),
     /// An approval expired during the checks.
     #[error("an approval expired at {at}, before the first write")]
     ExpiredMeanwhile {
@@ -283,7 +286,9 @@ impl Refusal {
                 Code::PlanStale
             }
             Self::Begun | Self::BegunForBranch(_) | Self::AwaitsMerge(_) => Code::LockHeld,
-            Self::Frozen { .. } | Self::CarriesWaiting { .. } => Code::Frozen,
+            Self::Frozen { .. } | Self::CarriesWaiting { .. } | Self::WaitingUnknown(_) => {
+                Code::Frozen
+            }
             Self::Ledger(error) => error.code(),
         }
     }
@@ -381,6 +386,7 @@ impl Refusal {
             Self::CarriesWaiting { .. } => {
                 "take that change back, and plan the emergency again; if the emergency needs it, delete the folder of the waiting plan"
             }
+            Self::WaitingUnknown(_) => "make plans/ a folder that can be read, then try again",
             Self::ExpiredMeanwhile { .. } => "ask for a new approval",
             Self::ClockBehind { .. } => {
                 "correct this machine's clock, then apply again; if it is correct, the last applier's clock was ahead: correct that one, and apply after the time it recorded"

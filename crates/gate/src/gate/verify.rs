@@ -90,11 +90,8 @@ pub(super) fn verify_unused(
     checks.settle_denials();
     let last_attempt = || ledger.and_then(|ledger| ledger.attempts(digest).ok()?.pop());
     // This comes before missing approvals, which may expire before a freeze ends.
-    if let Some(frozen) = freeze::refusal(&checks.plan, checks.basis(), &trusted.config, now)
-        && !last_attempt().is_some_and(|attempt| freeze::is_half_done(&attempt))
-    {
-        checks.refusals.push(frozen);
-    }
+    let frozen = freeze::refusal(&checks.plan, checks.basis(), &trusted.config, now, last_attempt);
+    checks.refusals.extend(frozen);
     checks.refusals.extend(unread.into_inner().map(|error| Refusal::Ledger(Box::new(error))));
     checks.refusals.extend(refusals);
     if !checks.plan.understated().is_empty() {
@@ -102,7 +99,8 @@ pub(super) fn verify_unused(
         let stale = Refusal::Stale { plan: digest, differences, readable: true };
         match last_attempt() {
             None => checks.refusals.insert(stale_position, stale),
-            Some(attempt) if freeze::is_half_done(&attempt) => {}
+            // It may be finished in spite of a higher class: half of it is no safer.
+            Some(attempt) if attempt.state.may_be_partial() => {}
             // That its approvals are spent is the better message.
             Some(_) => checks.refusals.push(stale),
         }

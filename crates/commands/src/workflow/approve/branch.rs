@@ -58,8 +58,7 @@ pub(crate) fn approve_pending(
             }
         };
         // It has taken effect, so it waits for nobody, not even for a person whom it adds.
-        let attestations = desk.folder.attestations(&[], session)?;
-        if history::is_merged_rule_change(desk.examined.plan(), &attestations, session) {
+        if history::is_merged_rule_change(desk.examined.plan(), &desk.attestations, session) {
             continue;
         }
         let against = ensure_approvable(&desk).err().or_else(|| drift_error(&desk, session));

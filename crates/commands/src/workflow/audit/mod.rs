@@ -27,9 +27,6 @@ pub use row::{Kind, Review, Row};
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(1_800);
 
-/// How the line of [`Audit::not_checked`] about a ledger begins.
-pub const UNREAD_LEDGER: &str = "a ledger was not read";
-
 /// One end of a period.
 #[derive(Clone, Debug)]
 pub enum Bound {
@@ -63,6 +60,8 @@ pub struct Audit {
     pub rows: Vec<Row>,
     /// What was taken on trust, or could not be read.
     pub not_checked: Vec<String>,
+    /// Whether a ledger is among what could not be read.
+    pub has_unread_ledger: bool,
 }
 
 /// A bound, and its place in the branch if it is a commit.
@@ -116,6 +115,7 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
         limit(&args.rules_since.clone().map(Bound::Commit))?.and_then(|limit| limit.step);
     session.progress("reading the ledger");
     let (receipts, mut not_checked) = Receipts::read(&tree, &steps, session)?;
+    let has_unread_ledger = !not_checked.is_empty();
     let mut walk = Walk::new(&tree, &steps, receipts, args.rebuild);
     if countersign_change::request::fetch_records(tree.repository()).is_err() {
         let text = "origin cannot be reached, so who pushed the edits of requests is known only as far as this clone has it";
@@ -156,7 +156,7 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
         not_checked.extend((count > 0).then(|| format!("{count} {text}")));
     }
     not_checked.push("no live target was compared, and a history that was rewritten shows only against a tip known from elsewhere".to_owned());
-    Ok(Audit { tip, rows, not_checked })
+    Ok(Audit { tip, rows, not_checked, has_unread_ledger })
 }
 
 fn resolve(tree: &WorkTree, name: &str) -> Result<ObjectId, WorkflowError> {

@@ -17,7 +17,6 @@ use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::UNREAD_LEDGER;
 use super::branch::Step;
 use crate::workflow::ledger::open::{self, OpenMode};
 use crate::workflow::receipts::verify_receipt;
@@ -79,7 +78,7 @@ impl Receipts {
                 match open_ledger(tree, &config, &key.1, age == 0, session)? {
                     Ok(ledger) => all.add_ledger(ledger)?,
                     Err(why) => notes.push(format!(
-                        "{UNREAD_LEDGER}, so only receipts on the branch count for it: {why}"
+                        "a ledger was not read, so only receipts on the branch count for it: {why}"
                     )),
                 }
                 seen.push(key);
