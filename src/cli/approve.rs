@@ -49,7 +49,7 @@ pub(super) struct ApproveArgs {
     acknowledge: Vec<Acknowledgement>,
     /// Accept the denials of these built-in policies for this plan, such as
     /// `data_loss,too_many_deletes`
-    #[arg(long, value_delimiter = ',', value_name = "RULE", value_parser = parse_rule, conflicts_with = "emergency")]
+    #[arg(long, value_delimiter = ',', value_name = "POLICY", value_parser = parse_rule, conflicts_with = "emergency")]
     accept: Vec<AcceptableRule>,
     /// Write the approval unsigned, and print the `ssh-keygen` command that signs it
     #[arg(long)]

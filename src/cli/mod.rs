@@ -69,7 +69,7 @@ Environment:
   COUNTERSIGN_PAGER, PAGER  shows long pages on a terminal, instead of less; `cat` for none
   NO_COLOR                 if set, disables colour unless --color always is given
 
-Exit codes: 0 done, 1 error, 2 changes (drift, plan --detailed-exitcode, diff --fail-on), 10 to 18
+Exit codes: 0 done, 1 error, 2 changes (drift, plan --detailed-exitcode, diff --fail-on), 10 to 19
 refused and nothing changed, 20 to 25 apply did not succeed, 64 wrong usage, 130 interrupted.";
 
 /// Shows what an infrastructure change would do, collects signed approvals for it, and lets exactly

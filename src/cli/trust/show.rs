@@ -45,7 +45,7 @@ pub(in crate::cli) fn describe(root: &TrustRoot) -> String {
             let needs: Vec<_> =
                 requirement.demands.iter().map(|d| format!("{} × {}", d.count, d.role)).collect();
             let own = match requirement.requester_may_approve {
-                true => "; the requester may approve (self-approved)",
+                true => "; the author may approve (self-approved)",
                 false => "",
             };
             let class = requirement.from_class;

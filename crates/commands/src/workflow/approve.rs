@@ -21,7 +21,8 @@ use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purp
 use countersign_core::instant::Instant;
 use countersign_core::trust::sshsig;
 use countersign_gate::approval::ApprovalError;
-use countersign_gate::{Attestations, OfflineChecks, Refusal, Submission};
+use countersign_gate::{OfflineChecks, Refusal, Submission};
+use countersign_project::attestations::Attestations;
 use countersign_project::files;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
