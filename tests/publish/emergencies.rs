@@ -1,5 +1,7 @@
 //! An emergency passes every hold, meets the requirements, and stays until somebody signs its end.
 
+use countersign_core::document::exit_code::Code;
+
 use super::World;
 
 #[test]
@@ -114,5 +116,50 @@ fn a_commit_that_cannot_be_judged_stops_neither_it_nor_the_revert_behind_new_rul
         assert_eq!([world.deployed("a"), world.deployed("b")], ["1", "0"]);
     }
     world.revert(&large);
+    world.publishes();
+}
+
+#[test]
+fn one_that_builds_on_a_held_change_is_reported_with_a_way_on() {
+    let world = World::with(World::allow_emergencies);
+    let start = world.tip();
+    let pushed = world.push_value("a", "held");
+    let told = || world.publish(&["--on-hold", "echo >> ../told"]);
+    told();
+    let urgent = world.land_emergency("a", "fixed");
+    told();
+    assert_eq!(std::fs::read(world.path("told")).unwrap().len(), 2);
+    let hold = world.holds("waits too: it builds on a change that is not published");
+    assert_eq!([&hold["commit"], &hold["emergency"]], [&pushed, &urgent]);
+    assert!(hold["hints"][0].to_string().contains(&format!("plan --base {start}")), "{hold}");
+
+    world.open("again", &start, || {});
+    world.sign("again", "carol", " --emergency --reason down");
+    world.merge("again");
+    world.publishes();
+    assert_eq!(world.deployed("a"), "fixed");
+}
+
+#[test]
+fn a_lost_record_is_made_again_after_it_has_gone_ahead() {
+    let world = World::with(World::allow_emergencies);
+    let (first, keys) = (world.tip(), world.project.trusted().root.digest().to_string());
+    let start_anew = |commit: &str| {
+        std::fs::remove_dir_all(world.path("state/publish")).unwrap();
+        world.publish(&["--start", commit, "--trust-digest", &keys])
+    };
+    let pushed = world.push_value("b", "evil");
+    world.land_emergency("a", "1");
+    world.round("held");
+    start_anew(&first).assert_message(Code::NotApplyable, "is published already");
+    start_anew(&world.published("main")).assert_code(Code::Ok);
+    assert_eq!(world.holds("manifests/b.yaml")["commit"], pushed);
+
+    world.revert(&pushed);
+    let said = start_anew(&world.tip());
+    assert!(said.err.contains("go out without a check: 3"), "{}", said.err);
+    assert_eq!([world.deployed("a"), world.deployed("b")], ["1", "0"]);
+    start_anew(&world.published("main")).assert_code(Code::Ok);
+    world.land_value("b", "2");
     world.publishes();
 }

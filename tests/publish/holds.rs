@@ -35,7 +35,8 @@ fn the_quorum_approves_a_difference_that_has_approved_changes_too() {
     world.open("keep", &start, || {});
     world.sign("keep", "alice", "");
     world.merge("keep");
-    world.holds("manifests/b.yaml");
+    world.holds("plans/keep");
+    world.holds("1 of 2");
     world.sign("keep", "bob", "");
     world.force_push();
     world.publishes();

@@ -62,6 +62,21 @@ fn everything_must_be_signed_and_so_must_the_sources_of_the_controller() {
 }
 
 #[test]
+fn the_first_repository_is_known_by_its_other_addresses_too() {
+    let world = World::unpublished(|world| {
+        let [alias, published] = ["alias.git", "published.git"].map(|name| world.path(name));
+        let config = std::fs::read_to_string(world.project.file("countersign.toml")).unwrap();
+        let own = format!("[gitops]\nrepositories = [{alias:?}, {published:?}]");
+        world.write("countersign.toml", &format!("published = {published:?}\n{config}\n{own}\n"));
+        world.set_application("manifests/application.yaml", "alias.git");
+    });
+    world.start().assert_message(Code::NotApplyable, "application.yaml names it as a source");
+    world.set_application("manifests/application.yaml", "published.git");
+    world.push();
+    world.start().assert_code(Code::Ok);
+}
+
+#[test]
 fn a_lost_record_stops_it_and_a_new_start_cannot_go_back() {
     let world = World::new();
     let (first, keys) = (world.tip(), world.project.trusted().root.digest().to_string());

@@ -197,6 +197,11 @@ github_applies_from_the_published_repository() {
   gh secret set COUNTERSIGN_APPLIER_KEY --repo "$GH_HOST/team/shop" --env countersign --body other
   exits 1 countersign -q doctor
   says "can still get secrets of the applier" "commits of main that are not published: 1"
+
+  git push -q "$ROOT/team/shop-published.git" "$(git commit-tree -p "$published" -m Mine "$published^{tree}"):main"
+  exits 1 countersign -q doctor
+  says "which has changes that main lacks"
+  lacks "level: enforced"
 }
 
 gitlab_job() {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use countersign_change::request::{WorkTree, config_at};
-use countersign_commands::workflow::publish::requirements;
+use countersign_commands::workflow::publish::{self, requirements};
 use countersign_core::document::exit_code::Code;
 use countersign_project::files::git_work_tree_above;
 use countersign_project::git::{ObjectId, RefName, Remote};
@@ -59,8 +59,11 @@ fn count_waiting(
     let published = repository.remote_ref(&remote, branch).map_err(WorkflowError::general)?;
     let published = published.ok_or_else(unstarted)?;
     repository.fetch_commits(&remote, &[&published]).map_err(WorkflowError::general)?;
-    let common = repository.merge_base(&published, tip)?.ok_or_else(unstarted)?;
-    Ok(repository.first_parents_after(&common, tip)?.len())
+    publish::count_waiting(repository, &published, tip)?.ok_or_else(|| {
+        let message = format!("{remote} is at {published}, which has changes that {} lacks", branch.short());
+        WorkflowError::new(Code::Error, message)
+            .hint("run `git fetch`; if that does not help, somebody else has pushed there, or the branch was rewritten")
+    })
 }
 
 /// Concludes from the other findings.

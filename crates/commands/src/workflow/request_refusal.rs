@@ -13,6 +13,20 @@ use countersign_review::{Untrusted, shell_quote};
 use super::request_check::PullRequestCheck;
 use super::standing::manage;
 
+/// The usual reason for [`has_uncounted_approval`].
+pub(super) const AUTHORS_DO_NOT_COUNT: &str =
+    "approvals by the authors of the pull request or of its edits do not count";
+
+/// Whether a plan misses its quorum, and has an approval that is no part of the count.
+pub(super) fn has_uncounted_approval(plan: &ExaminedPlan) -> bool {
+    let is_below_quorum = |objection: &PlanObjection<'_>| {
+        matches!(objection, PlanObjection::Refused(Refusal::BelowQuorum(_)))
+    };
+    let Some(checks) = plan.checks() else { return false };
+    plan.objections().iter().any(is_below_quorum)
+        && checks.quorum().is_some_and(|quorum| quorum.counted.len() < checks.approvals().len())
+}
+
 impl PullRequestCheck {
     /// The gate's verdict.
     ///
@@ -34,17 +48,14 @@ impl PullRequestCheck {
     /// The reasons to refuse one plan, most important first.
     pub fn errors_of(&self, plan: &ExaminedPlan) -> Vec<WorkflowError> {
         let shown = shell_quote(&self.plans_folder.join(plan.name()).display().to_string());
-        let has_uncounted = plan.checks().is_some_and(|checks| {
-            checks.quorum().is_some_and(|quorum| quorum.counted.len() < checks.approvals().len())
-        });
-        let explain = |objection| {
-            match objection {
-            PlanObjection::Refused(refusal @ Refusal::BelowQuorum(_)) if has_uncounted => {
-                refusal.to_error(&shown).hint("approvals by the authors of the pull request or of its edits do not count: ask somebody else")
+        let explain = |objection| match objection {
+            PlanObjection::Refused(refusal @ Refusal::BelowQuorum(_))
+                if has_uncounted_approval(plan) =>
+            {
+                refusal.to_error(&shown).hint(format!("{AUTHORS_DO_NOT_COUNT}: ask somebody else"))
             }
             PlanObjection::Refused(refusal) => refusal.to_error(&shown),
             PlanObjection::Doubt(doubt) => explain_doubt(doubt),
-        }
         };
         plan.objections().into_iter().map(explain).collect()
     }

@@ -18,6 +18,7 @@ use super::record::Record;
 use super::step::Step;
 use super::walk::End;
 use crate::workflow::PullRequestCheck;
+use crate::workflow::request_refusal::{AUTHORS_DO_NOT_COUNT, has_uncounted_approval};
 
 /// How many reasons a hold lists.
 const MAX_REASONS: usize = 20;
@@ -34,6 +35,8 @@ pub struct Hold {
     pub reasons: Vec<String>,
     /// The end of the freeze, if nothing else stands against it.
     pub until: Option<Instant>,
+    /// The commit of an emergency that waits behind it.
+    pub emergency: Option<ObjectId>,
     /// Each way on.
     pub hints: Vec<String>,
 }
@@ -46,6 +49,7 @@ impl Hold {
             commit: tip.clone(),
             authors: BTreeSet::new(),
             until: None,
+            emergency: None,
             reasons: vec![format!(
                 "the history of {branch} was rewritten: it lacks {kept}, which has taken effect"
             )],
@@ -67,7 +71,7 @@ pub(super) enum Cause {
 }
 
 impl Cause {
-    pub(super) fn of_refusal(Admission { check, left_out }: Admission) -> Self {
+    pub(super) fn of_refusal(Admission { check, left_out, .. }: Admission) -> Self {
         let is_uncovered = matches!(check.judgement.mergeable(), Err(Objection::Uncovered));
         let until = end_of_freeze(&check).filter(|_| is_uncovered);
         let check = PullRequestCheck { found: check, plans_folder: "plans".into() };
@@ -78,6 +82,9 @@ impl Cause {
                 (!is_uncovered || error.code() == Code::Frozen).then(|| error.message().to_owned()),
             );
             reasons.extend(error.causes().iter().cloned());
+        }
+        if check.found.plans.iter().any(has_uncounted_approval) {
+            reasons.push(AUTHORS_DO_NOT_COUNT.to_owned());
         }
         reasons.splice(0..0, left_out);
         let more = reasons.len().saturating_sub(MAX_REASONS);
@@ -106,14 +113,52 @@ struct RefusedPart {
     cause: Cause,
 }
 
+/// Why an approved emergency cannot go ahead of what waits.
+pub(super) enum EmergencyObstacle {
+    /// It was planned on top of a change that is not published.
+    WaitingChange,
+    /// It would let the controller read past the publisher.
+    Requirement(WorkflowError),
+}
+
+struct WaitingEmergency {
+    commit: ObjectId,
+    plans: BTreeSet<String>,
+    obstacle: EmergencyObstacle,
+}
+
+impl WaitingEmergency {
+    /// Adds it to the hold that it waits behind. `source` is the last commit that is wholly published.
+    fn explain(self, hold: &mut Hold, source: &ObjectId) {
+        let urgent = self.commit;
+        let waits = format!("the emergency of {urgent} waits too");
+        // It is urgent, so its next step comes first.
+        match self.obstacle {
+            EmergencyObstacle::WaitingChange => {
+                hold.reasons.push(format!("{waits}: it builds on a change that is not published"));
+                hold.hints.insert(0, format!(
+                    "for the emergency: on a new branch, revert the other changes that wait, run `countersign plan --base {source}`, approve that with --emergency, and merge it"
+                ));
+            }
+            EmergencyObstacle::Requirement(unmet) => {
+                hold.reasons.push(format!("{waits}: {}", unmet.message()));
+                hold.reasons.extend(unmet.causes().iter().cloned());
+                let again = format!("revert {urgent}, and merge an emergency without that fault");
+                hold.hints.insert(0, again);
+            }
+        }
+        hold.emergency = Some(urgent);
+    }
+}
+
 /// What was refused since the last commit that can be published.
 #[derive(Default)]
 pub(super) struct Refusals {
     parts: Vec<RefusedPart>,
     /// The first commit that was refused as a whole, and the cause for the last.
     whole: Option<(ObjectId, Cause)>,
-    /// The last emergency that cannot go ahead, and the requirement that it misses.
-    emergency: Option<(ObjectId, WorkflowError)>,
+    /// The last emergency that cannot go ahead.
+    emergency: Option<WaitingEmergency>,
 }
 
 impl Refusals {
@@ -128,8 +173,19 @@ impl Refusals {
         self.whole = Some((first, cause));
     }
 
-    pub(super) fn add_emergency(&mut self, commit: &ObjectId, unmet: WorkflowError) {
-        self.emergency = Some((commit.clone(), unmet));
+    pub(super) fn add_emergency(
+        &mut self,
+        commit: &ObjectId,
+        plans: &BTreeSet<String>,
+        obstacle: EmergencyObstacle,
+    ) {
+        let (commit, plans) = (commit.clone(), plans.clone());
+        self.emergency = Some(WaitingEmergency { commit, plans, obstacle });
+    }
+
+    /// A commit that changes the plan of an emergency has reverted it, or has it tried again.
+    pub(super) fn forget_emergency_among(&mut self, changed_plans: &BTreeSet<String>) {
+        self.emergency.take_if(|waiting| !waiting.plans.is_disjoint(changed_plans));
     }
 
     pub(super) fn has_part_of(&self, commit: &ObjectId) -> bool {
@@ -161,9 +217,12 @@ impl Refusals {
         }
         let unfinished = || WorkflowError::new(Code::Error, "the waiting commits were not judged");
         let (commit, cause) = found.ok_or_else(unfinished)?;
-        let revert = format!("revert {commit:.12}", commit = commit.as_str());
+        let revert = format!(
+            "revert {commit:.12} (`git revert -m 1 {commit:.12}`)",
+            commit = commit.as_str()
+        );
         let until = if let Cause::Refused { until, .. } = &cause { *until } else { None };
-        let (mut reasons, mut hints) = match cause {
+        let (reasons, hints) = match cause {
             Cause::Fault(error) => {
                 let error = error.because(format!("so commit {commit} cannot be judged"));
                 return Ok(End::Fault(error.hint(format!("if the commit is at fault, {revert}"))));
@@ -175,19 +234,13 @@ impl Refusals {
                 let wait = format!("it is published at {until}, and needs no new approval");
                 let lift =
                     "if it cannot wait, merge an approved change of `freezes` in countersign.toml";
-                (reasons, vec![wait, lift.to_owned()])
+                let others = format!(
+                    "later changes of other environments wait too: to let them pass, {revert}"
+                );
+                (reasons, vec![wait, lift.to_owned(), others])
             }
             Cause::Refused { reasons, until: None } => {
-                let is_rule = |path: &String| tree.is_rule(path, &rules.config);
-                let target = if paths.iter().any(is_rule) {
-                    format!(" --target {RULES_TARGET}")
-                } else {
-                    String::new()
-                };
-                let approve = format!(
-                    "or have the quorum approve the difference: on a new branch, run `countersign plan --base {source}{target}`, and merge that plan with its approvals"
-                );
-                let mut hints = vec![revert, approve];
+                let mut hints = vec![revert, advise_difference(&paths, source, tree, rules)];
                 if !altered.is_empty() {
                     let files = join_names(altered.iter());
                     let urgent = join_names(record.position.emergencies.iter());
@@ -198,14 +251,34 @@ impl Refusals {
                 (reasons, hints)
             }
         };
-        if let Some((urgent, unmet)) = emergency.filter(|(urgent, _)| *urgent != commit) {
-            reasons.push(format!("the emergency of {urgent} waits too: {}", unmet.message()));
-            reasons.extend(unmet.causes().iter().cloned());
-            hints.push(format!("revert {urgent}, and merge an emergency without that fault"));
-        }
         let authors = find_authors(&previous, &commit, &paths, tree, rules)?;
-        Ok(End::Hold(Hold { commit, authors, reasons, until, hints }))
+        let mut hold = Hold { commit, authors, reasons, until, emergency: None, hints };
+        if let Some(emergency) = emergency.filter(|urgent| urgent.commit != hold.commit) {
+            emergency.explain(&mut hold, source);
+        }
+        Ok(End::Hold(hold))
     }
+}
+
+/// Says how to get `paths` approved as they are. Rules have a plan of their own.
+fn advise_difference(
+    paths: &BTreeSet<String>,
+    source: &ObjectId,
+    tree: &WorkTree,
+    rules: &Trusted,
+) -> String {
+    let rule_count = paths.iter().filter(|path| tree.is_rule(path, &rules.config)).count();
+    let plan = format!("countersign plan --base {source}");
+    let steps = if rule_count == 0 {
+        format!("`{plan}`, and merge that plan with its approvals")
+    } else if rule_count == paths.len() {
+        format!("`{plan} --target {RULES_TARGET}`, and merge that plan with its approvals")
+    } else {
+        format!(
+            "`{plan}` and `{plan} --target {RULES_TARGET}`, and merge the plans with their approvals"
+        )
+    };
+    format!("or have the quorum approve the difference: on a new branch, run {steps}")
 }
 
 /// Who edited `paths` in a step, or else anything in it.

@@ -9,6 +9,7 @@
 
 mod hold;
 mod judge;
+mod own_commits;
 mod record;
 mod repositories;
 pub mod requirements;
@@ -23,6 +24,7 @@ use countersign_project::workflow_error::WorkflowError;
 use serde::Serialize;
 
 pub use hold::Hold;
+pub use own_commits::count_waiting;
 pub use start::{Confirmation, StartRequest, start};
 
 use super::Session;
@@ -105,7 +107,8 @@ pub fn round(
         None if published == previous => State::UpToDate,
         None => State::Published,
     };
-    let held_at = hold.as_ref().map(|hold| hold.commit.clone());
+    // An emergency that begins to wait is news, also behind a hold that people know.
+    let held_at = hold.as_ref().map(|hold| hold.emergency.as_ref().unwrap_or(&hold.commit).clone());
     let round = Round { state, previous, published, tip, hold };
     if held_at != publisher.record.reported_hold && (held_at.is_none() || alarm(&round, session)) {
         publisher.record.reported_hold = held_at;

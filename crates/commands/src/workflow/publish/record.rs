@@ -84,15 +84,14 @@ pub(super) struct Record {
 
 impl Record {
     pub(super) fn starting_at(
-        commit: &ObjectId,
+        position: Position,
         project: String,
         approvals: UsedApprovals,
     ) -> Self {
-        let (source, published) = (commit.clone(), commit.clone());
         Self {
             format: FORMAT,
             project,
-            position: Position { source, emergencies: BTreeSet::new(), published },
+            position,
             waiting: Vec::new(),
             pushes: Vec::new(),
             approvals,
@@ -220,6 +219,7 @@ impl RecordStore {
         WorkflowError::new(Code::LedgerUnusable, message)
             .because(format!("it would be in {}", self.store.location()))
             .hint("if it was published before, check COUNTERSIGN_STATE, --to and --branch")
+            .hint(format!("if the record is lost, add `--start COMMIT` with the commit that `git ls-remote {to} {branch}` prints"))
             .hint("otherwise a person names the first commit: add `--start COMMIT`")
     }
 }

@@ -39,7 +39,12 @@ pub fn ensure_met(
         .flat_map(|(path, text)| objects(text).into_iter().map(move |one| (path, one.value)))
         .collect();
     let forge = forge.to_string();
-    let is_forge = |url: &str| is_same_repository(url, &forge);
+    let own = |url: &str| config.gitops.repositories.iter().any(|own| is_same_repository(own, url));
+    // The publisher may know the forge by another address, such as an alias of SSH.
+    let is_unpublished = |url: &str| {
+        config.published.as_ref().is_some_and(|published| !is_same_repository(url, published))
+    };
+    let is_forge = |url: &str| is_same_repository(url, &forge) || (own(url) && is_unpublished(url));
 
     // Image automation has a source of its own in the first repository, from which nothing is deployed.
     let mut deployed_sources = BTreeSet::new();
@@ -67,10 +72,10 @@ pub fn ensure_met(
         let message = format!("the controller would deploy straight from {forge}");
         return Err(WorkflowError::new(Code::NotApplyable, message)
             .because_all(past_the_gate.iter().map(|path| format!("{path} names it as a source")))
-            .hint("put the address of the published repository there, and merge that with its approvals"));
+            .hint("put the address of the published repository there, as `published` in countersign.toml has it, and merge that with its approvals")
+            .hint("only the protected branch is published: move what a source reads from another branch or a tag into it"));
     }
 
-    let own = |url: &str| config.gitops.repositories.iter().any(|own| is_same_repository(own, url));
     let is_source_setting = |text: &str| {
         let urls = text.lines().filter_map(|line| argo_cd_source(line).or(value_of(line, "url:")));
         text.contains("kustomize.toolkit.fluxcd.io/") || urls.into_iter().any(own)

@@ -1,7 +1,7 @@
 //! Makes the publisher's record. The first commit is the only one that no quorum has to approve, so a
 //! person names it and confirms its keys.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{WorkTree, is_plan_record};
 use countersign_core::document::exit_code::Code;
@@ -12,9 +12,9 @@ use countersign_project::attestations::Attestations;
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::record::{Record, RecordStore, UsedApprovals};
+use super::record::{Position, Record, RecordStore, UsedApprovals};
 use super::repositories::Repositories;
-use super::{Route, requirements};
+use super::{Route, own_commits, requirements};
 use crate::workflow::Session;
 
 /// The most that is read of all approvals in a history.
@@ -23,7 +23,7 @@ const MAX_APPROVAL_BYTES: u64 = 1 << 30;
 /// Where to start.
 #[derive(Clone, Copy, Debug)]
 pub struct StartRequest<'a> {
-    /// A commit of the protected branch.
+    /// A commit of the protected branch, or the one that is published.
     pub commit: &'a ObjectId,
     /// The project's folder in the repository; empty for its root.
     pub project: &'a str,
@@ -44,7 +44,7 @@ pub fn start(
     confirm: Confirmation<'_>,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
-    let (from, branch) = (&route.from, route.branch.short());
+    let from = &route.from;
     if countersign_change::gitops::is_same_repository(&from.to_string(), &route.to.to_string()) {
         return Err(WorkflowError::new(Code::Usage, "--from and --to name the same repository")
             .hint("create a second one, which only the publisher can write"));
@@ -54,25 +54,12 @@ pub fn start(
     let (_folder, repositories) =
         Repositories::open_for_start(route, store.folder(), project, session)?;
     let tip = repositories.fetch_first_history()?;
-    if !repositories.is_ancestor(commit, &tip)? {
-        return Err(WorkflowError::new(
-            Code::Usage,
-            format!("{branch} of {from} has no commit {commit}"),
-        )
-        .hint(format!(
-            "in a clone that you have checked, `git rev-parse origin/{branch}` prints one"
-        )));
-    }
     let found = repositories.published_tip()?;
-    for published in found.iter().chain(earlier.as_ref().map(|record| &record.position.published)) {
-        if !repositories.is_ancestor(published, commit)? {
-            let message =
-                format!("{published} is published already, and {commit} does not descend from it");
-            return Err(WorkflowError::new(Code::NotApplyable, message).hint(format!(
-                "start from the published commit, or from a later one; if {branch} lacks it, merge it first"
-            )));
-        }
+    if let Some(published) = &found {
+        repositories.ensure_has_published(published)?;
     }
+    let recorded = earlier.as_ref().map(|record| &record.position);
+    let position = find_position(commit, &tip, found.as_ref(), recorded, &repositories, session)?;
     let rules = repositories.rules(commit).map_err(|error| {
         error.hint("if the project is not at the root of the repository, add `--project DIR`")
     })?;
@@ -81,9 +68,69 @@ pub fn start(
 
     let mut approvals = approvals_in_history(&repositories.tree, commit, &rules.root)?;
     approvals.extend(earlier.map(|record| record.approvals).unwrap_or_default());
-    repositories.hand_over(commit, store.folder(), session)?;
-    store.write(&Record::starting_at(commit, project.to_owned(), approvals))?;
-    repositories.push(found, commit)
+    let published = position.published.clone();
+    repositories.hand_over(&published, store.folder(), session)?;
+    store.write(&Record::starting_at(position, project.to_owned(), approvals))?;
+    repositories.push(found, &published)
+}
+
+/// The position of a start at `commit`, which is what is published or a commit up to `tip`. It must not be
+/// behind what is `found` in the published repository, or was `recorded`.
+fn find_position(
+    commit: &ObjectId,
+    tip: &ObjectId,
+    found: Option<&ObjectId>,
+    recorded: Option<&Position>,
+    repositories: &Repositories<'_>,
+    session: &mut Session<'_>,
+) -> Result<Position, WorkflowError> {
+    let (repository, route) = (repositories.repository(), repositories.route);
+    let branch = route.branch.short();
+    let mut position = if found == Some(commit) {
+        own_commits::read_position(repository, commit, tip)?
+    } else {
+        let (source, published) = (commit.clone(), commit.clone());
+        let is_on_branch = repositories.is_ancestor(commit, tip)?;
+        is_on_branch.then(|| Position { source, emergencies: BTreeSet::new(), published })
+    }
+    .ok_or_else(|| {
+        WorkflowError::new(
+            Code::Usage,
+            format!("{branch} of {} has no commit {commit}", route.from),
+        )
+        .hint(format!(
+            "in a clone that you have checked, `git rev-parse origin/{branch}` prints one"
+        ))
+    })?;
+
+    let behind = |published: &ObjectId| {
+        let message =
+            format!("{published} is published already, and {commit} does not descend from it");
+        WorkflowError::new(Code::NotApplyable, message).hint(format!(
+            "start from the published commit, or from a later one; if {branch} lacks it, merge it first"
+        ))
+    };
+    if let Some(published) = found.filter(|published| *published != commit) {
+        let unchecked = own_commits::count_waiting(repository, published, commit)?;
+        let unchecked = unchecked.ok_or_else(|| behind(published))?;
+        if unchecked > 0 {
+            session.warn(&format!(
+                "{published} is published. Later commits that go out without a check: {unchecked}."
+            ));
+        }
+        position.published = own_commits::commit_for(repository, commit, published, session.now())?;
+    }
+    if let Some(Position { source, emergencies, published }) = recorded {
+        // Its own commits may be lost with the published repository, so this asks for their sources.
+        for needed in emergencies.iter().chain([source]) {
+            if !position.emergencies.contains(needed)
+                && !repositories.is_ancestor(needed, &position.source)?
+            {
+                return Err(behind(published));
+            }
+        }
+    }
+    Ok(position)
 }
 
 /// The approvals that were merged up to the start. They have had their turn, and may still be valid.

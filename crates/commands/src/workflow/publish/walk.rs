@@ -20,8 +20,8 @@ use super::hold::{Cause, Hold, Refusals};
 use super::judge::Judge;
 use super::record::{Position, Publication, Record, RuleChange, UsedApprovals, Waiting};
 use super::repositories::Repositories;
-use super::requirements;
 use super::step::Step;
+use super::{own_commits, requirements};
 use crate::workflow::Session;
 
 const MAX_WALKS: usize = 4;
@@ -152,6 +152,7 @@ impl<'a> Walk<'a> {
         let all = tree.repository().differences(&self.admitted, commit)?;
         let step = &Step::read(waiting, previous, &all, &self.reached.position, &self.rules, tree)?;
         self.open_plans.extend(step.plans.iter().cloned());
+        self.refusals.forget_emergency_among(&step.plans);
 
         // As in a request, the rules before a commit judge its other changes. So those come first.
         let mut own: Vec<Difference> = all.clone();
@@ -222,13 +223,8 @@ impl<'a> Walk<'a> {
     fn reach(&mut self, step: &Step<'_>) -> Result<(), WorkflowError> {
         let (repository, commit) = (self.tree.repository(), &step.waiting.commit);
         let before = &self.record.position.published;
-        let published = if repository.is_ancestor(before, commit)? {
-            commit.clone()
-        } else {
-            // An emergency has gone ahead in a commit that the protected branch does not have.
-            let (message, date) = (format!("Publish {commit}"), step.waiting.first_seen);
-            repository.commit_of_tree(commit, &[commit, before], &message, date.unix_seconds())?
-        };
+        let published =
+            own_commits::commit_for(repository, commit, before, step.waiting.first_seen)?;
         self.reached.position =
             Position { source: commit.clone(), emergencies: BTreeSet::new(), published };
         self.reached.approvals.append(&mut self.approvals);

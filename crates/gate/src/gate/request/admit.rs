@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{Authors, ChangeSet, WorkTree, editors};
+use countersign_change::request::{Authors, ChangeSet, WorkTree, editors, is_plan_record};
 use countersign_core::document::basis::Basis;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::ApprovalId;
@@ -50,6 +50,8 @@ pub struct Admission {
     pub check: RequestCheck,
     /// Which plans and signatures were left out, and why. Untrusted text.
     pub left_out: Vec<String>,
+    /// The signed plans that are not what the change does.
+    pub misfits: Vec<ExaminedPlan>,
 }
 
 impl Admission {
@@ -63,11 +65,18 @@ impl Admission {
 
     /// The plans that pass as an emergency.
     pub fn emergencies(&self) -> impl Iterator<Item = &ExaminedPlan> {
-        self.check.plans.iter().filter(|plan| {
-            let basis = plan.checks().and_then(OfflineChecks::basis);
-            plan.passes() && matches!(basis, Some(Basis::Emergency(_)))
-        })
+        self.check.plans.iter().filter(is_emergency)
     }
+
+    /// Those, and the emergencies that do not fit this change. They may fit another.
+    pub fn offered_emergencies(&self) -> impl Iterator<Item = &ExaminedPlan> {
+        self.emergencies().chain(self.misfits.iter().filter(is_emergency))
+    }
+}
+
+fn is_emergency(plan: &&ExaminedPlan) -> bool {
+    let basis = plan.checks().and_then(OfflineChecks::basis);
+    plan.passes() && matches!(basis, Some(Basis::Emergency(_)))
 }
 
 /// Refuses rules under which something would be published that nobody has signed.
@@ -116,6 +125,7 @@ pub fn admit(
 
     // Behind a hold, the branch has plans whose edits were reverted or edited again. A request must
     // not have those, but here they only cover nothing. Fewer plans never admit more than was signed.
+    let mut misfits = Vec::new();
     loop {
         let not_standing = cover_by_standing(&changes, &mut plans, inputs, surroundings)?;
         let findings = Findings {
@@ -127,7 +137,8 @@ pub fn admit(
         };
         let offered: Vec<_> = plans.iter().filter_map(ExaminedPlan::offer).collect();
         let judgement = judge(&changes, &offered, &trusted, Occasion::Decision(Box::new(findings)));
-        if !remove_misfits(&mut plans, &judgement, &mut left_out) {
+        let removed = remove_misfits(&mut plans, &judgement, tree, &mut left_out);
+        if removed.is_empty() {
             let check = RequestCheck {
                 changes,
                 plans,
@@ -138,8 +149,9 @@ pub fn admit(
                 unguarded_rules: false,
                 unsigned_sources: false,
             };
-            return Ok(Admission { check, left_out });
+            return Ok(Admission { check, left_out, misfits });
         }
+        misfits.extend(removed);
         plans.retain(|plan| plan.standing().is_none());
     }
 }
@@ -194,20 +206,24 @@ fn cover_by_standing(
     standing::cover(changes, plans, inputs, Ledgers::Ignored, surroundings)
 }
 
-/// Removes the signed plans that are not what the change does. Returns whether there were any.
+/// Removes and returns the signed plans that are not what the change does.
 fn remove_misfits(
     plans: &mut Vec<ExaminedPlan>,
     judgement: &Judgement,
+    tree: &WorkTree,
     left_out: &mut Vec<String>,
-) -> bool {
-    let count = plans.len();
+) -> Vec<ExaminedPlan> {
+    let mut removed = Vec::new();
     for file in judgement.coverage().uncovered.iter().filter(|file| !file.planned) {
         let is_blamed = |plan: &mut ExaminedPlan| {
             plan.standing().is_none() && file.plan.as_deref() == Some(plan.name())
         };
+        let is_about_plan = is_plan_record(tree.prefix(), &file.path);
+        let what = if is_about_plan { "what is not yet published" } else { &file.path };
         for plan in plans.extract_if(.., is_blamed) {
-            left_out.push(format!("plans/{} does not fit {}", plan.name(), file.path));
+            left_out.push(format!("plans/{} does not fit {what}", plan.name()));
+            removed.push(plan);
         }
     }
-    plans.len() < count
+    removed
 }

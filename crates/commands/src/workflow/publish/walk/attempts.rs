@@ -10,14 +10,15 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::Walk;
 use crate::workflow::Session;
-use crate::workflow::publish::hold::Cause;
+use crate::workflow::publish::hold::{Cause, EmergencyObstacle};
 use crate::workflow::publish::judge::Question;
+use crate::workflow::publish::own_commits::commit_emergency;
 use crate::workflow::publish::record::{Publication, RuleChange, UsedApprovals, Waiting};
 use crate::workflow::publish::step::{Step, planned_paths};
 
 impl Walk<'_> {
     /// Tries some differences of a commit on top of what is admitted. Returns the plans among those of
-    /// the commit that pass as an emergency.
+    /// the commit that are approved as an emergency.
     pub(super) fn try_part(
         &mut self,
         step: &Step<'_>,
@@ -30,7 +31,7 @@ impl Walk<'_> {
             let commit = step.waiting.commit.clone();
             let after = if is_whole { commit } else { self.with(&self.admitted, part)? };
             let admission = self.ask_about(step, &after, session)?;
-            emergencies.extend(admission.emergencies().map(|plan| plan.name().to_owned()));
+            emergencies.extend(admission.offered_emergencies().map(|plan| plan.name().to_owned()));
             self.follow(step, admission)
         };
         if let Some(cause) = attempt().unwrap_or_else(|error| Some(Cause::Fault(error))) {
@@ -78,7 +79,16 @@ impl Walk<'_> {
         let (rules, plans, is_used) = (&self.rules, &step.plans, &|id: &_| self.is_used(id, step));
         let question = Question { step, before, after: commit, rules, plans, is_used };
         let admission = self.judge.ask(question, session)?;
-        Ok(self.follow(step, admission)?.is_none())
+        let check = &admission.check;
+        let is_planned = check.judgement.coverage().uncovered.iter().all(|file| file.planned);
+        let is_difference = is_planned && check.plans.iter().any(|plan| plan.standing().is_none());
+        let differences = check.changes.differences.clone();
+        let Some(cause) = self.follow(step, admission)? else { return Ok(true) };
+        // People have planned the whole difference, so they need to know what that plan lacks.
+        if is_difference {
+            self.refusals.add_part(step, &differences, cause);
+        }
+        Ok(false)
     }
 
     /// The files of published emergencies that a commit has neither as published nor as admitted.
@@ -134,24 +144,19 @@ impl Walk<'_> {
         let is_alone = admission.emergencies().count() == admission.check.plans.len();
         let Some(approvals) = used_by(&admission, commit).filter(|all| is_alone && !all.is_empty())
         else {
+            self.refusals.add_emergency(commit, plans, EmergencyObstacle::WaitingChange);
             return Ok(None);
         };
         let files = match self.publishable_emergency(after, &part) {
             Ok(files) => files,
             Err(unmet) => {
-                self.refusals.add_emergency(commit, unmet);
+                self.refusals.add_emergency(commit, plans, EmergencyObstacle::Requirement(unmet));
                 return Ok(None);
             }
         };
-        let (message, date) =
-            (format!("Publish the emergency of {commit}"), step.waiting.first_seen);
-        let mut position = position.clone();
-        position.published = tree.repository().commit_of_tree(
-            &files,
-            &[&position.published],
-            &message,
-            date.unix_seconds(),
-        )?;
+        let (mut position, date) = (position.clone(), step.waiting.first_seen);
+        position.published =
+            commit_emergency(tree.repository(), &files, commit, &position.published, date)?;
         position.emergencies.insert(commit.clone());
         Ok(Some(Publication { position, approvals }))
     }

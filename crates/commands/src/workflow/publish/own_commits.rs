@@ -1,0 +1,87 @@
+//! The commits that the publisher makes itself. Once an emergency has gone ahead, the published branch
+//! has commits that the protected one lacks, and their subjects say what they stand for.
+
+use std::collections::BTreeSet;
+
+use countersign_core::instant::Instant;
+use countersign_project::git::{GitError, ObjectId, Repository};
+
+use super::record::Position;
+
+const EMERGENCY: &str = "Publish the emergency of ";
+const CATCH_UP: &str = "Publish ";
+
+/// Commits `files`, which have the emergency of the commit `urgent`, on top of what is published.
+pub(super) fn commit_emergency(
+    repository: &Repository,
+    files: &ObjectId,
+    urgent: &ObjectId,
+    published: &ObjectId,
+    date: Instant,
+) -> Result<ObjectId, GitError> {
+    let subject = format!("{EMERGENCY}{urgent}");
+    repository.commit_of_tree(files, &[published], &subject, date.unix_seconds())
+}
+
+/// A descendant of `published` with the files of `source`: that commit itself if possible.
+pub(super) fn commit_for(
+    repository: &Repository,
+    source: &ObjectId,
+    published: &ObjectId,
+    date: Instant,
+) -> Result<ObjectId, GitError> {
+    if repository.is_ancestor(published, source)? {
+        return Ok(source.clone());
+    }
+    let subject = format!("{CATCH_UP}{source}");
+    repository.commit_of_tree(source, &[source, published], &subject, date.unix_seconds())
+}
+
+/// Reads from a published commit how far the protected branch was published. `None` if it has something
+/// that is not in the history of `tip`.
+///
+/// Whoever can write the published repository can forge these subjects. So no round relies on this.
+pub(super) fn read_position(
+    repository: &Repository,
+    published: &ObjectId,
+    tip: &ObjectId,
+) -> Result<Option<Position>, GitError> {
+    let is_on_branch = |commit: &ObjectId| {
+        Ok::<bool, GitError>(repository.contains(commit)? && repository.is_ancestor(commit, tip)?)
+    };
+    let (mut commit, mut emergencies) = (published.clone(), BTreeSet::new());
+    while !is_on_branch(&commit)? {
+        let Some(parent) = repository.resolve_revision(&format!("{commit}^"))? else {
+            return Ok(None);
+        };
+        let subject = repository.subject(&commit)?;
+        let urgent = subject.strip_prefix(EMERGENCY).and_then(|id| id.parse::<ObjectId>().ok());
+        let is_own = match &urgent {
+            Some(urgent) => is_on_branch(urgent)?,
+            None => {
+                subject == format!("{CATCH_UP}{parent}")
+                    && repository.tree_of(&commit)? == repository.tree_of(&parent)?
+            }
+        };
+        if !is_own {
+            return Ok(None);
+        }
+        emergencies.extend(urgent);
+        commit = parent;
+    }
+    Ok(Some(Position { source: commit, emergencies, published: published.clone() }))
+}
+
+/// How many commits up to `tip` wait behind `published`. `None` if that has a commit which is neither
+/// the protected branch's nor the publisher's.
+///
+/// # Errors
+/// The commits cannot be read.
+pub fn count_waiting(
+    repository: &Repository,
+    published: &ObjectId,
+    tip: &ObjectId,
+) -> Result<Option<usize>, GitError> {
+    let Some(position) = read_position(repository, published, tip)? else { return Ok(None) };
+    Ok(Some(repository.first_parents_after(&position.source, tip)?.len()))
+}
