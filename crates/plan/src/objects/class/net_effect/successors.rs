@@ -61,8 +61,12 @@ pub(in crate::objects) fn is_made_redundant(
     if network_policies::is_policy(&deleted.id) {
         return network_policies::includes(other, deleted.before);
     }
-    deleted.before.get("spec") == other.get("spec")
-        && content(&deleted.id, deleted.before) == content(other_id, other)
+    let has_same_spec = deleted.before.get("spec") == other.get("spec");
+    // Nothing selects a policy of the network by its labels.
+    if deleted.id.kind.ends_with("NetworkPolicy") {
+        return has_same_spec && deleted.before.get("specs") == other.get("specs");
+    }
+    has_same_spec && content(&deleted.id, deleted.before) == content(other_id, other)
 }
 
 /// Both directions of each rename.

@@ -39,7 +39,8 @@ fn is_selected(workload: &Node<'_>, selection: &Requirements) -> bool {
 
 pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     let namespace = change.id.namespace.as_str();
-    if !change.before.is_null() || namespace.is_empty() {
+    // The rule for a NetworkPolicy asks for running pods itself.
+    if !change.before.is_null() || namespace.is_empty() || change.id.kind == "NetworkPolicy" {
         return None;
     }
     let affected: Vec<&Node<'_>> = match text(change.after, "/spec/scaleTargetRef/name") {
