@@ -41,19 +41,6 @@ may_maintain(change) if {
 	change.after != null
 }
 
-# An edit in a folder that the risk rules understand in full, and that at most restarts pods.
-may_maintain(change) if {
-	object.get(input.effect, ["target", "kind"], "") == "directory"
-	change.actions == ["update"]
-	change.resource.kind in {"ConfigMap", "DaemonSet", "Deployment", "HorizontalPodAutoscaler", "StatefulSet"}
-	change.certainty == "certain"
-	not lib.at_least(change, "outage")
-	not change.id in object.get(input.effect.impact, "unexamined", [])
-	every flag in change.flags {
-		flag in {"system", "unpinned-image"}
-	}
-}
-
 # The repository of a whole cluster also updates its network and its DNS.
 maintains_system(change) if {
 	may_maintain(change)

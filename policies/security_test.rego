@@ -45,25 +45,6 @@ test_an_update_of_a_system_object_that_no_target_deploys_is_a_warning if {
 	fixtures.ids(security.deny) == {"system"} with input as create
 }
 
-system_edit(other, unexamined) := fixtures.plan({
-	"changes": [object.union(object.union(fixtures.change, {"resource": in_namespace("kube-system")}), other)],
-	"target": {"kind": "directory"},
-	"impact": {"unexamined": unexamined},
-})
-
-test_an_examined_edit_of_a_system_object_in_a_folder_is_a_warning if {
-	restart := system_edit({"class": "disruptive", "flags": ["system"]}, [])
-	count(security.deny) == 0 with input as restart
-	fixtures.ids(security.warn) == {"system"} with input as restart
-}
-
-test_any_doubt_about_an_edit_of_a_system_object_denies_it if {
-	fixtures.ids(security.deny) == {"system"} with input as system_edit({}, [fixtures.change.id])
-	every other in [{"class": "outage"}, {"certainty": "possible"}, {"flags": ["privilege"]}, {"actions": ["delete"]}] {
-		fixtures.ids(security.deny) == {"system"} with input as system_edit(other, [])
-	}
-}
-
 test_a_change_to_a_namespace_of_the_system_is_denied if {
 	resource := {"apiVersion": "v1", "kind": "Namespace", "namespace": "", "name": "kube-system"}
 	fixtures.ids(security.deny) == {"system"} with input as fixtures.of_change({"resource": resource})
