@@ -63,7 +63,7 @@ fn a_server_that_stays_busy_can_be_taken_out() {
         team_with_chart(&[("cluster/kustomization.yaml", settings), ("cluster/notes.md", "a")]);
     registry.state().refusals = vec!["503 Service Unavailable"; 500];
     team.says("echo b > cluster/notes.md; check", 1, "changes only countersign.toml");
-    team.says("branch two; echo b > README.md; check", 0, "");
+    team.says("branch two; echo b > README.md; check", 1, "still answers 503");
 
     team.says(
         "branch three; sed -i 's/^allow = .*/allow = []/' countersign.toml; check",

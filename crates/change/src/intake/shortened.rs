@@ -16,7 +16,7 @@ static PHRASE: LazyLock<Option<Regex>> = LazyLock::new(|| {
         r"|^\W*(?:the |all |your |any )*(?:rest|remainder|remaining|other|existing|previous|everything else)\b.*\b(?:unchanged|omitted|(?:the )?same|as before|as is|as they are|here)\W*$",
         r"|^\W*(?:the )?rest of (?:the |your )?\w+(?: \w+)?\W*$",
         r"|^\W*(?:unchanged|snip|truncated|same as before|(?:keep |your )?existing \w+)\W*$",
-        r"|^\W*[\w, ]+(?:,| and) \w+ (?:are |stay |remain )?(?:unchanged|as they are|the same)\W*$",
+        r"|^\W*[\w, ]+(?:,| and) \w+ (?:are |stay |remain )?(?:unchanged|as they are)\W*$",
         r"|\bfor brevity\b",
     ))
     .ok()

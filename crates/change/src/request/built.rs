@@ -123,7 +123,7 @@ impl ChangeSet {
         Ok(())
     }
 
-    /// Whether the change has only rules, plans and documents, and a build without downloads shows
+    /// Whether the change has only rules and plans, and a build without downloads shows
     /// that the target deploys none of them. A server that stays busy must not block the rule change
     /// that replaces it.
     fn leaves_alone(
@@ -133,13 +133,10 @@ impl ChangeSet {
         builds: &Builds,
         config: &Config,
     ) -> bool {
-        let is_document = |Difference { path, .. }: &Difference| {
-            path.ends_with(".md") || config.not_deployed.matches(path, false)
-        };
-        if !self.source_differences(tree, config).all(is_document) {
+        // Any other file may be read by an application that only a download declares.
+        if self.source_differences(tree, config).next().is_some() {
             return false;
         }
-        // An application that lacks a download pins every file that it could read.
         let mut offline = config.clone();
         offline.gitops.consent = DownloadConsent::Withheld;
         let is_empty =

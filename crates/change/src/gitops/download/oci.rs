@@ -41,28 +41,36 @@ impl<'m> Puller<'m> {
         }
     }
 
-    fn layer(self, manifest: &Value) -> Option<&Value> {
+    /// The layers that the puller may take. The controllers take the first that fits.
+    fn layers(self, manifest: &Value) -> Vec<Value> {
         let fits = |layer: &&Value| match (self, layer.text("mediaType")) {
             // Helm sorts layers by digest, so the signature of a chart may come first.
             (Self::ArgoCd, found) => found.ends_with("tar") || found.ends_with("gzip"),
             (Self::Helm, found) => [CHART, LEGACY_CHART].contains(&found),
             (Self::Flux(wanted), found) => wanted.is_empty() || wanted == found,
         };
-        manifest.list("layers").iter().find(fits)
+        let fitting = manifest.list("layers").iter().filter(fits).cloned();
+        match self {
+            Self::Helm => fitting.collect(),
+            Self::Flux(_) | Self::ArgoCd => fitting.take(1).collect(),
+        }
     }
 
     /// The layer of a manifest, or of one that an image index lists.
     fn find_layer(self, bytes: &[u8], registry: &Registry<'_>) -> Fetched<Value> {
         let top = json(bytes)?;
-        let mut layers = Vec::from_iter(self.layer(&top).cloned());
+        let mut layers = self.layers(&top);
         for listed in self.manifests_in(&top)? {
             let manifest = json(&registry.by_digest("manifests", listed.text("digest"))?)?;
-            layers.extend(self.layer(&manifest).cloned());
+            if manifest.has("manifests") {
+                return Err("its image index lists another index".to_owned());
+            }
+            layers.extend(self.layers(&manifest));
         }
         let first = layers.first().ok_or("it has no such layer")?;
         // Helm takes the one that arrives last.
         if layers.iter().any(|other| other.at("digest") != first.at("digest")) {
-            return Err("its image index has several charts".to_owned());
+            return Err("it has several charts".to_owned());
         }
         Ok(first.clone())
     }
