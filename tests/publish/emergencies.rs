@@ -3,6 +3,7 @@
 use countersign_core::document::exit_code::Code;
 
 use super::World;
+use crate::support::git::git;
 
 #[test]
 fn a_covered_edit_of_the_same_file_does_not_take_it_back() {
@@ -152,7 +153,15 @@ fn a_lost_record_is_made_again_after_it_has_gone_ahead() {
     world.land_emergency("a", "1");
     world.round("held");
     start_anew(&first).assert_message(Code::NotApplyable, "is published already");
-    start_anew(&world.published("main")).assert_code(Code::Ok);
+    // A subject alone does not make a commit the publisher's.
+    let genuine = world.published("main");
+    let in_published = |arguments: &[&str]| git(&world.path("published.git"), arguments);
+    let subject = format!("Publish the emergency of {first}");
+    let forged = in_published(&["commit-tree", "-p", &first, "-m", &subject, "main^{tree}"]);
+    in_published(&["update-ref", "refs/heads/main", &forged]);
+    start_anew(&forged).assert_message(Code::Usage, "has no commit");
+    in_published(&["update-ref", "refs/heads/main", &genuine]);
+    start_anew(&genuine).assert_code(Code::Ok);
     assert_eq!(world.holds("manifests/b.yaml")["commit"], pushed);
 
     world.revert(&pushed);

@@ -94,15 +94,4 @@ impl Repository {
         let answer = self.run(GitCommand::new("git rev-list", &arguments))?;
         answer.parse(|line| String::from_utf8_lossy(line).split(' ').next()?.parse().ok())
     }
-
-    /// The subject of a commit's message. Untrusted.
-    ///
-    /// # Errors
-    /// [`GitError`].
-    pub fn subject(&self, commit: &ObjectId) -> Result<String, GitError> {
-        let arguments = ["rev-list", "--max-count=1", "--format=%s", commit.as_str(), "--"];
-        let answer = self.run(GitCommand::new("git rev-list", &arguments))?.into_text()?;
-        // The first line names the commit.
-        Ok(answer.lines().nth(1).unwrap_or_default().to_owned())
-    }
 }

@@ -107,12 +107,15 @@ pub fn round(
         None if published == previous => State::UpToDate,
         None => State::Published,
     };
-    // An emergency that begins to wait is news, also behind a hold that people know.
-    let held_at = hold.as_ref().map(|hold| hold.emergency.as_ref().unwrap_or(&hold.commit).clone());
+    let held_at = hold.as_ref().map(|hold| hold.commit.clone());
+    let emergency = hold.as_ref().and_then(|hold| hold.emergency.clone());
+    let record = &mut publisher.record;
+    // An emergency that begins to wait is news too, behind a hold that people know.
+    let is_news = held_at != record.reported_hold || emergency != record.reported_emergency;
     let round = Round { state, previous, published, tip, hold };
-    if held_at != publisher.record.reported_hold && (held_at.is_none() || alarm(&round, session)) {
-        publisher.record.reported_hold = held_at;
-        publisher.store.write(&publisher.record)?;
+    if is_news && (held_at.is_none() || alarm(&round, session)) {
+        (record.reported_hold, record.reported_emergency) = (held_at, emergency);
+        publisher.store.write(record)?;
     }
     Ok(round)
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::instant::Instant;
-use countersign_project::git::{GitError, ObjectId, Repository};
+use countersign_project::git::{BranchStep, GitError, ObjectId, Repository};
 
 use super::record::Position;
 
@@ -40,7 +40,7 @@ pub(super) fn commit_for(
 /// Reads from a published commit how far the protected branch was published. `None` if it has something
 /// that is not in the history of `tip`.
 ///
-/// Whoever can write the published repository can forge these subjects. So no round relies on this.
+/// Whoever can write the published repository can forge a subject, so the files must bear it out.
 pub(super) fn read_position(
     repository: &Repository,
     published: &ObjectId,
@@ -51,13 +51,16 @@ pub(super) fn read_position(
     };
     let (mut commit, mut emergencies) = (published.clone(), BTreeSet::new());
     while !is_on_branch(&commit)? {
-        let Some(parent) = repository.resolve_revision(&format!("{commit}^"))? else {
+        let Some(BranchStep { parent: Some(parent), subject, .. }) =
+            repository.branch_steps(&commit, 1)?.pop()
+        else {
             return Ok(None);
         };
-        let subject = repository.subject(&commit)?;
         let urgent = subject.strip_prefix(EMERGENCY).and_then(|id| id.parse::<ObjectId>().ok());
         let is_own = match &urgent {
-            Some(urgent) => is_on_branch(urgent)?,
+            Some(urgent) => {
+                is_on_branch(urgent)? && takes_only_from(repository, &commit, &parent, urgent)?
+            }
             None => {
                 subject == format!("{CATCH_UP}{parent}")
                     && repository.tree_of(&commit)? == repository.tree_of(&parent)?
@@ -70,6 +73,20 @@ pub(super) fn read_position(
         commit = parent;
     }
     Ok(Some(Position { source: commit, emergencies, published: published.clone() }))
+}
+
+/// Whether each file that `commit` changes is then as `source` has it.
+fn takes_only_from(
+    repository: &Repository,
+    commit: &ObjectId,
+    parent: &ObjectId,
+    source: &ObjectId,
+) -> Result<bool, GitError> {
+    let paths_since = |earlier: &ObjectId| {
+        let differences = repository.differences(earlier, commit)?.into_iter();
+        Ok::<BTreeSet<String>, GitError>(differences.map(|difference| difference.path).collect())
+    };
+    Ok(paths_since(parent)?.is_disjoint(&paths_since(source)?))
 }
 
 /// How many commits up to `tip` wait behind `published`. `None` if that has a commit which is neither

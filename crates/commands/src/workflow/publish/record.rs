@@ -80,6 +80,9 @@ pub(super) struct Record {
     pub(super) approvals: UsedApprovals,
     /// The hold that somebody was told about.
     pub(super) reported_hold: Option<ObjectId>,
+    /// The emergency that waited behind it then.
+    #[serde(default)]
+    pub(super) reported_emergency: Option<ObjectId>,
 }
 
 impl Record {
@@ -96,6 +99,7 @@ impl Record {
             pushes: Vec::new(),
             approvals,
             reported_hold: None,
+            reported_emergency: None,
         }
     }
 
@@ -219,7 +223,7 @@ impl RecordStore {
         WorkflowError::new(Code::LedgerUnusable, message)
             .because(format!("it would be in {}", self.store.location()))
             .hint("if it was published before, check COUNTERSIGN_STATE, --to and --branch")
-            .hint(format!("if the record is lost, add `--start COMMIT` with the commit that `git ls-remote {to} {branch}` prints"))
+            .hint(format!("if the record is lost, check the commit that `git ls-remote {to} {branch}` prints, and add `--start COMMIT`"))
             .hint("otherwise a person names the first commit: add `--start COMMIT`")
     }
 }

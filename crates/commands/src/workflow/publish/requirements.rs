@@ -40,11 +40,14 @@ pub fn ensure_met(
         .collect();
     let forge = forge.to_string();
     let own = |url: &str| config.gitops.repositories.iter().any(|own| is_same_repository(own, url));
-    // The publisher may know the forge by another address, such as an alias of SSH.
+    // If the project does not list that address, it is an alias, as of SSH, for one that it lists.
+    let is_alias = !own(&forge);
     let is_unpublished = |url: &str| {
         config.published.as_ref().is_some_and(|published| !is_same_repository(url, published))
     };
-    let is_forge = |url: &str| is_same_repository(url, &forge) || (own(url) && is_unpublished(url));
+    let is_forge = |url: &str| {
+        is_same_repository(url, &forge) || (is_alias && own(url) && is_unpublished(url))
+    };
 
     // Image automation has a source of its own in the first repository, from which nothing is deployed.
     let mut deployed_sources = BTreeSet::new();
