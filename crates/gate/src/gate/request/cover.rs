@@ -11,6 +11,7 @@ use countersign_core::document::ids::Label;
 use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::proposal::Proposal;
 use countersign_plan::Plan;
+use countersign_plan::built::records::Record;
 use countersign_plan::manifest::{kustomization, object};
 use countersign_project::config::Config;
 use countersign_project::secrets::manifest_files;
@@ -261,7 +262,14 @@ fn describe_object(file: &ChangedFile) -> String {
     let text = file.after.as_deref().or(file.before.as_deref()).unwrap_or_default();
     let first = kustomization::first_document(text).ok().flatten();
     let resource = first.as_ref().and_then(ResourceRef::from_object);
-    resource.map_or_else(|| file.path.clone(), |resource| object::display_id(&resource.id()))
+    let Some(id) = resource.map(|resource| resource.id()) else { return file.path.clone() };
+    match Record::of(&id) {
+        None => object::display_id(&id),
+        Some(Record::UnknownEffect) => format!("the unknown effect {}", id.name),
+        Some(Record::Ownership) => format!("the owner of {}", id.name),
+        Some(Record::BuildInputs) => "the inputs of a chart".to_owned(),
+        Some(Record::RemoteSources) => format!("the downloads of {}", id.name),
+    }
 }
 
 /// Whether the trusted configuration lets this file pass without a plan.
