@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
+use countersign_plan::manifest::image::Image;
 use serde_json::Value;
 
 use super::application::Application;
@@ -136,8 +137,7 @@ pub(super) fn is_lenient_flux(object: &Value) -> bool {
         ["Deployment", _, "kustomize-controller"] => {
             let containers = object.list("spec/template/spec/containers");
             let image = containers.first().map_or("", |container| container.text("image"));
-            let tag = image.split('@').next().and_then(|name| name.rsplit(':').next());
-            (tag.unwrap_or_default(), FIRST_STRICT_CONTROLLER)
+            (Image::parse(image).tag.unwrap_or_default(), FIRST_STRICT_CONTROLLER)
         }
         ["FluxInstance", ..] => (object.text("spec/distribution/version"), FIRST_STRICT_FLUX),
         _ => return false,

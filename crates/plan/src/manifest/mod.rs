@@ -6,6 +6,7 @@ pub mod emit;
 pub mod subset;
 pub mod builtin_kinds;
 pub mod hook;
+pub mod image;
 pub mod kustomization;
 pub mod parallel;
 mod names;

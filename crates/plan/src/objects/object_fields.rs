@@ -8,6 +8,7 @@ use countersign_core::document::root_module::MODULE_GROUP;
 use countersign_core::document::stack::STACK_GROUP;
 use serde_json::{Map, Value};
 
+use crate::manifest::image::Image;
 use crate::manifest::object::is_builtin;
 use crate::risk::module_types;
 use crate::risk::stack_types;
@@ -189,11 +190,14 @@ pub(crate) fn service_account(template: &Value) -> &str {
     names.into_iter().find(|name| !name.is_empty()).unwrap_or("default")
 }
 
+/// Whether objects of this kind run pods.
+pub fn is_workload(id: &ResourceId) -> bool {
+    Workload::from_kind(&id.group, &id.kind).is_some()
+}
+
 /// An image without its tag and digest.
 pub(crate) fn image_name(image: &str) -> &str {
-    let name = image.rfind('/').unwrap_or(0);
-    let version = image.match_indices([':', '@']).find(|(at, _)| *at > name);
-    version.and_then(|(at, _)| image.get(..at)).unwrap_or(image)
+    Image::parse(image).name
 }
 
 /// Whether a NetworkPolicy restricts its pods in a direction, `Ingress` or `Egress`.

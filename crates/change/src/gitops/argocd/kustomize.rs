@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use countersign_plan::manifest::image::Image;
 use serde_json::{Value, json};
 
 use super::application::Source;
@@ -60,9 +61,8 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
 /// Sets `[OLD=]NAME[:TAG][@DIGEST]`. A part that is `*` stays as it is.
 fn set_image(file: &mut Value, text: &str) {
     let (old, new) = text.split_once('=').unwrap_or(("", text));
-    let (new, digest) = new.split_once('@').unwrap_or((new, ""));
-    let (new, tag) =
-        new.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((new, ""));
+    let Image { name: new, tag, digest, .. } = Image::parse(new);
+    let (tag, digest) = (tag.unwrap_or_default(), digest.unwrap_or_default());
     let (name, new) = if old.is_empty() { (new, "") } else { (old, new) };
     let known = file.list("images").iter().find(|one| one.text("name") == name);
     let mut image = json!({"name": name});

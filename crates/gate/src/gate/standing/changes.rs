@@ -10,6 +10,7 @@ use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::operation::ResourceRef;
 use countersign_ledger::MAX_STORED_BYTES;
 use countersign_plan::check::directory::{EditedObject, edited_objects};
+use countersign_plan::manifest::image::Image;
 use countersign_plan::manifest::object::{display_id, with_default_namespace};
 use countersign_plan::objects::assessment::Assessment;
 use countersign_plan::{Plan, diff, mask};
@@ -17,7 +18,6 @@ use countersign_project::config::Config;
 use serde_json::Value;
 
 use super::Terms;
-use super::terms::is_untagged;
 
 /// Parts of values that stand for something else: masks, placeholders, ciphertext, what a build could
 /// not know, variables and templates.
@@ -117,12 +117,12 @@ impl Terms {
             if !self.fields.iter().any(|field| field.allows(&path, before.as_ref(), after.as_ref()))
             {
                 let old_text = before.as_ref().and_then(Value::as_str);
-                let cause =
-                    if path.as_str().ends_with("/image") && old_text.is_some_and(is_untagged) {
-                        ": the old image has no tag, so people approve its first one"
-                    } else {
-                        ""
-                    };
+                let is_untagged = old_text.is_some_and(|old| Image::parse(old).version.is_none());
+                let cause = if path.as_str().ends_with("/image") && is_untagged {
+                    ": the old image has no tag, so people approve its first one"
+                } else {
+                    ""
+                };
                 return Err(format!("it does not allow this change of {path} in {name}{cause}"));
             }
         }

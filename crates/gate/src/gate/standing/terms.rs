@@ -9,6 +9,7 @@ use countersign_core::document::plan::ApiVersion;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
 use countersign_core::instant::Instant;
+use countersign_plan::manifest::image::Image;
 use countersign_plan::risk::pattern::glob;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -206,22 +207,11 @@ fn is_version(text: &str) -> bool {
     }
 }
 
-/// Whether an image has neither a tag nor a digest.
-pub(super) fn is_untagged(image: &str) -> bool {
-    !image.rsplit('/').next().unwrap_or(image).contains([':', '@'])
-}
-
 /// The registry and repository of an image that has a tag or a digest, as written.
 fn repository(image: &str) -> Option<&str> {
-    // A port comes before the last slash.
-    let start = image.rfind('/').unwrap_or_default();
-    let end = start + image.get(start..)?.find([':', '@'])?;
-    let (repository, rest) = image.split_at_checked(end)?;
-    let is_valid = match rest.split_at_checked(1)? {
-        ("@", digest) => is_digest(digest),
-        (_, version) => is_version(version) && !is_digest(version),
-    };
-    (is_valid && !repository.is_empty() && !repository.contains('@')).then_some(repository)
+    let Image { name, tag, digest, version } = Image::parse(image);
+    let is_valid = version.is_some() && tag.is_none_or(is_tag) && digest.is_none_or(is_digest);
+    (is_valid && !name.is_empty() && !name.contains('@')).then_some(name)
 }
 
 #[cfg(test)]
@@ -252,6 +242,12 @@ mod tests {
             ("r.example:5000/web", "r.example:5001/web", false),
             ("web:1", "web:2@evil.example/web:1", false),
             ("web:1", "web@sha256:abc", false),
+            ("web:1", &format!("web:{digest}"), false),
+            ("web:1", &format!("web:@{digest}"), false),
+            ("web:1", &format!("web:2@{digest}@{digest}"), false),
+            ("web:1", "web:2@", false),
+            (":1", ":2", false),
+            ("a@b/web:1", "a@b/web:2", false),
             ("web:1", "web:2 --privileged", false),
             ("web:1", "web:2\n", false),
             ("web:1", "web:$(id)", false),
