@@ -13,6 +13,8 @@ use countersign_review::{Untrusted, shell_quote};
 use super::request_check::PullRequestCheck;
 use super::standing::manage;
 
+const PLAN_THE_BRANCH: &str = "on the pull request's branch, run `countersign plan --base BRANCH` (BRANCH is what it merges into, such as main), and commit plans/";
+
 /// The usual reason for [`has_uncounted_approval`].
 pub(super) const AUTHORS_DO_NOT_COUNT: &str =
     "approvals by the authors of the pull request or of its edits do not count";
@@ -48,11 +50,17 @@ impl PullRequestCheck {
     /// The reasons to refuse one plan, most important first.
     pub fn errors_of(&self, plan: &ExaminedPlan) -> Vec<WorkflowError> {
         let shown = shell_quote(&self.plans_folder.join(plan.name()).display().to_string());
+        let is_of_edits = plan.plan().is_some_and(|plan| plan.document().proposal.edit().is_some());
         let explain = |objection| match objection {
             PlanObjection::Refused(refusal @ Refusal::BelowQuorum(_))
                 if has_uncounted_approval(plan) =>
             {
                 refusal.to_error(&shown).hint(format!("{AUTHORS_DO_NOT_COUNT}: ask somebody else"))
+            }
+            PlanObjection::Refused(refusal @ Refusal::Stale { readable: true, .. })
+                if is_of_edits =>
+            {
+                explain_stale_edits(refusal, &shown)
             }
             PlanObjection::Refused(refusal) => refusal.to_error(&shown),
             PlanObjection::Doubt(doubt) => explain_doubt(doubt),
@@ -144,9 +152,7 @@ impl PullRequestCheck {
                 .because_all(causes)
                 .because_all(&self.found.not_standing);
         if unplanned.is_some() {
-            error = error.hint(
-                "on the pull request's branch, run `countersign plan --base BRANCH` (BRANCH is what it merges into, such as main), and commit plans/",
-            );
+            error = error.hint(PLAN_THE_BRANCH);
         }
         if !coverage.unplanned.is_empty() {
             error = error
@@ -163,10 +169,23 @@ impl PullRequestCheck {
             error = error
                 .because(summary(plan, refusal))
                 .because_all(causes.take(5).map(|cause| format!("  {cause}")));
-            error = refusal.hints().iter().cloned().fold(error, WorkflowError::hint);
+            // Nobody should be asked to approve a plan that is stale.
+            let is_stale = plan_errors.iter().any(|(other, error)| {
+                other.name() == plan.name() && error.code() == Code::PlanStale
+            });
+            if !is_stale || refusal.code() != Code::ApprovalRequired {
+                error = refusal.hints().iter().cloned().fold(error, WorkflowError::hint);
+            }
         }
         error
     }
+}
+
+/// A plan of edits is made anew from the branch, and not from its proposal.
+fn explain_stale_edits(stale: &Refusal, folder: &str) -> WorkflowError {
+    WorkflowError::from_error(stale.code(), stale).because_all(stale.details()).hint(PLAN_THE_BRANCH).hint(format!(
+        "ask for approvals of the new plan: the old ones do not carry over. If it has another name, delete {folder}"
+    ))
 }
 
 fn summary(plan: &ExaminedPlan, error: &WorkflowError) -> String {
