@@ -61,8 +61,39 @@ fn a_move_is_denied_and_its_safe_order_is_not() {
         "mutating",
         "Leaves PersistentVolumeClaim shop/data behind",
     );
+}
+
+#[test]
+fn a_build_that_fails_is_denied_and_does_not_read_like_a_deletion() {
+    let (roots, db) = (stream(&[object("Kustomization", "db", "path: db")]), deployment("db"));
+    let files =
+        [("cluster/all.yaml", roots.as_str()), ("db/claim.yaml", CLAIM), ("db/db.yaml", &db)];
+    let team = team("flux", "", &files);
     let broken = review(&team, "echo '[' > db/claim.yaml");
-    assert_begins(&broken, "data-loss", "Cannot build Kustomization flux-system/db, so");
+    let sentence = "Cannot build Kustomization flux-system/db, so nothing shows what happens to PersistentVolumeClaim shop/data and Deployment shop/db: policies treat that as a possible loss of data";
+    assert_begins(&broken, "data-loss", sentence);
+    assert_eq!(broken["verdict"]["deny"][0]["rule"], "countersign.destruction.data_loss");
+    let next = broken["next"].as_str().unwrap();
+    assert!(next.starts_with("fix the build of Kustomization flux-system/db"), "{next}");
+    let text = team.says("cs review plans/two* --full || true", 0, "in case it is deleted");
+    assert!(text.contains("EFFECT-UNKNOWN: Cannot build"), "{text}");
+    for misleading in ["Deleted: ", "-kind: Deployment", "destroy_allowed"] {
+        assert!(!text.contains(misleading), "{misleading}: {text}");
+    }
+}
+
+#[test]
+fn only_missing_values_of_the_target_suggest_removing_it() {
+    let settings = "[environments.prod.targets.apps]\nkind = 'directory'\npath = 'charts/echo'\nrender = 'argocd'\nhelm = { values = ['prod.yaml'] }\n";
+    let web = deployment("web");
+    let files = [CHART, ("charts/echo/templates/web.yaml", &web), ("prod.yaml", "{}")];
+    let team = Team::new(settings, &files);
+    let breaks_template = "echo '{{ fail \"does not exist\" }}' > charts/echo/templates/web.yaml";
+    for (edit, is_missing) in [("git rm -q prod.yaml", true), (breaks_template, false)] {
+        review(&team, edit);
+        let text = team.says("cs review plans/two* || true", 0, "Cannot build the entry point");
+        assert_eq!(text.contains("If nothing deploys it any more"), is_missing, "{text}");
+    }
 }
 
 #[test]
@@ -153,4 +184,24 @@ fn a_root_folder_that_moves_stops_the_controller() {
         assert_begins(&moved, "data-loss", sentence);
         team.says("cs review plans/two* || true", 0, "(1) copy all that must stay");
     }
+}
+
+#[test]
+fn the_first_sentence_has_the_versions_of_a_chart_that_only_restarts_pods() {
+    let home = tempfile::tempdir().unwrap();
+    let chart = home.path().join("echo");
+    super::write(&chart.join("Chart.yaml"), CHART.1);
+    let web = deployment("web").replace("web:1.0", "web:build-{{ .Chart.Version }}");
+    super::write(&chart.join("templates/web.yaml"), &web);
+    let server = file_server(home.path());
+    for version in ["1.0.0", "2.0.0"] {
+        publish(home.path(), &chart, version);
+    }
+    let url = format!("http://{}", server.address);
+    let roots = stream(&release(&url, "1.0.0"));
+    let team = team("flux", &format!("'{url}'"), &[("cluster/all.yaml", &roots)]);
+    let review = review(&team, "sed -i s/1.0.0/2.0.0/ cluster/all.yaml");
+    assert_begins(&review, "disruptive", "Changes image of Deployment shop/web");
+    let summary = review["summary"].as_str().unwrap();
+    assert!(summary.contains("; chart echo goes from 1.0.0 to 2.0.0; "), "{summary}");
 }

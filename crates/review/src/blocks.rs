@@ -230,7 +230,8 @@ fn dependents(members: &[&ChangeItem], content: &PageContent, detail: Detail) ->
         members.len() == content.changes.len()
             && spans.any(|span| matches!(span, Span::Object(one) if one == id))
     };
-    users.retain(|id| !gone.contains(id));
+    let is_explained = |id| members.iter().all(|item| item.names(id, usize::MAX));
+    users.retain(|id| !gone.contains(id) && !is_explained(id));
     if users.iter().all(|id| is_named(id)) {
         users.clear();
     }

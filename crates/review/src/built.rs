@@ -1,19 +1,20 @@
 //! Tells what a build of Flux or Argo CD knows in terms of applications and objects, and not of the
 //! records and marks in which a plan has it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::effect::{Change, Class, Effect};
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_core::document::plan::PlanDocument;
 use countersign_plan::built::marks::{self, Cause};
-use countersign_plan::built::records::{Record, downloads_only_in};
+use countersign_plan::built::records::{Record, UnknownCause, downloads_only_in};
 use countersign_plan::check;
 use serde_json::Value;
 
-use super::Detail;
 use super::change::ChangeItem;
 use super::span::{Line, MAX_NAMES, Span, comma_list};
+use super::version_change::is_version_or_size;
+use super::{Detail, unbuilt};
 
 /// The kinds that the name of a record may start with, in lower case.
 const APPLICATION_KINDS: [&str; 5] =
@@ -87,7 +88,13 @@ fn parse_application(text: &str) -> Option<ResourceId> {
         .then(|| id_of(kind, namespace, name.split(' ').next().unwrap_or(name)))
 }
 
-fn name_application(text: &str) -> Span {
+/// Whether objects of this kind deploy others.
+pub(super) fn is_application(id: &ResourceId) -> bool {
+    APPLICATION_KINDS.contains(&id.kind.as_str())
+}
+
+/// The application that a mark names.
+pub(super) fn name_application(text: &str) -> Span {
     parse_application(text).map_or_else(|| Span::text("the entry point"), Span::Object)
 }
 
@@ -105,9 +112,7 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
                 .unwrap_or_else(|| id_of("Folder", "", effect.target.folder().unwrap_or_default()));
             (item.story, item.verb) = (Some(Story::UnknownEffect), "unbuilt");
             // The target of a removed environment would otherwise ask for this with every change.
-            if application == "the entry point"
-                && text(record, "reason").ends_with("does not exist")
-            {
+            if UnknownCause::of(&change.after) == Some(UnknownCause::MissingTargetValues) {
                 let target = &plan.proposal.target;
                 item.notes.push(vec![Span::text(format!(
                     "If nothing deploys it any more, remove target {target} from countersign.toml, in a pull request of its own."
@@ -132,13 +137,16 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
                 [&change.before, &change.after].map(|side| marks::owner(side).to_owned());
             item.fields.retain(|field| !marks::is_mark(&field.path));
             // An application is harmless by itself, but its objects go with it.
-            if item.class > Class::Mutating || APPLICATION_KINDS.contains(&item.id.kind.as_str()) {
+            if item.class > Class::Mutating || is_application(&item.id) {
                 item.notes.extend(way_on(cause, &owner, effect.target.is_flux()));
+            }
+            if cause == Cause::Unbuilt {
+                unbuilt::retell(item);
             }
             item.verb = match cause {
                 Cause::Moved => "move",
-                Cause::Unbuilt | Cause::RootMissing => "unbuilt",
-                Cause::GuardTooLate | Cause::RootSwitched => item.verb,
+                Cause::RootMissing => "unbuilt",
+                Cause::GuardTooLate | Cause::RootSwitched | Cause::Unbuilt => item.verb,
                 _ if change.after.is_null() => item.verb,
                 Cause::OwnerRecreated
                 | Cause::Reinstalled
@@ -151,7 +159,7 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
     }
 }
 
-/// The requests in which the same change deletes nothing, or how to find out whether it does.
+/// The requests in which the same change deletes nothing.
 fn way_on(cause: Cause, owner: &str, is_flux: bool) -> Option<Line> {
     const FLUX_GUARD: &str = "kustomize.toolkit.fluxcd.io/prune: disabled";
     const ARGO_GUARD: &str = "argocd.argoproj.io/sync-options: Prune=false,Delete=false";
@@ -180,12 +188,8 @@ fn way_on(cause: Cause, owner: &str, is_flux: bool) -> Option<Line> {
             vec![Span::text("copy all that must stay to the new place")],
             "point the root at it; (3) point this target at it, and remove the old one.",
         ),
-        Cause::Unbuilt => {
-            let start = Span::text("To see what happens to it, fix the build of ");
-            return Some(vec![start, name_application(owner), Span::text(" and plan again.")]);
-        }
-        // The note is with the application that moves, or there is no such order.
-        Cause::OwnerRecreated | Cause::OtherCluster => return None,
+        // The note is with the application that moves or the whole plan, or there is no such order.
+        Cause::OwnerRecreated | Cause::OtherCluster | Cause::Unbuilt => return None,
     };
     let start = vec![Span::text("Safe order, with a pull request for each step: (1) ")];
     let end = Span::text(format!(", and wait until the cluster has that; (2) {then}"));
@@ -198,10 +202,9 @@ pub(super) fn action(first: &ChangeItem, objects: &Line) -> Option<Line> {
     let (cause, owner, new_owner) = match first.story.as_ref()? {
         Story::UnknownEffect => return Some(around("Changes the sources of ", Vec::new())),
         Story::LeftBehind => return Some(around("Leaves ", vec![Span::text(" behind")])),
-        Story::AtRisk { cause, owner, new_owner } => {
-            (cause, name_application(owner), name_application(new_owner))
-        }
+        Story::AtRisk { cause, owner, new_owner } => (cause, owner, name_application(new_owner)),
     };
+    let (owner_name, owner) = (owner, name_application(owner));
     Some(match cause {
         Cause::Moved => {
             around("Moves ", vec![Span::text(" from "), owner, Span::text(" to "), new_owner])
@@ -211,10 +214,7 @@ pub(super) fn action(first: &ChangeItem, objects: &Line) -> Option<Line> {
         {
             around("Deletes and recreates ", vec![Span::text(" of "), owner])
         }
-        Cause::Unbuilt => {
-            let start = vec![Span::text("Cannot build "), owner];
-            [start, around(", so ", vec![Span::text(" may be deleted")])].concat()
-        }
+        Cause::Unbuilt => unbuilt::sentence(owner_name, objects.clone(), first.class),
         Cause::RootMissing => {
             around("Removes the controller's root folder, so it stops updating ", Vec::new())
         }
@@ -247,6 +247,40 @@ pub(super) fn lead(effect: &Effect) -> Option<(Class, Line)> {
     Some((effect.worst_class(), line))
 }
 
+/// Another version of something that a build downloads.
+pub(super) struct VersionStep<'e> {
+    /// `chart`, or `source` if it may be something else.
+    pub(super) noun: &'static str,
+    pub(super) name: &'e str,
+    pub(super) old: &'e str,
+    pub(super) new: &'e str,
+}
+
+/// The download whose version changes, if there is exactly one.
+pub(super) fn version_step(effect: &Effect) -> Option<VersionStep<'_>> {
+    let mut is_chart = false;
+    let mut steps = BTreeSet::new();
+    for change in changes_of(effect, Record::RemoteSources) {
+        // A download is named by a URL, and then perhaps a chart and a version.
+        let [old, new] = [(&change.before, &change.after), (&change.after, &change.before)].map(
+            |(side, other)| -> BTreeMap<&str, &str> {
+                let downloads = downloads_only_in(side, other).into_iter();
+                downloads.filter_map(|(name, _)| name.rsplit_once(' ')).collect()
+            },
+        );
+        for (source, version) in new {
+            let Some(earlier) = old.get(source) else { continue };
+            steps.insert((source, *earlier, version));
+            is_chart |= source.contains(' ') || change.id.name.starts_with("helmrelease.");
+        }
+    }
+    let (source, old, new) = steps.pop_first().filter(|_| steps.is_empty())?;
+    let name = source.rsplit(['/', ' ']).next()?;
+    let is_plain = !name.is_empty() && old != new && [old, new].into_iter().all(is_version_or_size);
+    let noun = if is_chart { "chart" } else { "source" };
+    is_plain.then_some(VersionStep { noun, name, old, new })
+}
+
 /// What is downloaded anew, and which builds depend on the cluster.
 pub(super) fn notes(effect: &Effect, detail: Detail) -> Vec<Line> {
     let mut users: BTreeMap<(&String, &str), Vec<Span>> = BTreeMap::new();
@@ -256,7 +290,7 @@ pub(super) fn notes(effect: &Effect, detail: Detail) -> Vec<Line> {
             users.entry(download).or_default().push(application_of(&change.id));
         }
     }
-    let mut notes = Vec::new();
+    let mut notes = Vec::from_iter(unbuilt::note(effect));
     let most = detail.limit(MAX_NAMES);
     for ((name, digest), applications) in users.iter().take(most) {
         // Its name is a URL, and then perhaps a chart and a version.

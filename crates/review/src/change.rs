@@ -7,7 +7,10 @@ use countersign_core::document::edited_file;
 use countersign_core::document::effect::{Certainty, Change, Class, Flag, Step};
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_core::document::root_module::PlannedChange;
+use countersign_plan::built::marks::Cause;
 use countersign_plan::manifest::parallel;
+use countersign_plan::objects::assessment::Assessment;
+use countersign_plan::objects::object_fields::is_workload;
 use countersign_policy::verdict::Finding;
 
 use super::built::{self, Story};
@@ -90,6 +93,34 @@ impl ChangeItem {
         self.action != "keep" || !self.effects.is_empty() || !self.flags.is_empty()
     }
 
+    /// Whether it is only missing because a build fails.
+    pub(super) fn is_unbuilt(&self) -> bool {
+        matches!(self.story, Some(Story::AtRisk { cause: Cause::Unbuilt, .. }))
+    }
+
+    /// Whether another image runs afterwards.
+    pub(super) fn has_image(&self) -> bool {
+        self.fields.iter().any(FieldView::is_image)
+    }
+
+    /// Its fields without those that only accompany a change, unless it has no others.
+    pub(super) fn main_fields(&self) -> Vec<&FieldView> {
+        let weight = |field: &FieldView| (!field.is_incidental(), !field.is_checksum());
+        let most = self.fields.iter().map(weight).max();
+        self.fields.iter().filter(|field| Some(weight(field)) == most).collect()
+    }
+
+    /// Whether one of the first `count` explanations names an object, as in `Ingress web`.
+    pub(super) fn names(&self, id: &ResourceId, count: usize) -> bool {
+        let has_name = |text: &str| {
+            let words: Vec<&str> = text.split([' ', ',', ';']).collect();
+            words.windows(2).any(|pair| pair == [id.kind.as_str(), id.name.as_str()])
+        };
+        let mut effects = self.effects.iter().take(count);
+        id.namespace == self.id.namespace
+            && effects.any(|effect| matches!(effect, Span::Text(text) if has_name(text)))
+    }
+
     /// Whether it must be named even in a large plan.
     pub(super) fn is_critical(&self) -> bool {
         self.class >= Class::Outage || !self.flags.is_empty() || self.blocks_apply()
@@ -113,15 +144,25 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
     };
     let mut order: Vec<_> = effect.changes.iter().zip(fields).enumerate().collect();
     order.retain(|(_, (change, _))| !built::is_bookkeeping(effect, change));
-    order.sort_by_cached_key(|(_, (change, fields))| {
+    order.sort_by_cached_key(|(index, (change, fields))| {
         let is_more_than_labels = fields.is_empty() || !fields.iter().all(FieldView::is_label);
         let deletes = change.actions.contains(&Step::Delete);
-        // Among equals, what cannot be undone comes first, and then what runs.
+        // Among equals, what cannot be undone comes first, then what stops, and then what runs.
         let is_final =
             change.flags.contains(&Flag::Irreversible) && change.class >= Class::Disruptive;
+        let stops_pods = (change.actions == [Step::Delete] && is_workload(&change.id))
+            || assessments.get(*index).is_some_and(Assessment::stops_only_pod);
         let has_image = fields.iter().any(FieldView::is_image);
         let acts = !change.actions.is_empty();
-        Reverse((danger(change), deletes, is_final, has_image, acts, is_more_than_labels))
+        Reverse((
+            danger(change),
+            deletes,
+            is_final,
+            stops_pods,
+            has_image,
+            acts,
+            is_more_than_labels,
+        ))
     });
     let numbers: BTreeMap<&ResourceId, usize> =
         order.iter().zip(1..).map(|((_, (change, _)), number)| (&change.id, number)).collect();

@@ -57,7 +57,15 @@ impl FieldView {
 
     /// Whether it says which image runs.
     pub(super) fn is_image(&self) -> bool {
-        ["/image", "/imageName", "/image/tag"].iter().any(|end| self.path.as_str().ends_with(end))
+        let path = self.path.as_str();
+        let has_name = ["/image", "/imageName", "/image/tag"].iter().any(|end| path.ends_with(end));
+        has_name && !path.contains("/metadata/")
+    }
+
+    /// Whether it is an annotation that makes pods restart for a change of another object.
+    pub(super) fn is_checksum(&self) -> bool {
+        let annotation = self.path.as_str().split_once("/metadata/annotations/");
+        annotation.is_some_and(|(_, name)| name.starts_with("checksum"))
     }
 
     /// Whether it only accompanies other changes: a label, a description, or a value that the target

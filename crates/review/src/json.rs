@@ -6,7 +6,7 @@ use countersign_plan::diff;
 use serde_json::{Value, json};
 
 use super::view_model::Page;
-use super::{Detail, built, consequence, span};
+use super::{Detail, built, first_sentence, span};
 
 /// Builds a document of kind `Review`. It contains untrusted text verbatim, so print it with
 /// [`super::escape::json`].
@@ -64,7 +64,7 @@ pub fn json(page: &Page<'_>) -> Value {
         "environment": proposal.environment,
         "target": {"name": proposal.target, "identity": effect.target},
         "rules": rules,
-        "summary": span::plain(&consequence::lead(page.plan, &items).line, Detail::Full),
+        "summary": span::plain(&first_sentence::lead(page.plan, &items).line, Detail::Full),
         "states": words,
         "class": effect.worst_class(),
         "complete": effect.complete,

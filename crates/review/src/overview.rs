@@ -10,7 +10,7 @@ use countersign_policy::verdict::Verdict;
 
 use super::change::ChangeItem;
 use super::span::{Line, Span, comma_list, fact};
-use super::{Detail, DraftOf, Page, labels};
+use super::{Detail, DraftOf, Page, labels, unbuilt};
 
 /// Up to this many changes are taken in at a glance, and not counted.
 const MAX_UNCOUNTED: usize = 3;
@@ -27,6 +27,7 @@ pub(super) fn lines(page: &Page<'_>, changes: &[ChangeItem]) -> Vec<Line> {
     let mut lines = Vec::from_iter((draft != Some(DraftOf::Input)).then(|| target(plan)));
     if changes.iter().filter(|item| item.has_effect()).count() > MAX_UNCOUNTED {
         lines.extend([counts(&plan.effect, changes), classes(changes)]);
+        lines.extend(unbuilt::count(changes));
         lines.extend(namespaces(&plan.effect));
         lines.extend(
             verdict.filter(|one| !one.deny.is_empty() || !one.warn.is_empty()).map(policies),

@@ -17,7 +17,7 @@ use serde_json::Value;
 use super::masking::PageMasker;
 use super::span::Span;
 use super::text_diff::{self, DiffLine, DiffSet, FileDiff, MAX_DIFFS};
-use super::{Detail, change, field_change, source_diffs};
+use super::{Detail, change, field_change, source_diffs, unbuilt};
 
 /// On a folded page, further files are only counted.
 const MAX_EXAMINED_FILES: usize = 500;
@@ -145,6 +145,11 @@ impl<'p> PlanTexts<'p> {
                     text_diff::title(!change.before.is_null(), !change.after.is_null(), object);
                 text_diff::diff_text(title, before.as_deref(), after.as_deref(), detail)
             }
+        };
+        let diff = if unbuilt::is_unbuilt(self.effect, change) {
+            unbuilt::old_text(diff, Span::Object(change.id.clone()))
+        } else {
+            diff
         };
         (!diff.lines.is_empty()).then_some(FileDiff { of: Some(index), ..diff })
     }

@@ -10,7 +10,7 @@ use super::change::ChangeItem;
 use super::span::{Line, Span};
 use super::view_model::Page;
 use super::wrap::Tone;
-use super::{labels, ways_on};
+use super::{labels, unbuilt, ways_on};
 
 /// An overall state of a plan, shown next to its name. Ordered worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -117,7 +117,17 @@ pub(super) fn next_step(
     let worst = states.iter().find(|state| !(is_open && **state == State::Denied));
     // If the policies pass and approvals were not counted, assume that they are missing.
     let first = worst.or(verdict.map(|_| &State::NotApproved))?;
-    Some(match first {
+    // Objects that are only missing from a build may be all that is denied.
+    let unbuilt = unbuilt::applications(&plan.effect).filter(|_| states.contains(&State::Denied));
+    let fix_build = unbuilt.map(|applications| {
+        [
+            vec![Span::text("fix the build of ")],
+            applications,
+            vec![Span::text(" and plan again. Otherwise ")],
+        ]
+        .concat()
+    });
+    let step = match first {
         State::Blocked | State::Incomplete | State::Denied => {
             if let Some(step) = ways_on::unblock_step(&plan.effect, place) {
                 return Some(step);
@@ -162,5 +172,6 @@ pub(super) fn next_step(
             ApplyMethod::Merge => vec![Span::text(MERGE_HINT)],
             ApplyMethod::Manual => vec![command("apply")],
         },
-    })
+    };
+    Some([fix_build.unwrap_or_default(), step].concat())
 }

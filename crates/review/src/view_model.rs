@@ -15,7 +15,7 @@ use countersign_policy::verdict::{Finding, Verdict};
 
 use super::approvals::{self, ApprovalsView};
 use super::change::{self, ChangeItem};
-use super::consequence::{self, Consequence};
+use super::consequence::Consequence;
 use super::lost_comments::{self, LostComments};
 use super::plan_texts::PlanTexts;
 use super::prerender::Prerendered;
@@ -23,7 +23,9 @@ use super::span::{Line, Span, fact};
 use super::status::{self, ApplyMethod, State};
 use super::text_diff::DiffSet;
 use super::untrusted::Untrusted;
-use super::{Detail, built, cost, labels, notes, overview, readiness, ways_on};
+use super::{
+    Detail, built, cost, first_sentence, labels, notes, overview, readiness, unbuilt, ways_on,
+};
 
 /// Lines shown per quote on a folded page.
 const MAX_QUOTE_LINES: usize = 20;
@@ -188,7 +190,7 @@ impl Page<'_> {
 
     /// What the plan does: the worst consequence, and its sentence as plain text.
     pub fn lead(&self) -> Lead {
-        let lead = consequence::lead(self.plan, &self.changes(Detail::Folded).0);
+        let lead = first_sentence::lead(self.plan, &self.changes(Detail::Folded).0);
         let sentence = super::span::plain(&lead.line, Detail::Folded);
         Lead { word: lead.word, is_dangerous: lead.is_dangerous, sentence }
     }
@@ -211,7 +213,12 @@ impl Page<'_> {
                 known.push(ways_on::accepted_by(&people, &verdict.acceptable));
             }
             let folder = self.draft.is_none().then(|| self.folder.unwrap_or("PLAN"));
-            beside.extend(ways_on::short_settings_edits(verdict, folder));
+            // Allowing a deletion for good is no answer to a build that fails.
+            if unbuilt::applications(&plan.effect).is_some() && !verdict.allowed_by.is_empty() {
+                beside.extend(folder.map(ways_on::command_for_settings));
+            } else {
+                beside.extend(ways_on::short_settings_edits(verdict, folder));
+            }
         }
         // Without a verdict or approvals, the notes explain why those are missing.
         let nothing = known.is_empty() && verdict.is_none();
@@ -274,7 +281,7 @@ impl Page<'_> {
         remarks.extend(super::tracking::lines(self.plan));
         remarks.extend(readiness::lines(self.plan));
         let mut content = PageContent {
-            lead: consequence::lead(self.plan, &[]),
+            lead: first_sentence::lead(self.plan, &[]),
             people: Vec::from_iter(self.draft.is_none().then(|| attribution_line(proposal))),
             overview: overview::lines(self, &changes),
             brief,
@@ -291,7 +298,7 @@ impl Page<'_> {
             masker.content(&mut content);
         }
         // These quote what is masked by now.
-        content.lead = consequence::lead(self.plan, &content.changes);
+        content.lead = first_sentence::lead(self.plan, &content.changes);
         content.people.extend(content.brief.status_lines.iter().cloned());
         content
     }

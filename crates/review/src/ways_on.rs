@@ -59,11 +59,15 @@ pub(super) fn short_settings_edits(verdict: &Verdict, folder: Option<&str>) -> V
     if verdict.allowed_by.iter().all(|edit| edit.text.len() <= MAX_PASTE_BYTES) {
         return settings_edits(verdict);
     }
-    let Some(folder) = folder else { return Vec::new() };
-    vec![vec![
+    Vec::from_iter(folder.map(command_for_settings))
+}
+
+/// Points to the command that prints the edits of the settings.
+pub(super) fn command_for_settings(folder: &str) -> Line {
+    vec![
         Span::Command(format!("countersign policy check {folder}")),
         Span::text(" prints the settings that allow this in every plan."),
-    ]]
+    ]
 }
 
 /// Goes on from "somebody runs `approve`".

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use countersign_core::document::effect::Renderer;
+use countersign_plan::built::records::UnknownCause;
 use countersign_plan::manifest::kustomization::split;
 use countersign_project::config::{DirectoryTarget, HelmOptions, TargetPath};
 use countersign_project::git::ObjectId;
@@ -61,6 +62,8 @@ pub(super) struct Node {
     pub(super) inputs: Inputs,
     /// If there are gaps, the digest of everything that could affect them.
     pub(super) bound: BTreeMap<String, String>,
+    /// Why there are gaps, if a review needs to know.
+    pub(super) cause: Option<UnknownCause>,
 }
 
 /// All that an entry point deploys at one commit. Parents come before their children.
@@ -231,7 +234,20 @@ impl Context<'_> {
             Kind::ApplicationSet => argocd::set::build(self, application, &mut inputs),
         };
         let output = inputs.tolerate(built);
-        Node { application: application.clone(), output, inputs, bound: BTreeMap::new() }
+        let cause = (application.kind == Kind::EntryPoint && output.is_none())
+            .then(|| self.why_entry_point_fails())
+            .flatten();
+        Node { application: application.clone(), output, inputs, bound: BTreeMap::new(), cause }
+    }
+
+    fn why_entry_point_fails(&self) -> Option<UnknownCause> {
+        let setup = &self.engine.setup;
+        let is_missing = |path: &String| {
+            locate(&setup.prefix, path).is_ok_and(|path| !self.local.contains(&path))
+        };
+        // Stored plans of format 2 are compared with new builds, and have no cause.
+        (setup.signs_sources && self.entry.helm.values.iter().any(is_missing))
+            .then_some(UnknownCause::MissingTargetValues)
     }
 
     fn build_entry_point(&self, root: &Application, inputs: &mut Inputs) -> Built<Arc<Output>> {

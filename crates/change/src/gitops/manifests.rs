@@ -158,7 +158,7 @@ impl Node {
 
     /// Differs if its files may.
     fn fingerprint(&self) -> String {
-        let Self { application: one, output, inputs, bound } = self;
+        let Self { application: one, output, inputs, bound, cause: _ } = self;
         let output = output.as_ref().map(|output| &output.digest);
         digest(&(
             one.id(),
@@ -182,8 +182,11 @@ impl Node {
     fn records(&self) -> Vec<Placed> {
         let (id, mut found) = (self.application.id(), Vec::new());
         if !self.inputs.gaps.is_empty() {
-            let fields =
+            let mut fields =
                 json!({"reason": format!("{id}: {}", self.reason()), "sources": self.bound});
+            if let Some(cause) = self.cause {
+                merge(&mut fields, &json!({"cause": cause}));
+            }
             found.push(record("UnknownEffect", &id, &fields));
         }
         if !self.inputs.conditional.is_empty() {

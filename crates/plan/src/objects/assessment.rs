@@ -77,6 +77,9 @@ pub(crate) const PRESUMED_RULE: &str = "custom.presumed";
 /// The rule for a masked value that decides something.
 pub(crate) const HIDDEN_RULE: &str = "hidden.value";
 
+/// The explanation of the one restart that clients notice, which its class does not tell from others.
+pub(crate) const ONLY_POD_DOWN: &str = "its only pod is down while it restarts";
+
 /// How the names of the rules begin that stand in where no rule knows a kind or a field.
 const FALLBACK_RULES: [&str; 3] = ["unknown.", "definition.", "file.delete"];
 
@@ -125,6 +128,11 @@ impl Assessment {
             && doubts.all(|reason| reason.rule == PRESUMED_RULE)
             && self.reasons.iter().all(|reason| reason.rule != HIDDEN_RULE);
         self.certainty == Certainty::Unknown && !is_presumed
+    }
+
+    /// Whether a workload has no pod while it restarts.
+    pub fn stops_only_pod(&self) -> bool {
+        self.reasons.iter().any(|reason| reason.says == ONLY_POD_DOWN)
     }
 
     /// Records that something about the change could not be read.

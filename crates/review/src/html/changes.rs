@@ -148,7 +148,11 @@ impl<'p> Printer<'p> {
     /// A closed row with nothing in it.
     fn empty_row<'h>(&self, heading: &'h Heading) -> RowTemplate<'h> {
         let (anchor, open, body, rows, fetch) = Default::default();
-        let steps = versions::shared(&self.members(heading));
+        let members = self.members(heading);
+        let steps = match heading.action {
+            Some(_) => versions::of_changes(&members),
+            None => versions::of_shared_fields(&members),
+        };
         RowTemplate { heading, steps, anchor, open, body, rows, fetch }
     }
 
@@ -218,15 +222,15 @@ impl<'p> Printer<'p> {
         let is_less =
             tells_more && (self.budget.get() == 0 || diff.as_ref().is_some_and(|diff| diff.cut));
         self.has_omitted.set(self.has_omitted.get() || is_less);
-        let culprits = change
-            .zip(diff.as_ref())
-            .and_then(|(change, diff)| culprits::lines(item, change, diff));
+        let culprits =
+            change.filter(|_| diff.is_some()).and_then(|change| culprits::lines(item, change));
         let is_open = |diff: &FileDiff| {
             let is_short = diff.lines.len() <= MAX_OPEN_LINES;
             // The text of a file is all that is known about it.
             let is_new_object = item.action == "create" && item.id.group != edited_file::GROUP;
             if is_new_object {
-                culprits.is_none() && is_short && (item.is_dangerous() || !self.has_many_changes())
+                let matters = item.is_dangerous() || item.is_denied() || !self.has_many_changes();
+                culprits.is_none() && is_short && matters
             } else {
                 item.action != "delete" && (is_short || item.is_dangerous())
             }

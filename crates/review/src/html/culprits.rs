@@ -2,58 +2,70 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::Change;
+use countersign_core::document::effect::{Change, Class, Flag};
 use countersign_core::document::ids::Pointer;
 use countersign_plan::diff::Side;
 use countersign_plan::manifest::span::Node;
-use countersign_plan::manifest::{Limits, read};
+use countersign_plan::manifest::{Limits, emit, read};
 use countersign_plan::objects::class::dangerous_parts;
 
 use super::super::change::ChangeItem;
+use super::super::sanitize::{TextKind, sanitize};
 use super::super::text_diff::{DiffLine, FileDiff};
 
 /// A part with more lines than this does not point at anything.
 const MAX_PART_LINES: usize = 40;
+/// The width of a line.
+const MAX_COLUMNS: usize = 400;
 
-/// The lines of `diff` that rules are about, below the lines that lead to them. `None` unless it is
-/// the text of a new object that is dangerous or denied, and such lines are known.
-pub(super) fn lines(item: &ChangeItem, change: &Change, diff: &FileDiff) -> Option<FileDiff> {
-    if !change.before.is_null() || !(item.is_dangerous() || item.is_denied()) {
+/// The lines that make a new object dangerous, below the lines that lead to them. `None` unless all
+/// such lines are known, because a selection would hide the others.
+pub(super) fn lines(item: &ChangeItem, change: &Change) -> Option<FileDiff> {
+    let paths = dangerous_paths(item, change);
+    if paths.is_empty() {
         return None;
     }
-    let rows: Vec<(usize, &str)> = diff
-        .lines
-        .iter()
-        .filter_map(|line| match line {
-            DiffLine::Text(_, number, text) => Some((*number, text.as_str())),
-            DiffLine::Meta(_) => None,
-        })
-        .collect();
-    let text: String = rows.iter().map(|(_, text)| format!("{text}\n")).collect();
+    // The diff of its file can have other objects too, so the object is written out by itself.
+    let text = emit::document(&change.after);
     let document = read::documents(&text, &Limits::default()).ok()?.pop()?;
     let row_at = |offset: usize| text.get(..offset).unwrap_or_default().matches('\n').count();
 
     let mut sides = BTreeMap::new();
-    let paths = dangerous_parts(&change.id, &change.after);
-    for path in paths.iter().chain(&item.causes) {
-        let Some((starts, end)) = locate(&document.node, path) else { continue };
-        let Some((start, ancestors)) = starts.split_last() else { continue };
+    for path in &paths {
+        let (starts, end) = locate(&document.node, path)?;
+        let (start, ancestors) = starts.split_last()?;
         // The span of a block ends after its last line break.
         let end = text.get(..end).map_or(end, |before| before.trim_end().len());
         let own = row_at(*start)..=row_at(end);
         if own.clone().count() > MAX_PART_LINES {
-            continue;
+            return None;
         }
         for ancestor in ancestors {
             sides.entry(row_at(*ancestor)).or_insert(Side::Both);
         }
         sides.extend(own.map(|row| (row, Side::After)));
     }
-    let line = |(row, side): (usize, Side)| {
-        rows.get(row).map(|(number, text)| DiffLine::Text(side, *number, (*text).to_owned()))
-    };
-    let lines: Vec<DiffLine> = sides.into_iter().filter_map(line).collect();
-    (!lines.is_empty()).then(|| FileDiff { title: Vec::new(), of: diff.of, lines, cut: false })
+    let lines = text.lines().enumerate().filter_map(|(row, line)| {
+        Some(DiffLine::Text(*sides.get(&row)?, 0, sanitize(line, TextKind::Source, MAX_COLUMNS)))
+    });
+    Some(FileDiff { title: Vec::new(), of: Some(item.index), lines: lines.collect(), cut: false })
+}
+
+/// What gives a new object its flags or its class. A policy does not say which lines it denies.
+fn dangerous_paths(item: &ChangeItem, change: &Change) -> Vec<Pointer> {
+    let mut paths = Vec::new();
+    if !change.before.is_null() {
+        return paths;
+    }
+    let gives_access =
+        |flag: &Flag| matches!(flag, Flag::Host | Flag::Escalation | Flag::Privilege);
+    if item.flags.iter().any(gives_access) {
+        paths.extend(dangerous_parts(&change.id, &change.after));
+    }
+    if item.class >= Class::Outage {
+        paths.extend(item.causes.iter().filter(|path| !path.as_str().is_empty()).cloned());
+    }
+    paths
 }
 
 /// The offset of each step of `path`, and the end of its value.

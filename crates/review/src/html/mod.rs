@@ -26,10 +26,11 @@ use super::consequence::{self, Consequence};
 use super::fold::{self, Room};
 use super::plan_texts::PlanTexts;
 use super::span::Span;
+use super::status::State;
 use super::text_diff::DiffSet;
 use super::view_model::{Page, PageContent};
 use super::wrap::Tone;
-use super::{Detail, Style, labels};
+use super::{Detail, Style, first_sentence, labels};
 
 pub use document::{SCRIPT, STYLE, document, summary};
 pub use history::receipt;
@@ -134,14 +135,18 @@ pub fn article(page: &Page<'_>, detail: Detail, options: &HtmlOptions<'_>) -> Ht
         .any(|block| !matches!(block, Block::Change(one, _) if one.numbers.len() == 1));
     let digest = content.brief.digest.to_string();
     let (start, rest) = digest.split_at_checked(8).unwrap_or((&digest, ""));
-    let states = content.brief.states.iter().map(|state| (state.word(), css_class(state.tone())));
+    // No status of a list says that the target would not take the plan.
+    let own_states = content.brief.states.iter().filter(|state| {
+        options.state.is_none() || matches!(state, State::Blocked | State::Incomplete)
+    });
+    let states = own_states.map(|state| (state.word(), css_class(state.tone())));
     let cost = page.verdict.and_then(|verdict| verdict.cost.as_ref());
     let (consequences, findings): (Vec<_>, Vec<_>) =
         review.head.iter().partition(|block| matches!(block, Block::Consequence(_)));
     Html::from_template(&PlanTemplate {
         id: options.id,
         content: &content,
-        states: options.state.map_or_else(|| states.collect(), |state| vec![state]),
+        states: states.chain(options.state).collect(),
         consequences: printer.blocks(consequences),
         facts: facts::render(&[content.people.as_slice(), &content.overview].concat()),
         findings: printer.blocks(findings),
@@ -162,18 +167,19 @@ pub fn article(page: &Page<'_>, detail: Detail, options: &HtmlOptions<'_>) -> Ht
 
 /// The sentence that says what a plan does.
 pub fn lead(page: &Page<'_>) -> Html {
-    sentence(&consequence::lead(page.plan, &page.changes(Detail::Folded).0))
+    sentence(&first_sentence::lead(page.plan, &page.changes(Detail::Folded).0))
 }
 
 /// The worst that a plan does, a sentence each, and a count of the other changes.
 pub fn consequences(page: &Page<'_>) -> Html {
     let (items, _, _) = page.changes(Detail::Folded);
     let worst: Vec<Consequence> = consequence::all(&items).take(MAX_SIGNED_CONSEQUENCES).collect();
-    let more = items.len() - worst.iter().map(|one| one.count).sum::<usize>();
+    let changes = items.iter().filter(|item| item.has_effect()).count();
+    let more = changes - worst.iter().map(|one| one.count).sum::<usize>();
     let more = (more > 0)
         .then(|| Html::text(&format!("and {}", labels::count(more as u64, "more change"))));
     match worst.is_empty() {
-        true => sentence(&consequence::lead(page.plan, &items)),
+        true => sentence(&first_sentence::lead(page.plan, &items)),
         false => Html::join(worst.iter().map(sentence).chain(more)),
     }
 }

@@ -64,7 +64,85 @@ fn the_sentence_names_the_worst_change_its_effect_and_who_suffers() {
     binding["flags"] = json!(["escalation", "privilege"]);
     assert_eq!(
         summary(&[image, binding], &["restarts its pods", ""], &[]),
-        "Creates ClusterRoleBinding ci: permissions that allow a takeover; 1 other change."
+        "Creates ClusterRoleBinding ci: permissions that allow a takeover; also changes image of Deployment shop/web: restarts its pods."
+    );
+}
+
+/// An update of a Deployment's pods from version 1.0 to 2.0 of these parts of their template.
+fn rollout(name: &str, parts: &[&str]) -> Value {
+    let pods = |version: &str| {
+        let at = |part| if parts.contains(&part) { version } else { "1.0" };
+        let metadata = json!({
+            "labels": {"chart": at("label")}, "annotations": {"checksum/config": at("checksum")},
+        });
+        let container = json!({"name": "main", "image": format!("{name}:{}", at("image"))});
+        json!({"spec": {"template": {"metadata": metadata, "spec": {"containers": [container]}}}})
+    };
+    update(&format!("apps/Deployment/shop/{name}"), "disruptive", pods("1.0"), pods("2.0"))
+}
+
+#[test]
+fn a_milder_change_of_the_same_class_hides_neither_downtime_nor_an_image() {
+    let (restarts, stops) = ("restarts its pods", "its only pod is down while it restarts");
+    let (labelled, updated) = (rollout("a", &["label"]), rollout("b", &["checksum", "image"]));
+    assert_eq!(
+        summary(&[labelled.clone(), rollout("c", &["label"])], &[restarts, stops], &[]),
+        "Changes template.metadata.labels.chart of Deployment shop/c: its only pod is down while it restarts; 1 other change (1 DISRUPTIVE)."
+    );
+    assert_eq!(
+        summary(&[rollout("a", &["checksum"]), updated.clone()], &[restarts; 2], &[]),
+        "Changes image of Deployment shop/b from 1.0 to 2.0: restarts its pods; 1 other change (1 DISRUPTIVE)."
+    );
+    assert_eq!(
+        summary(&[updated, labelled], &[restarts, stops], &[]),
+        "Changes template.metadata.labels.chart of Deployment shop/a: its only pod is down while it restarts; also changes image of Deployment shop/b from 1.0 to 2.0: restarts its pods."
+    );
+}
+
+#[test]
+fn updates_that_differ_are_named_by_their_fields() {
+    let needs = |names: &[&str]| {
+        let entries: Value = names.iter().map(|name| json!({"name": name})).collect();
+        json!({"spec": {"dependsOn": entries}})
+    };
+    let app = |id: &str, before, after| update(id, "mutating", before, after);
+    let mut changes = vec![
+        app("/App/shop/a", needs(&["db", "dns"]), needs(&["dns"])),
+        app("/App/shop/b", needs(&["dns", "disk"]), needs(&["dns"])),
+        app("/App/shop/c", needs(&["db"]), json!({"spec": {}})),
+    ];
+    assert_eq!(
+        summary(&changes, &[""; 3], &[]),
+        "Removes entries from dependsOn of App shop/a and 2 more Apps."
+    );
+    changes.insert(0, app("/Set/shop/d", json!({"x": "a", "y": "a"}), json!({"x": "b", "y": "b"})));
+    assert_eq!(
+        summary(&changes, &[""; 4], &[]),
+        "Changes dependsOn and other fields of Set shop/d and 3 other objects."
+    );
+}
+
+#[test]
+fn a_removed_application_is_told_by_its_pods_and_its_name() {
+    let changes = [
+        delete("/Service/shop/web", "outage"),
+        delete("apps/Deployment/shop/web", "outage"),
+        delete("/ConfigMap/shop/web", "mutating"),
+        delete("/HelmRelease/shop/web", "mutating"),
+    ];
+    assert_eq!(
+        summary(&changes, &["is not reached", "all its pods stop", "", ""], &[]),
+        "Deletes Deployment shop/web: all its pods stop; also deletes HelmRelease shop/web and 2 other objects (1 OUTAGE)."
+    );
+}
+
+#[test]
+fn a_user_that_a_risk_rule_names_is_not_named_again() {
+    let service = "/Service/shop/web";
+    let users = ["/Ingress/shop/web", "/Ingress/shop/web-2"].map(|user| (user, service));
+    assert_eq!(
+        summary(&[delete(service, "outage")], &["Ingress web still points to it"], &users),
+        "Deletes Service shop/web: Ingress web still points to it; Ingress shop/web-2 still uses it."
     );
 }
 

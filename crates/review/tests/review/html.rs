@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::plan::PlanDocument;
+use countersign_plan::manifest::{Limits, read};
 use countersign_review::html::{self, ChangeFilter, ChangeList, Html, HtmlOptions, PolicySources};
 use countersign_review::{Detail, Page};
 use serde_json::json;
@@ -187,6 +188,63 @@ fn a_closed_row_has_the_old_and_new_version_and_never_hides_another_registry() {
     let step = "<bdi>web</bdi> <del><bdi>1.4</bdi></del> → <ins><bdi>1.5</bdi></ins>";
     assert!(same.contains(step), "{same}");
     assert!(other.contains("<ins><bdi>other.example/api:2</bdi></ins>"), "{other}");
+}
+
+#[test]
+fn a_closed_row_has_versions_with_digests_and_another_registry_first() {
+    let pinned = |start: &str, digit: &str| format!("{start}@sha256:{}", digit.repeat(64));
+    let values = |tag: String| json!({"spec": {"values": {"image": {"tag": tag}}}});
+    let pod = |images: [String; 3]| -> serde_json::Value {
+        let containers = std::iter::zip(["a", "b", "c"], images);
+        let containers = containers.map(|(name, image)| json!({"name": name, "image": image}));
+        json!({"spec": {"containers": Vec::from_iter(containers)}})
+    };
+    let old = pod(["a:1".into(), "b:1".into(), pinned("registry.example/c:1", "a")]);
+    let new = pod(["a:2".into(), "b:2".into(), pinned("other.example/c:1", "b")]);
+    let [old_tag, new_tag] = [pinned("1.4", "a"), pinned("1.5", "b")].map(values);
+    let changes = [
+        change("/Pod/shop/a", json!(["update"]), "disruptive", old, new),
+        change("/HelmRelease/shop/b", json!(["update"]), "mutating", old_tag, new_tag),
+    ];
+    let plan = serde_json::from_value(directory("images", &changes, &[])).unwrap();
+    let text = article(&page(&plan), &PolicySources::new(), None);
+    let [pod, release] = summaries(&text)[..] else { panic!("{text}") };
+    assert!(pod.contains("other.example/c:1@sha256:bbbbbbbbbbbb..."), "{pod}");
+    assert!(pod.contains("and 1 more"), "{pod}");
+    assert!(release.contains("<ins><bdi>1.5@sha256:bbbbbbbbbbbb...</bdi></ins>"), "{release}");
+}
+
+#[test]
+fn the_status_of_a_list_does_not_hide_that_a_plan_is_blocked() {
+    let (rules, actions) = Default::default();
+    let state = Some(("denied", "bad"));
+    let options = HtmlOptions { id: "", rules: &rules, actions: &actions, more: None, state };
+    let text = html::article(&page(&drop_pg()), Detail::Folded, &options).into_string();
+    let (head, _) = text.split_once("</header>").unwrap();
+    assert!(head.contains(">BLOCKED</strong>") && head.contains(">denied</strong>"), "{head}");
+}
+
+#[test]
+fn dangerous_lines_come_from_their_object_and_are_not_guessed_for_a_denial() {
+    let agent = "apiVersion: v1\nkind: Pod\nmetadata: {name: agent, namespace: shop}\nspec:\n  containers: [{name: a}]\n  hostPID: true\n";
+    let object = read::documents(agent, &Limits::default()).unwrap().remove(0).value;
+    let mut created = change("/Pod/shop/agent", json!(["create"]), "additive", json!(null), object);
+    let file = json!({"path": "all.yaml", "before": WEB, "after": format!("{agent}---\n{WEB}")});
+    let denial = json!({"rule": "shop.no_pods", "message": "no", "file": "shop.rego", "line": 1, "change": created["id"]});
+    let verdict = verdict(json!([denial]), json!([]), json!([]));
+    for (flags, has_lines) in [(json!(["host"]), true), (json!([]), false)] {
+        created["flags"] = flags;
+        let plan = directory("agent", std::slice::from_ref(&created), std::slice::from_ref(&file));
+        let plan = serde_json::from_value(plan).unwrap();
+        let page = Page { verdict: Some(&verdict), ..page(&plan) };
+        let text = article(&page, &PolicySources::new(), None);
+        assert_eq!(
+            text.contains("<ins>  hostPID: true</ins></div></div></figure>"),
+            has_lines,
+            "{text}"
+        );
+        assert_eq!(text.contains("<details class=\"text\" open>"), !has_lines, "{text}");
+    }
 }
 
 #[test]

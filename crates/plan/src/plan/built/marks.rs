@@ -129,7 +129,9 @@ impl Cause {
             Self::GuardTooLate => "its owner may see this commit before it stops pruning",
             Self::RootSwitched => "the root is pointed at a folder or source that lacks it",
             Self::RootMissing => "a root that is then set by hand prunes whatever its folder lacks",
-            Self::Unbuilt => "without a build, nothing shows that it stays",
+            Self::Unbuilt => {
+                "no deletion is known: its application cannot be built, so it may or may not stay"
+            }
         }
     }
 }

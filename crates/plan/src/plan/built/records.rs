@@ -3,6 +3,7 @@
 use countersign_core::document::edited_file;
 use countersign_core::document::effect::{Certainty, Class, Flag};
 use countersign_core::document::ids::ResourceId;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{assessment, reason};
@@ -46,6 +47,21 @@ impl Record {
             ("countersign.invalid", "RemoteSources") => Some(Self::RemoteSources),
             _ => None,
         }
+    }
+}
+
+/// A cause of an unknown effect that has a next step of its own. The member `cause` of the record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum UnknownCause {
+    /// A values file that the target names is not in the repository, as for a removed environment.
+    MissingTargetValues,
+}
+
+impl UnknownCause {
+    /// The cause in one side of an `UnknownEffect`.
+    pub fn of(record: &Value) -> Option<Self> {
+        Self::deserialize(record.get("cause")?).ok()
     }
 }
 

@@ -46,7 +46,12 @@ fn check_rollout(context: &RuleContext<'_>, out: &mut Findings) {
     if text(after, "/spec/updateStrategy/type") == "OnDelete" {
         out.add(MUTATING, CERTAIN, rule, "takes effect when its pods are deleted");
     } else if touched == 0 {
-        out.add(MUTATING, CERTAIN, rule, "takes effect later");
+        out.add(
+            MUTATING,
+            CERTAIN,
+            rule,
+            "restarts no pod yet, because it has no replicas or its partition holds them back",
+        );
     } else if touched == n
         && resolve_int_or_percent(after.pointer(&format!("{rolling}/maxUnavailable")), "1", n, true)
             >= n

@@ -7,6 +7,7 @@ use countersign_core::document::operation::Propagation;
 use serde_json::Value;
 
 use crate::manifest::subset::quantity_in_nanos;
+use crate::objects::assessment::ONLY_POD_DOWN;
 use crate::objects::class::aliases::{
     ADDITIVE, CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
 };
@@ -186,7 +187,12 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
     let after = context.after();
     let n = number(after, "/spec/replicas").unwrap_or(1).max(0);
     if n == 0 || is_true_at(after, "/spec/paused") {
-        out.add(MUTATING, CERTAIN, ROLLOUT_RULE, "takes effect later");
+        out.add(
+            MUTATING,
+            CERTAIN,
+            ROLLOUT_RULE,
+            "restarts no pod yet, because it is paused or has no replicas",
+        );
         return;
     }
     let rolling = |name: &str| after.pointer(&format!("/spec/strategy/rollingUpdate/{name}"));
@@ -208,7 +214,7 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
 /// accepted that it is gone during each restart.
 pub(super) fn add_full_stop(pods: i64, rule: &str, out: &mut Findings) {
     if pods == 1 {
-        out.add(DISRUPTIVE, CERTAIN, rule, "its only pod is down while it restarts");
+        out.add(DISRUPTIVE, CERTAIN, rule, ONLY_POD_DOWN);
     } else {
         out.add(OUTAGE, CERTAIN, rule, "all its pods stop before new ones start");
     }
