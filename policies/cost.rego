@@ -26,9 +26,18 @@ text(object, name) := value if {
 	is_string(value)
 } else := ""
 
+# The changes without the resources of a cloud that cost nothing, which can be most of a large plan.
+not_free := [change | some change in input.effect.changes; not change.id in free]
+
+free := {change.id |
+	some change in input.effect.changes
+	change.id in of_clouds
+	not resources.counted(change)
+}
+
 # Quantities of each change that has some, before and after.
 holdings := [{"change": change.id, "before": before, "after": after} |
-	some change in input.effect.changes
+	some change in not_free
 	not is_unbuilt(change)
 	before := quantities(change, "before")
 	after := quantities(change, "after")
@@ -136,7 +145,7 @@ of_clouds := {change.id |
 
 # What nobody can count from a plan, by kind and reason.
 uncounted := clusters.uncounted | {{"kind": change.resource.kind, "because": because} |
-	some change in input.effect.changes
+	some change in not_free
 	change.id in of_clouds
 	some because in resources.uncounted(change)
 }

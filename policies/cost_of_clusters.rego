@@ -16,12 +16,18 @@ pod_at := {
 	"apps/StatefulSet": ["spec", "template", "spec"],
 }
 
+# The changes of Kubernetes objects.
+objects := [change |
+	some change in input.effect.changes
+	not strings.any_prefix_match(change.id, ["cloudformation/", "opentofu/"])
+]
+
 # The group and kind of each change.
-type_of := {change.id: concat("/", array.slice(split(change.id, "/"), 0, 2)) | some change in input.effect.changes}
+type_of := {change.id: concat("/", array.slice(split(change.id, "/"), 0, 2)) | some change in objects}
 
 # By change and side, the part of a pod that decides its size. Few of these differ, so each is measured once.
 sizing := {change.id: sides |
-	some change in input.effect.changes
+	some change in objects
 	path := pod_at[type_of[change.id]]
 	sides := {side: {name: [sizing_of(one) | some one in containers] |
 		some name in ["containers", "initContainers"]
@@ -157,7 +163,7 @@ changed_ranges[key] contains [least_of(change[side]), change[side].spec.maxRepli
 }
 
 scalers := [change |
-	some change in input.effect.changes
+	some change in objects
 	startswith(change.id, "autoscaling/HorizontalPodAutoscaler/")
 ]
 
@@ -237,7 +243,7 @@ services(change, side) := [{"unit": "load_balancer", "size": "", "range": [1, 1]
 
 # Why a change costs something that its plan does not say.
 uncounted contains {"kind": change.resource.kind, "because": "without CPU or memory requests"} if {
-	some change in input.effect.changes
+	some change in objects
 	some spec in sizing[change.id]
 	spec in without_requests
 }
@@ -250,14 +256,14 @@ without_requests contains spec if {
 }
 
 uncounted contains {"kind": change.resource.kind, "because": because} if {
-	some change in input.effect.changes
+	some change in objects
 	because := by_kind[type_of[change.id]]
 	not counts_with_its_workload(change)
 }
 
 # Only its operator knows what a custom resource runs, so a new size is named and not computed.
 uncounted contains {"kind": change.resource.kind, "because": "its operator decides what runs"} if {
-	some change in input.effect.changes
+	some change in objects
 	is_resized_custom(change)
 }
 
@@ -290,4 +296,4 @@ counts_with_its_workload(change) if {
 	target(change[side]) in changed
 }
 
-changed := {change.id | some change in input.effect.changes}
+changed := {change.id | some change in objects}
