@@ -117,8 +117,12 @@ pub(super) fn confirm_and_sign(
     for one in &waiting {
         confirm::show_plan(&one.desk, person, session);
     }
+    let lacks_digests = (1..waiting.len()).contains(&args.digest.len());
     for one in &waiting {
-        confirm::confirm_risks(args, &one.desk, session)?;
+        confirm::confirm_risks(args, &one.desk, session).map_err(|error| {
+            let hint = "several plans wait for you: pass the digest of each, separated by commas";
+            if lacks_digests { error.hint(hint) } else { error }
+        })?;
     }
     match waiting.as_slice() {
         [only] => confirm::confirm_digest(args, &only.desk, session)?,
