@@ -24,6 +24,33 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
+    /// `None` if the reading changes nothing.
+    fn edit(&self, reading: &Reading) -> Option<FileChange> {
+        let (before, after) = (Some(self.current.clone()), Some(reading.text.clone()));
+        (before != after).then(|| FileChange { path: self.path.clone(), before, after })
+    }
+
+    fn offer(&self, reading: &Reading, names_file: bool) -> Offer {
+        let edit = self.edit(reading);
+        let mut parts = Vec::new();
+        parts.extend(names_file.then(|| format!("edits {}", self.path)));
+        parts.extend(
+            (!reading.place.is_empty()).then(|| format!("goes to {}", shorten(&reading.place))),
+        );
+        if edit.is_some() {
+            parts.extend(summarize(reading));
+        } else {
+            parts.push("changes nothing".to_owned());
+        }
+        if parts.is_empty() {
+            parts.push("makes this edit".to_owned());
+        }
+        Offer {
+            edits: Vec::from_iter(edit),
+            ..Offer::new(reading.name, reading.standing, parts.join("; "))
+        }
+    }
+
     /// Keeps each of its readings from being planned unasked.
     pub(super) fn require_choice(&mut self) {
         for reading in &mut self.readings {
@@ -72,54 +99,56 @@ impl Resolver<'_, '_, '_> {
         self.apply_one_of(candidates)
     }
 
-    /// Edits one of the files, by the reading that is chosen.
+    /// Edits the file that is chosen, by the reading that is chosen, or else each of the files.
     pub(super) fn apply_one_of(&mut self, candidates: Vec<Candidate>) -> Result<(), WorkflowError> {
-        let Some((path, reading)) = self.choose_reading(&candidates)? else {
-            return Err(
-                self.refuse("this block fits no file of a target".to_owned(), NAME_THE_FILE)
-            );
-        };
-        if self.files.read(path).as_ref() == Some(&reading.text) {
-            self.note(&format!("this block changes nothing: {path} has it already"));
-        } else if !reading.kept.is_empty() || !reading.removed.is_empty() {
-            self.note(&format!(
-                "read as a part of {path}; it {}",
-                summarize(reading).join(", and ")
-            ));
-        }
-        self.edit_file(path, Some(reading.text.clone()))
-    }
-
-    /// Asks which of the readings of the current step is meant. `None` if it has none.
-    pub(super) fn choose_reading<'c>(
-        &mut self,
-        candidates: &'c [Candidate],
-    ) -> Result<Option<(&'c str, &'c Reading)>, WorkflowError> {
-        let readings = |one: &'c Candidate| one.readings.iter().map(move |reading| (one, reading));
-        let all: Vec<(&Candidate, &Reading)> = candidates.iter().flat_map(readings).collect();
-        let offer = |(candidate, reading): &(&Candidate, &Reading)| {
-            let mut summary = summarize(reading);
-            if reading.text == candidate.current {
-                summary = vec!["changes nothing".to_owned()];
-            }
-            let place =
-                (!reading.place.is_empty()).then(|| format!("goes to {}", shorten(&reading.place)));
-            let file = (candidates.len() > 1).then(|| format!("edits {}", candidate.path));
-            let mut summary: Vec<String> = file.into_iter().chain(place).chain(summary).collect();
-            summary.extend(summary.is_empty().then(|| "removes nothing".to_owned()));
-            let (before, after) = (Some(candidate.current.clone()), Some(reading.text.clone()));
-            let edit = FileChange { path: candidate.path.clone(), before, after };
-            let edits = Some(edit).filter(|edit| edit.before != edit.after).into_iter().collect();
-            Offer { edits, ..Offer::new(reading.name, reading.standing, summary.join("; ")) }
-        };
-        let subject = match candidates {
+        let subject = match candidates.as_slice() {
             [only] => format!("what does this block mean for {}?", only.path),
             _ => "which file is this block for?".to_owned(),
         };
-        if all.is_empty() {
-            return Ok(None);
+        let chosen = self.choose_readings(subject, &candidates)?;
+        if chosen.is_empty() {
+            return Err(
+                self.refuse("this block fits no file of a target".to_owned(), NAME_THE_FILE)
+            );
         }
-        let chosen = self.choose(subject, all.iter().map(offer).collect(), false)?;
-        Ok(all.get(chosen).map(|(candidate, reading)| (candidate.path.as_str(), *reading)))
+        for (Candidate { path, .. }, reading) in chosen {
+            if self.files.read(path).as_ref() == Some(&reading.text) {
+                self.note(&format!("this block changes nothing: {path} has it already"));
+            } else if !reading.kept.is_empty() || !reading.removed.is_empty() {
+                let summary = summarize(reading).join(", and ");
+                self.note(&format!("read as a part of {path}; it {summary}"));
+            }
+            self.edit_file(path, Some(reading.text.clone()))?;
+        }
+        Ok(())
+    }
+
+    /// Asks which of the readings of the current step is meant: one, or the first of each file.
+    pub(super) fn choose_readings<'c>(
+        &mut self,
+        subject: String,
+        candidates: &'c [Candidate],
+    ) -> Result<Vec<(&'c Candidate, &'c Reading)>, WorkflowError> {
+        let (mut offers, mut outcomes) = (Vec::new(), Vec::new());
+        for candidate in candidates {
+            for reading in &candidate.readings {
+                offers.push(candidate.offer(reading, candidates.len() > 1));
+                outcomes.push(vec![(candidate, reading)]);
+            }
+        }
+        let firsts: Vec<(&Candidate, &Reading)> = (candidates.iter())
+            .filter_map(|candidate| Some((candidate, candidate.readings.first()?)))
+            .collect();
+        if firsts.len() > 1 {
+            let edits = firsts.iter().filter_map(|(file, reading)| file.edit(reading)).collect();
+            let summary = "edits each of these files".to_owned();
+            offers.push(Offer { edits, ..Offer::new("all", Standing::Possible, summary) });
+            outcomes.push(firsts);
+        }
+        if offers.is_empty() {
+            return Ok(Vec::new());
+        }
+        let chosen = self.choose(subject, offers, false)?;
+        Ok(outcomes.into_iter().nth(chosen).unwrap_or_default())
     }
 }

@@ -105,6 +105,25 @@ impl Resolver<'_, '_, '_> {
         self.edit_file(path, Some(edited))
     }
 
+    pub(super) fn copy(&mut self, from: &str, to: &str, moves: bool) -> Result<(), WorkflowError> {
+        let source = self.only_file(from)?;
+        // An agent must not copy a hidden value to where it would be shown.
+        let text = self.text_for_pattern(&source, self.files.read(&source));
+        let is_inside = |folder: &String| {
+            self.files.paths().any(|path| path != folder && is_within(path, folder))
+        };
+        let is_folder = to.ends_with('/') || self.exact_paths(to).iter().any(is_inside);
+        let target = if is_folder {
+            format!("{}/{}", to.trim_end_matches('/'), split(&source).1)
+        } else {
+            to.to_owned()
+        };
+        if moves {
+            self.edit_file(&source, None)?;
+        }
+        self.add_file(&target, &text, false)
+    }
+
     /// A backup or a preview may go to a file that is no part of the project.
     pub(super) fn save_output(&mut self, typed: &str) -> Result<(), WorkflowError> {
         let is_in_project =

@@ -88,10 +88,9 @@ impl Resolver<'_, '_, '_> {
             }
             Some(typed) => vec![self.existing_files(typed)],
             None => {
-                let mentioned =
-                    diff.location.mentioned.iter().map(|tier| {
-                        tier.iter().flat_map(|typed| self.existing_files(typed)).collect()
-                    });
+                let mentioned = diff.location.mentioned.iter().map(|tier| {
+                    tier.iter().flat_map(|typed| self.files_named(typed, &diff.location)).collect()
+                });
                 mentioned.chain([self.sources.iter().cloned().collect()]).collect()
             }
         };

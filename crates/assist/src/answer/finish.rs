@@ -146,14 +146,33 @@ pub(super) fn plan(
     };
     let mut done = PlanOutcome { from_edits: plans.len() > 1, ..PlanOutcome::default() };
     if plans.is_empty() {
-        return Err(WorkflowError::new(Code::Error, "the answer changes nothing in any target")
-            .hint("check that a target reads the files and values that it edits"));
+        return deliver_without_effect(&edits, &planning, session).map(|()| done);
     }
     for (plan, notes) in plans {
         planning.finish(plan, &notes, input, &mut done, session)?;
     }
     deliver_edits(&edits, &other_edits, &planning, &mut done, session)?;
     Ok(done)
+}
+
+/// Edits that build the same objects, such as a tidier kustomization, need no plan.
+fn deliver_without_effect(
+    edits: &[FileChange],
+    planning: &PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    let args = planning.args;
+    if args.edits_work_tree && !args.locked && !edits.is_empty() {
+        write::write_edits(&planning.project, edits)?;
+        session.warn("The edits are in the work tree. They change nothing in any target, so there is no plan.");
+        return Ok(());
+    }
+    let error = WorkflowError::new(Code::Error, "the answer changes nothing in any target")
+        .hint("check that a target reads the files and values that it edits");
+    if edits.is_empty() || args.agent.is_some() {
+        return Err(error);
+    }
+    Err(error.hint("if it only tidies files, --edit writes its edits, and they need no plan"))
 }
 
 /// Writing the edits of a module needs no credentials, so `--edit` does it even if the sandbox cannot

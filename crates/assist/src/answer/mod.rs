@@ -3,6 +3,7 @@
 
 mod candidates;
 mod deploy;
+mod described;
 mod file_commands;
 mod file_steps;
 mod finish;
@@ -288,19 +289,21 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
             if let Change::Diff(diff) = &step.change {
                 self.drop_quote_before(diff);
             }
-            if !matches!(step.change, Change::Snippet(_)) {
+            if !matches!(step.change, Change::Snippet(_) | Change::Described(_)) {
                 self.settle_quote()?;
             }
             match &step.change {
                 Change::Snippet(snippet) => self.add_snippet(snippet)?,
                 Change::Diff(diff) => self.add_diff(diff)?,
                 Change::Write { path, text, appends } => self.add_file(path, text, *appends)?,
+                Change::Copy { from, to, moves } => self.copy(from, to, *moves)?,
                 Change::SaveOutput(path) => self.save_output(path)?,
                 Change::Remove { path, is_recursive } => self.remove(path, *is_recursive)?,
                 Change::Kustomize(folder, edit) => self.add_kustomize_edit(folder, edit)?,
                 Change::Yq(path, expression) => self.add_yq(path, expression)?,
                 Change::Sed(edit) => self.add_sed(edit)?,
-                Change::Kubectl(_)
+                Change::Described(_)
+                | Change::Kubectl(_)
                 | Change::Helm(_)
                 | Change::Stack(_)
                 | Change::Module(_)
@@ -311,6 +314,13 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
         self.place_loose_files()?;
         self.update_kustomizations()?;
         self.unlist_removed_folders()?;
+        // Only now is it known what the blocks have done already.
+        for step in &steps {
+            if let Change::Described(edit) = &step.change {
+                self.line = step.line;
+                self.add_described_edit(edit)?;
+            }
+        }
         for step in &steps {
             self.line = step.line;
             match &step.change {
@@ -322,6 +332,8 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
                 Change::Snippet(_)
                 | Change::Diff(_)
                 | Change::Write { .. }
+                | Change::Described(_)
+                | Change::Copy { .. }
                 | Change::SaveOutput(_)
                 | Change::Remove { .. }
                 | Change::Kustomize(..)

@@ -7,6 +7,7 @@ use countersign_commands::workflow::target_reader::{display, has_objects, qualif
 use countersign_core::document::ids::Label;
 use countersign_core::document::json::text;
 use countersign_core::document::operation::{Action, Patch, ResourceRef};
+use countersign_plan::manifest::kustomization::split;
 use countersign_plan::manifest::{bookkeeping, object};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_target::evidence::{FoundObject, ObjectQuery};
@@ -89,6 +90,15 @@ impl<'a> Resolver<'a, '_, '_> {
 
     /// Applies the blocks of manifests that no file and no command has taken.
     pub(super) fn apply_loose_files(&mut self) -> Result<(), WorkflowError> {
+        // The files of a new overlay are patches, which must not change the objects of other targets.
+        let mut folders = self.loose.iter().filter_map(|file| Some(split(file.name.as_ref()?)));
+        if let Some((folder, _)) =
+            folders.find(|(folder, name)| !folder.is_empty() && object::is_kustomization_name(name))
+        {
+            let message = format!("no target is made from the new overlay {folder}");
+            self.line = 0;
+            return Err(self.refuse(message, "save its files, add it to countersign.toml with `render = \"kustomize\"`, and run `countersign plan`"));
+        }
         for file in std::mem::take(&mut self.loose).into_iter().filter(|file| !file.is_used) {
             self.line = file.line;
             if file.text.contains("AWS::") && !file.text.contains("apiVersion") {

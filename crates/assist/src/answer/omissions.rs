@@ -39,7 +39,8 @@ impl Resolver<'_, '_, '_> {
             readings: fit.readings,
             is_anchored: true,
         }];
-        let chosen = self.choose_reading(&candidates)?.map(|(_, reading)| reading);
+        let subject = format!("what does this block mean for {shown}?");
+        let chosen = self.choose_readings(subject, &candidates)?.pop().map(|(_, reading)| reading);
         if let Some(summary) = chosen.map(summarize).filter(|summary| !summary.is_empty()) {
             self.note(&format!("read as a part of {shown}; it {}", summary.join(", and ")));
         }

@@ -6,6 +6,7 @@ use std::path::Path;
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
 
 use super::Resolver;
+use crate::intake::Location;
 
 impl Resolver<'_, '_, '_> {
     /// What a path means if it is complete: from the working folder, the project or the repository.
@@ -39,6 +40,15 @@ impl Resolver<'_, '_, '_> {
             self.files.paths().filter(|path| self.ends_with(path, typed)).cloned().collect();
         let edited = prefer(found, |path| self.files.edits().any(|file| file.path == *path));
         prefer(edited, |path| self.sources.contains(path))
+    }
+
+    /// As [`Self::existing_files`]. Of several, those in a folder that the text names.
+    pub(super) fn files_named(&self, typed: &str, location: &Location) -> Vec<String> {
+        let folders: Vec<String> =
+            location.folders.iter().flat_map(|folder| self.exact_paths(folder)).collect();
+        prefer(self.existing_files(typed), |path| {
+            folders.iter().any(|folder| is_within(path, folder))
+        })
     }
 
     /// The place of a new file, if its folder is one that a target is made from.

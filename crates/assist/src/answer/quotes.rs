@@ -28,7 +28,7 @@ fn replace(path: &str, file: &str, quoted: &str, new: &str) -> Option<String> {
         return Some(text);
     };
     let are_objects = |documents: &[Value]| documents.iter().all(yaml::has_identity);
-    yaml::parse_file(&text)
+    yaml::parse_edited(file, &text)
         .filter(|after| are_objects(after) || !are_objects(&before))
         .map(|_| text)
 }

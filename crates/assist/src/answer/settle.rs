@@ -9,7 +9,7 @@ use countersign_project::workflow_error::WorkflowError;
 use super::question::{self, Choices, Offer, Question};
 use super::{Resolved, Resolver};
 use crate::intake::edit::Standing;
-use crate::intake::{Answer, Doubt, Hedge, Step};
+use crate::intake::{Answer, Change, Doubt, Hedge, Step};
 
 /// How many readings a question offers.
 const MAX_OFFERS: usize = 8;
@@ -86,7 +86,13 @@ impl Resolver<'_, '_, '_> {
             };
             // A step that is left out has no questions.
             let leaves_out = chosen.values().any(|name| name == "skip" || name == "instead");
-            return match chosen.keys().find(|id| !is_asked(id) && !leaves_out) {
+            // Of questions that were asked together, the reply to one can settle another.
+            let is_settled_by_others = |id: &String| {
+                let line = id.split('.').next().and_then(|line| line.parse::<u32>().ok());
+                chosen.len() > 1 && input.answer.steps.iter().any(|step| Some(step.line) == line)
+            };
+            let mut unasked = chosen.keys().filter(|id| !is_asked(id) && !leaves_out);
+            return match unasked.find(|id| !is_settled_by_others(id)) {
                 None => Ok(resolved),
                 Some(id) => Err(WorkflowError::new(
                     Code::Usage,
@@ -247,6 +253,8 @@ impl Resolver<'_, '_, '_> {
         all: &'t [Step],
     ) -> Result<Vec<&'t Step>, WorkflowError> {
         let mut selected: Vec<&Step> = Vec::new();
+        let shown_steps =
+            all.iter().filter(|step| !matches!(step.change, Change::Described(_))).count();
         for steps in all.chunk_by(|one, next| one.hedge == next.hedge) {
             let Some(Hedge { line, doubt }) = steps.first().and_then(|step| step.hedge) else {
                 selected.extend(steps);
@@ -262,7 +270,7 @@ impl Resolver<'_, '_, '_> {
             let standing = match doubt {
                 Doubt::Fallback => Standing::Remote,
                 // A sentence with a command can be the whole answer.
-                Doubt::Mention if all.len() == steps.len() => Standing::Likely,
+                Doubt::Mention if shown_steps == steps.len() => Standing::Likely,
                 Doubt::Warning
                 | Doubt::Condition
                 | Doubt::Sequel

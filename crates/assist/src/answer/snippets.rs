@@ -115,7 +115,7 @@ pub(super) fn read(snippet: &Snippet, path: &str, file: &str) -> Result<Fit, Edi
     reading.removed.push("the lines that the block strikes out".to_owned());
     if !is_plain_yaml(path, file) {
         reading.add_to(&mut fit.readings);
-    } else if let Some(values) = yaml::parse_file(&reading.text) {
+    } else if let Some(values) = yaml::parse_edited(file, &reading.text) {
         let is_same =
             |known: &&mut Reading| yaml::parse_file(&known.text).as_ref() == Some(&values);
         match fit.readings.iter_mut().find(is_same) {
@@ -174,11 +174,11 @@ impl Resolver<'_, '_, '_> {
             };
             let new = tier.iter().rfind(is_new);
             let existing: BTreeSet<String> =
-                tier.iter().flat_map(|typed| self.existing_files(typed)).collect();
+                tier.iter().flat_map(|typed| self.files_named(typed, location)).collect();
             // A bare name such as `hpa.yaml` may be that of a new file, and of unrelated ones too.
             let is_exact = tier
                 .iter()
-                .any(|typed| typed.contains('/') || self.existing_files(typed).len() == 1);
+                .any(|typed| typed.contains('/') || self.files_named(typed, location).len() == 1);
             if !(block.is_objects && new.is_some())
                 && self.try_files(&block, existing, is_near && is_exact, &mentioned)?
             {

@@ -9,5 +9,6 @@ mod model_answer;
 
 pub use model_answer::{choices_in, extract_prose, requested_evidence_ids, writes_placeholder};
 pub use steps::{
-    Answer, Change, Doubt, Hedge, Ignored, Location, Snippet, Step, Wording, ensure_one_change,
+    Answer, Change, DescribedEdit, Doubt, Hedge, Ignored, Location, Snippet, Step, Wording,
+    ensure_one_change,
 };

@@ -277,7 +277,9 @@ impl Walker<'_> {
                     command.variables.push((name.to_owned(), self.word(value)?));
                 }
                 Item::Word(one) | Item::AssignmentWord(_, one) => {
-                    command.words.push(self.word(&one.value)?)
+                    for raw in following::expand_braces(&one.value) {
+                        command.words.push(self.word(&raw)?);
+                    }
                 }
                 Item::ProcessSubstitution(_, shell) => {
                     self.conditionally(|walker| walker.list(&shell.list))?;

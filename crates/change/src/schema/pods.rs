@@ -75,11 +75,11 @@ fn violations(object: &Value) -> Vec<Mismatch> {
             if list(container, "/env").iter().any(has_two_sources) {
                 report(format!("{all}/{index}/env"), "`valueFrom` has only one source", remove);
             }
-            if list(container, "/env")
-                .iter()
-                .any(|one| !text(one, "/value").is_empty() && count(one, &["valueFrom"]) > 0)
-            {
-                report(format!("{all}/{index}/env"), "`value` excludes `valueFrom`", remove);
+            for (position, variable) in list(container, "/env").iter().enumerate() {
+                if !text(variable, "/value").is_empty() && count(variable, &["valueFrom"]) > 0 {
+                    let at = format!("{all}/{index}/env/{position}");
+                    report(at, "`value` excludes `valueFrom`", remove);
+                }
             }
         }
     }

@@ -106,7 +106,9 @@ fn is_probe(command: &[&str]) -> bool {
                 script.split(['|', ';', '&', '\n']).filter(|one| !one.trim().is_empty());
             !script.contains(['>', '`', '(']) && parts.all(is_part)
         }
-        [_, "--version"] | ["nginx", "-t" | "-T"] | ["pg_isready", ..] => true,
+        [_, "--version"]
+        | ["nginx", "-t" | "-T"]
+        | ["mysqldump" | "pg_dump" | "pg_dumpall" | "pg_isready", ..] => true,
         ["redis-cli", rest @ ..] => {
             let words = rest.join(" ").to_lowercase();
             ["config get ", "dbsize", "get ", "info", "ping"]

@@ -387,7 +387,11 @@ impl ScriptReader {
         self.state.is_lost |= pipeline.is_conditional
             && (self.state.folder != state.folder || self.state.namespace != state.namespace);
         found.output = found.output.filter(|_| is_literal);
-        if let (Some((file, appends)), Effect::Reads) = (&command.stdout, &found.effect) {
+        let reason_to_ignore = checks::reason_to_ignore(name, arguments)
+            .filter(|_| !matches!(found.effect, Effect::Changes(_)));
+        if let Some((file, appends)) = &command.stdout
+            && (matches!(found.effect, Effect::Reads) || reason_to_ignore.is_some())
+        {
             found.effect = programs::write_output(file, *appends, found.output.take(), &state);
         }
         if matches!(found.effect, Effect::Changes(_))
@@ -409,13 +413,11 @@ impl ScriptReader {
         {
             found.destination = Some(Destination::AnyCluster(choice.clone()));
         }
-        let reason_to_ignore = checks::reason_to_ignore(name, arguments)
-            .filter(|_| command.stdout.is_none() && !matches!(found.effect, Effect::Changes(_)));
         self.found.push(Invocation {
             line: pipeline.line,
             name: display_name(name, &found.verb),
             effect: found.effect,
-            reason_to_ignore,
+            reason_to_ignore: reason_to_ignore.filter(|_| command.stdout.is_none()),
             destination: found.destination,
         });
         found.output

@@ -218,6 +218,10 @@ pub(super) fn translate(program: &str, call: Call<'_>, state: &mut ShellState) -
             let remove = |file: &&str| Change::Remove { path: state.path(file), is_recursive };
             with("", Effect::Changes(files.iter().map(remove).collect()))
         }
+        ("cp" | "mv", [from, to]) | ("git", ["mv", from, to]) if !has(&["-"]) => {
+            let (from, to) = (state.path(from), state.path(to));
+            with("", Effect::Changes(vec![Change::Copy { from, to, moves: program != "cp" }]))
+        }
         ("kustomize", ["edit", ..]) => {
             let edit = KustomizeEdit::parse(texts.get(1..).unwrap_or_default());
             let change = edit.map(|edit| Change::Kustomize(state.folder.clone(), edit));

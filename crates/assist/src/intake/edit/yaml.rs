@@ -31,6 +31,11 @@ pub fn parse_file(file: &str) -> Option<Vec<Value>> {
     Some(documents.into_iter().map(|document| document.value).collect())
 }
 
+/// The documents of a file after an edit, which is held to the rules that the file keeps.
+pub fn parse_edited(file: &str, edited: &str) -> Option<Vec<Value>> {
+    if parse(file).is_some() { parse(edited) } else { parse_file(edited) }
+}
+
 /// As [`parse`], for a snippet that may have marks such as `...` in place of lines.
 pub fn parse_shortened(snippet: &str) -> Option<Vec<Value>> {
     parse(&Marked::new(snippet, "").text)
@@ -98,7 +103,7 @@ pub fn read(path: &str, file: &str, snippet: &str, wording: &Wording) -> Result<
     // Lines that are no YAML are those of a text in it, such as a file in a ConfigMap.
     if parts.iter().any(|part| part.value.is_string()) {
         let mut fit = lines::read(file, snippet, wording)?;
-        fit.readings.retain(|reading| parse_file(&reading.text).is_some());
+        fit.readings.retain(|reading| parse_edited(file, &reading.text).is_some());
         return if fit.readings.is_empty() { Err(does_not_fit("it is no YAML")) } else { Ok(fit) };
     }
     if !parts.iter().all(|part| part.value.is_object() || part.value.is_array()) {
@@ -130,7 +135,8 @@ pub fn read(path: &str, file: &str, snippet: &str, wording: &Wording) -> Result<
         return Err(does_not_fit("it is not a kustomization"));
     }
     if is_kustomization && part.is_list() && !has_list_for(&root, &part) {
-        part = as_field_of_kustomization(part);
+        part =
+            as_field_of_kustomization(part).ok_or_else(|| does_not_fit("it has no such items"))?;
     }
     part.column = column;
     let tops: Vec<&Node> = root.children.iter().collect();
@@ -194,18 +200,26 @@ fn has_list_for(root: &Node, items: &Node) -> bool {
 }
 
 /// Items without their key are resources, images or patches.
-fn as_field_of_kustomization(mut items: Node) -> Node {
-    let has = |key: &str| items.children.iter().any(|item| item.child(key).is_some());
-    let key = match () {
-        () if has("newTag") || has("newName") || has("digest") => "images",
-        () if has("patch") || has("path") => "patches",
-        () if has("count") => "replicas",
-        () => "resources",
-    };
+fn as_field_of_kustomization(mut items: Node) -> Option<Node> {
+    let has = |key: &&str| items.children.iter().any(|item| item.child(key).is_some());
+    let fields: [(&str, &[&str]); 3] = [
+        ("images", &["newTag", "newName", "digest"]),
+        ("patches", &["patch", "path"]),
+        ("replicas", &["count"]),
+    ];
+    let are_paths = items.children.iter().all(|item| item.shape == Shape::Scalar);
+    let of_maps = fields.into_iter().find(|(_, keys)| keys.iter().any(has));
+    let key = of_maps.map(|(field, _)| field).or(are_paths.then_some("resources"))?;
     // Bare items stand for a part of their list.
     (items.key, items.is_marked) = (key.to_owned(), true);
     let value = json!({key: items.value});
-    Node { shape: Shape::Map, value, children: vec![items], is_marked: true, ..Node::default() }
+    Some(Node {
+        shape: Shape::Map,
+        value,
+        children: vec![items],
+        is_marked: true,
+        ..Node::default()
+    })
 }
 
 fn find_places<'f>(part: &Node, is_kustomization: bool, format: &YamlFile<'f>) -> Vec<Place<'f>> {

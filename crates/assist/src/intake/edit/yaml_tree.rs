@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use countersign_change::schema;
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::json::text;
+use countersign_core::document::json::{list, text};
 use countersign_core::document::operation::ResourceRef;
 use countersign_plan::manifest::read::{self, Document};
 use countersign_plan::manifest::{Limits, emit};
@@ -75,7 +75,9 @@ impl TreeBuilder<'_> {
         Node {
             key: key.to_owned(),
             is_identity: IDENTITY.contains(&pointer.as_str()) || is_item_name || is_bare_metadata,
-            is_marked: !children.is_empty() && self.has_mark(offset, column),
+            is_marked: !children.is_empty()
+                && (self.has_mark(offset, column)
+                    || (value.is_array() && self.has_mark_above_items(offset))),
             value: value.clone(),
             shape,
             children,
@@ -90,8 +92,21 @@ impl TreeBuilder<'_> {
         self.marks.is_some() && !key.is_empty() && !["null", "~"].iter().any(is_written)
     }
 
+    /// Whether a mark is on the line above the first item of a list, at the column of its dash.
+    fn has_mark_above_items(&self, start: usize) -> bool {
+        let first_line = line_start(self.source, start);
+        let item = self.source.get(first_line..).unwrap_or_default();
+        let above = line_start(self.source, first_line.saturating_sub(1));
+        item.trim_start().starts_with("- ")
+            && self.marks.is_some_and(|marks| marks.offsets.contains(&(above + indent(item))))
+    }
+
     /// Whether a mark is among the children that begin at this offset and column.
     fn has_mark(&self, start: usize, column: usize) -> bool {
+        // A mark above the dash of an item is the end of the previous item.
+        let start_of_line =
+            self.source.get(line_start(self.source, start)..start).unwrap_or_default();
+        let is_item = !start_of_line.trim().is_empty();
         let is_among = |mark: &usize| {
             let from = line_start(self.source, start.min(*mark));
             let lines = self.source.get(from..line_start(self.source, start.max(*mark)));
@@ -99,6 +114,7 @@ impl TreeBuilder<'_> {
             let mut between = lines.unwrap_or_default().lines().skip(1);
             let is_comment = |line: &str| line.trim().is_empty() || line.trim().starts_with('#');
             mark - line_start(self.source, *mark) == column
+                && !(is_item && *mark < start)
                 && between.all(|line| is_comment(line) || (*mark > start && indent(line) >= column))
         };
         self.marks.is_some_and(|marks| marks.offsets.iter().any(is_among))
@@ -176,6 +192,7 @@ impl Format for YamlFile<'_> {
             let all = mismatches.into_iter().chain(schema::pods::introduced(before, &after));
             found.extend(all.map(|one| format!("{}: {}", one.pointer, one.message)));
             found.extend(lost_requirements(before, &after));
+            found.extend(stray_node_ports(&after));
         }
         found
     }
@@ -185,6 +202,18 @@ impl Format for YamlFile<'_> {
 fn has_comments_of(snippet: &str, file: &str) -> bool {
     let mut comments = file.lines().filter_map(|line| line.split_once("# "));
     comments.all(|(_, comment)| snippet.contains(comment.trim()))
+}
+
+/// The ports of a Service that have a `nodePort`, although its type has none.
+fn stray_node_ports(object: &Value) -> Vec<String> {
+    let is_internal =
+        text(object, "/kind") == "Service" && text(object, "/spec/type") == "ClusterIP";
+    let ports = list(object, "/spec/ports").iter().filter(|_| is_internal);
+    ports
+        .filter_map(|port| {
+            Some(format!("`ClusterIP` excludes the node port {}", port.get("nodePort")?))
+        })
+        .collect()
 }
 
 /// What an object had and needs, although no schema here says so.

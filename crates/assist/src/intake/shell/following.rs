@@ -102,3 +102,17 @@ impl Walker<'_> {
         (is_quoted || is_one_word).then_some(value)
     }
 }
+
+/// The words that `envs/{eu,us}/web.yaml` stands for. A word with several groups, with quotes or
+/// with variables stays as it is.
+pub(super) fn expand_braces(raw: &str) -> Vec<String> {
+    let is_plain = !raw.contains(['"', '\'', '\\', '$', '`']);
+    if let Some((start, rest)) = raw.split_once('{').filter(|_| is_plain)
+        && let Some((group, end)) = rest.split_once('}')
+        && group.contains(',')
+        && !rest.contains('{')
+    {
+        return group.split(',').map(|part| format!("{start}{part}{end}")).collect();
+    }
+    vec![raw.to_owned()]
+}

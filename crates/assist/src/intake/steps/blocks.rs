@@ -25,6 +25,21 @@ const SHELLS: [&str; 14] = [
     "terminal",
     "zsh",
 ];
+/// An answer quotes these to explain its change.
+const PROGRAMMING_LANGUAGES: [&str; 12] = [
+    "csharp",
+    "dockerfile",
+    "go",
+    "java",
+    "javascript",
+    "js",
+    "promql",
+    "py",
+    "python",
+    "ruby",
+    "ts",
+    "typescript",
+];
 /// The languages of fences that say nothing about their text.
 const UNTYPED: [&str; 7] = ["", "log", "none", "output", "plaintext", "text", "txt"];
 
@@ -66,12 +81,19 @@ impl Reader {
         };
         let sparing = wording::sparing_clauses(&join(&blocks.around));
         let (mut earlier, mut previous) = (Vec::new(), 0);
+        let mut folders = Vec::new();
         for (index, block) in blocks.blocks.iter().enumerate().take(MAX_STEPS + 1) {
             let lines = text_between(previous, block.line);
             previous = block.line;
+            self.read_described_edits(&lines, &earlier, true);
             self.read_sentences(&lines, true);
             let lead = join(&lines);
-            let location = prose::locate(block.fence.info, &lead, &earlier, &sparing);
+            let mut location = prose::locate(block.fence.info, &lead, &earlier, &sparing);
+            // A folder holds for the following blocks too, until another is named.
+            if !location.folders.is_empty() {
+                folders.clone_from(&location.folders);
+            }
+            location.folders.clone_from(&folders);
             earlier.extend(
                 location.mentioned.iter().take(2).flatten().chain(&location.named).cloned(),
             );
@@ -86,7 +108,9 @@ impl Reader {
                 self.read_block_after(&lead, block, after, location);
             }
         }
-        self.read_sentences(&text_between(previous, u32::MAX), !blocks.blocks.is_empty());
+        let rest = text_between(previous, u32::MAX);
+        self.read_described_edits(&rest, &earlier, false);
+        self.read_sentences(&rest, !blocks.blocks.is_empty());
         if blocks.blocks.len() > MAX_STEPS {
             self.problems.push(
                 Problem::new(format!("it has more than {MAX_STEPS} blocks")).hint("split it"),
@@ -96,11 +120,18 @@ impl Reader {
 
     /// The hedge of what starts at a line. The first step is what was asked for, even a rollback.
     pub(super) fn hedge_for(&self, line: u32, doubt: Option<Doubt>) -> Option<Hedge> {
-        let own = doubt.filter(|doubt| *doubt == Doubt::Warning || !self.answer.steps.is_empty());
+        let own = doubt.filter(|doubt| *doubt == Doubt::Warning || self.has_step());
         match (own, &self.section) {
             (None | Some(Doubt::Condition), Some(section)) => Some(section.hedge),
             (own, _) => own.map(|doubt| Hedge { line, doubt }),
         }
+    }
+
+    /// Whether there is a step so far. A sentence may turn out to be none.
+    fn has_step(&self) -> bool {
+        self.answer.steps.iter().any(
+            |step| !matches!(&step.change, Change::Described(edit) if edit.replacement.is_none()),
+        )
     }
 
     /// Reads a block with the doubt that the text before it raises, or that it inherits.
@@ -160,6 +191,8 @@ impl Reader {
             let count = self.answer.steps.len();
             self.read_script(&text, line);
             self.follows_commands = self.answer.steps.len() == count;
+        } else if is_unnamed && PROGRAMMING_LANGUAGES.contains(&language.as_str()) {
+            self.ignore(line, "this block", "it shows the code of a program, and names no file");
         } else if !self.read_clanker(&text, line) {
             let language = if is_untyped { String::new() } else { language };
             let snippet = Snippet { language, text, location, wording: Wording::default() };

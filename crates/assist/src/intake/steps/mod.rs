@@ -3,6 +3,7 @@
 
 mod blocks;
 mod clanker;
+mod described;
 pub(super) mod prose;
 mod saved_text;
 mod script;
@@ -12,6 +13,7 @@ mod wording;
 use countersign_core::document::proposal::Intent;
 use countersign_plan::manifest::diagnostic::Problem;
 
+pub use self::described::DescribedEdit;
 pub use self::wording::{Doubt, Wording};
 use countersign_change::intake::fenced_block::Blocks;
 use countersign_change::intake::{
@@ -83,6 +85,8 @@ pub enum Change {
     Snippet(Snippet),
     /// A diff, or a search and its replacement.
     Diff(FileDiff),
+    /// An edit that only a sentence describes.
+    Described(DescribedEdit),
     /// A command writes a file.
     Write {
         /// The file.
@@ -91,6 +95,15 @@ pub enum Change {
         text: String,
         /// Whether the text is added to its end.
         appends: bool,
+    },
+    /// `cp`, `mv` or `git mv`.
+    Copy {
+        /// The file.
+        from: String,
+        /// Its new path, or a folder.
+        to: String,
+        /// Whether the file leaves its old place.
+        moves: bool,
     },
     /// A command that only reads sends its output to this file.
     SaveOutput(String),
@@ -140,6 +153,8 @@ pub struct Location {
     /// The paths in the last sentence or paragraph before it, in the text since the previous block,
     /// and in the text before that.
     pub mentioned: [Vec<String>; 3],
+    /// The folders that the text before it names.
+    pub folders: Vec<String>,
     /// The last sentence before it.
     pub(super) sentence: String,
     /// The clauses of the answer that say to leave something as it is.

@@ -16,6 +16,16 @@ static PATH: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(r"(?-u)[\w./@+-]*\w\.(?:ya?ml|json|tf|tofu|tfvars|hcl|tpl|tftpl|template|conf|cfg|ini|toml|properties|sh|py|sql|txt|md|rego|xml|env)\b").ok()
 });
 
+/// A code span with a folder: `envs/qa` or `base/`.
+static FOLDER: LazyLock<Option<Regex>> =
+    LazyLock::new(|| Regex::new(r"`((?:[\w.-]+/)+[\w-]*)`").ok());
+
+/// The folders that a text names.
+pub(super) fn folders(text: &str) -> Vec<String> {
+    let found = FOLDER.iter().flat_map(|pattern| pattern.find_iter(text)).take(MAX_PATHS);
+    found.map(|span| span.as_str().trim_matches('`').trim_end_matches('/').to_owned()).collect()
+}
+
 fn paths(text: &str) -> Vec<String> {
     let found = PATH.iter().flat_map(|path| path.find_iter(text)).map(|one| one.as_str());
     found.filter(|path| !path.starts_with("//")).take(MAX_PATHS).map(str::to_owned).collect()
@@ -51,6 +61,7 @@ pub(super) fn locate(info: &str, lead: &str, earlier: &[String], sparing: &[Stri
     Location {
         named: paths(info).pop(),
         mentioned: [nearest, near, earlier.iter().rev().take(MAX_PATHS).cloned().collect()],
+        folders: folders(&lead),
         sentence: sentence.to_owned(),
         sparing: sparing.to_vec(),
     }

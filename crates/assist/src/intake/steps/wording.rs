@@ -32,7 +32,7 @@ static WARNING: Pattern = LazyLock::new(|| {
     let verbs = r"(?:avoid|(?:do\W+not|don.t|never)\W+(?:apply|do|run|use))";
     Regex::new(&format!(r"{START}(?:but |please )?{verbs}\b(?:[^.\n]|\.\S)*\z")).ok()
 });
-const RESULT_WORDS: &str = r"output|should (?:see|show|print|get|report|list|return|include|contain|now)|ends? up|you(?:.ll| will) (?:get|see)|renders?|rendered|produces?|results? in|currently|expect(?:ed)?";
+const RESULT_WORDS: &str = r"output|should (?:see|show|print|get|report|list|return|include|contain|now)|ends? up|will (?:gain|show|print|contain)|you(?:.ll| will) (?:get|see)|renders?|rendered|produces?|results? in|currently|expect(?:ed)?";
 static RESULT: Pattern =
     LazyLock::new(|| Regex::new(&format!(r"(?i)\b(?:{RESULT_WORDS})\b(?:[^.\n]|\.\S)*\z")).ok());
 static ONLY_RESULT: Pattern = LazyLock::new(|| {
@@ -151,8 +151,12 @@ pub(super) fn sparing_clauses(text: &str) -> Vec<String> {
     clauses.filter(|clause| says(&SPARING, clause)).map(str::to_owned).collect()
 }
 
+pub(super) fn sentences(text: &str) -> Vec<&str> {
+    split(&SENTENCE_END, text)
+}
+
 pub(super) fn last_sentence(text: &str) -> &str {
-    split(&SENTENCE_END, text).pop().unwrap_or_default()
+    sentences(text).pop().unwrap_or_default()
 }
 
 /// The words of a text, in lower case.
