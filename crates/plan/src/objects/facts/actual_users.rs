@@ -16,9 +16,10 @@ use super::implicit_dependents::namespace_labels;
 use super::{references, required_lists};
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::port_covers;
-use crate::objects::label_selector::matches;
+use crate::objects::label_selector::{map_matches, matches};
 use crate::objects::object_fields::{
-    containers, has_text, id, is_operator_kind, labels, list, members, number, template, text,
+    containers, has_text, id, is_operator_kind, labels, list, members, number, target_port,
+    template, text,
 };
 
 /// An object that still names a deleted one inside a longer text: in an annotation that is called
@@ -125,7 +126,8 @@ fn policy_user(
                 required_lists::workloads(lists, "");
                 required_lists::namespaces(lists);
             });
-            let admits = |peer: &Value, node: &Node<'_>| is_peer(graph, &change.id, peer, node);
+            let admits =
+                |peer: &Value, node: &Node<'_>| is_peer(graph, &change.id, peer, node, Side::After);
             let mut users = graph.nodes.iter().filter(|node| admits(peer, node));
             let first_user = users.clone().next();
             if let Some(lost) = users.find(|node| !remaining.iter().any(|new| admits(new, node))) {
@@ -136,8 +138,12 @@ fn policy_user(
             } else if has_unseen_pods(graph, namespace) {
                 return None;
             } else {
-                // Without a user, the peer stands for a client that has left the namespace.
-                kept = Some(first_user.or(known_workloads(graph, namespace).first().copied())?.id);
+                let deleted_user = || {
+                    graph.in_namespace(namespace).find(|node| {
+                        node.after.is_none() && is_peer(graph, &change.id, peer, node, Side::Before)
+                    })
+                };
+                kept = Some(first_user.or_else(deleted_user)?.id);
             }
         }
     }
@@ -155,8 +161,19 @@ fn server_with_same_ports<'a>(
     servers.retain(|node| node.pod_labels(Side::After).is_some_and(|own| matches(selector, own)));
     for server in &servers {
         let pod = template(&server.id.group, &server.id.kind, server.after?)?;
-        let ports = containers(pod).flat_map(|container| list(container, "/ports"));
-        let allowed: Vec<_> = ports.map(|port| rules.map(|rule| has_port(rule, port))).collect();
+        let ports = declared_ports(graph, &server.id.namespace, pod);
+        let [old, new] = rules.map(|rule| list(rule, "/ports"));
+        // Somebody had a reason to name a port, also if no object declares it.
+        let is_known = |named: &Value| {
+            new.is_empty()
+                || new.iter().any(|kept| port_covers(kept, named))
+                || ports.iter().any(|port| has_port(std::slice::from_ref(named), port))
+        };
+        if !old.iter().all(is_known) {
+            return None;
+        }
+        let allowed: Vec<_> =
+            ports.iter().map(|port| [old, new].map(|named| has_port(named, port))).collect();
         // A pod that declares none of the old ports may listen on any of them.
         if !allowed.contains(&[true, true]) || allowed.contains(&[true, false]) {
             return None;
@@ -165,23 +182,51 @@ fn server_with_same_ports<'a>(
     Some(servers.first()?.id)
 }
 
-/// Whether a rule of a NetworkPolicy allows a port that a container declares.
-fn has_port(rule: &Value, declared: &Value) -> bool {
+/// The ports of a pod's containers, and the further ones to which Services lead, in the same form.
+fn declared_ports(graph: &Graph<'_>, namespace: &str, pod: &Value) -> Vec<Value> {
+    let mut ports: Vec<Value> =
+        containers(pod).flat_map(|container| list(container, "/ports")).cloned().collect();
+    let selects_pod = |service: &&Value| {
+        service.pointer("/spec/selector").is_some_and(|wanted| map_matches(wanted, labels(pod)))
+    };
+    let services = graph.in_namespace(namespace).filter(|node| node.id.kind == "Service");
+    for service in services.filter_map(|node| node.after).filter(selects_pod) {
+        for port in list(service, "/spec/ports") {
+            // A name stands for a port of a container.
+            let Ok(target) = target_port(port).parse::<i64>() else { continue };
+            let protocol = port.get("protocol");
+            let wanted = [json!({"port": target, "protocol": protocol})];
+            if !ports.iter().any(|declared| has_port(&wanted, declared)) {
+                ports.push(json!({"containerPort": target, "protocol": protocol}));
+            }
+        }
+    }
+    ports
+}
+
+/// Whether the ports in a rule of a NetworkPolicy allow one that a container declares.
+fn has_port(ports: &[Value], declared: &Value) -> bool {
     let spellings = [json!(number(declared, "/containerPort")), json!(declared.get("name"))];
     let wanted = spellings.map(|port| json!({"port": port, "protocol": declared.get("protocol")}));
-    let ports = list(rule, "/ports");
     ports.is_empty() || ports.iter().any(|port| wanted.iter().any(|one| port_covers(port, one)))
 }
 
-fn is_peer(graph: &Graph<'_>, policy: &ResourceId, peer: &Value, node: &Node<'_>) -> bool {
-    let object = node.after.filter(|_| node.workload.is_some() && peer.get("ipBlock").is_none());
+fn is_peer(
+    graph: &Graph<'_>,
+    policy: &ResourceId,
+    peer: &Value,
+    node: &Node<'_>,
+    side: Side,
+) -> bool {
+    let object = node.on(side).filter(|_| node.workload.is_some() && peer.get("ipBlock").is_none());
     let Some(pod) = object.and_then(|one| template(&node.id.group, &node.id.kind, one)) else {
         return false;
     };
     let is_in_namespace = match peer.get("namespaceSelector") {
         Some(selector) => {
             let namespace = id("", "Namespace", "", &node.id.namespace);
-            let object = graph.node(&namespace).and_then(|one| one.after).unwrap_or(&Value::Null);
+            let object =
+                graph.node(&namespace).and_then(|one| one.on(side)).unwrap_or(&Value::Null);
             matches(selector, namespace_labels(&namespace, object).as_ref())
         }
         None => node.id.namespace == policy.namespace,

@@ -264,9 +264,9 @@ fn twin(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
         return None;
     }
     graph.request(|lists| required_lists::add_kind(lists, (&id.group, &id.kind), &id.namespace));
-    let (_, twin) = graph.of_kind(&id.group, &id.kind).find(|(_, other)| {
+    let twin = graph.in_namespace(&id.namespace).find(|other| {
         !other.changed
-            && other.id.namespace == id.namespace
+            && (&other.id.group, &other.id.kind) == (&id.group, &id.kind)
             && other.after.is_some_and(|object| is_made_redundant(change, other.id, object))
     })?;
     Some(edge(id, twin.id, edge_types::TWIN))

@@ -99,6 +99,7 @@ pub(super) struct Graph<'a> {
     kinds: BTreeMap<&'a str, BTreeSet<&'a str>>,
     pod_labels: [ByLabel<'a>; 2],
     by_uid: BTreeMap<&'a str, usize>,
+    install_targets: OnceCell<BTreeSet<String>>,
     policies: selected_by::NetworkPolicyIndex<'a>,
     /// The workloads that Services select. These are not in `edges`.
     pub(super) groups: ServiceGroups<'a>,
@@ -157,6 +158,7 @@ impl<'a> Graph<'a> {
             kinds: BTreeMap::new(),
             pod_labels: [BTreeMap::new(), BTreeMap::new()],
             by_uid: BTreeMap::new(),
+            install_targets: OnceCell::new(),
             policies: selected_by::NetworkPolicyIndex::default(),
             groups: ServiceGroups::default(),
             edges: Vec::new(),
@@ -316,6 +318,17 @@ impl<'a> Graph<'a> {
     pub(super) fn in_namespace<'s>(&'s self, name: &str) -> impl Iterator<Item = &'s Node<'a>> {
         let places = self.by_namespace.get(name).into_iter().flatten();
         places.filter_map(|place| self.nodes.get(*place))
+    }
+
+    /// Whether an object such as a HelmRelease or an Application installs others into a namespace.
+    pub(super) fn is_install_target(&self, namespace: &str) -> bool {
+        let targets = self.install_targets.get_or_init(|| {
+            let fields = ["/spec/targetNamespace", "/spec/destination/namespace"];
+            let objects = self.nodes.iter().flat_map(|node| [node.before, node.after]).flatten();
+            let named = objects.flat_map(|object| fields.map(|field| object.pointer(field)));
+            named.flatten().filter_map(Value::as_str).map(str::to_owned).collect()
+        });
+        targets.contains(namespace)
     }
 
     /// Every node of a kind.

@@ -25,7 +25,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut B
     for change in narrowed {
         let mut holders = BTreeSet::new();
         let mut subjects = binding_subjects(&change.id, change.before);
-        if let Some(role) = graph.node(&change.id).filter(|_| change.id.kind.ends_with("Role")) {
+        if let Some(role) = graph.node(&change.id).filter(|_| change.id.kind == "Role") {
             compared::holders(graph, role, &mut holders);
             subjects.extend(holders.iter().map(|holder| edge_types::part(&holder.by).to_owned()));
         }
@@ -64,7 +64,10 @@ fn may_take_away(change: &ChangeView<'_>) -> bool {
         let kept = list(change.after, field);
         list(change.before, field).iter().any(|item| !kept.contains(item))
     };
-    change.id.group == RBAC && (loses_item("/rules") || loses_item("/subjects"))
+    // Any namespace may bind a ClusterRole, so a folder does not show all who hold it.
+    change.id.group == RBAC
+        && change.id.kind != "ClusterRole"
+        && (loses_item("/rules") || loses_item("/subjects"))
 }
 
 fn unchanged_bindings<'g, 'a>(graph: &'g Graph<'a>) -> BTreeMap<String, Vec<&'g Node<'a>>> {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::declared_links::edge;
 use super::edge_types::{self, edge_label};
-use super::evidence::{Evidence, known_workloads};
+use super::evidence::{Evidence, has_injected_containers, known_workloads};
 use super::graph::Graph;
 use super::required_lists;
 use crate::objects::assessment::ChangeView;
@@ -50,12 +50,24 @@ pub(super) fn compare(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge
         }
     }
     // A mesh adds containers of its own, which may need more rights.
-    let metadata = ["/metadata/labels", "/metadata/annotations"].into_iter();
-    let mut keys = metadata.flat_map(|at| members(change.after, at)).map(|(key, _)| key);
-    if keys.any(|key| key.contains("inject") || key == "istio.io/rev") {
+    if has_injected_containers(graph, name) {
         return None;
     }
-    Some(Evidence::CompliantPods.edge(&change.id, known_workloads(graph, name).first()?.id))
+    let workloads = known_workloads(graph, name);
+    let mut pods =
+        workloads.iter().filter_map(|node| template(&node.id.group, &node.id.kind, node.after?));
+    if pods.any(sets_selinux_identity) {
+        return None;
+    }
+    Some(Evidence::CompliantPods.edge(&change.id, workloads.first()?.id))
+}
+
+/// Which SELinux types a level allows depends on the version of Kubernetes.
+fn sets_selinux_identity(pod: &Value) -> bool {
+    containers(pod).chain(pod.get("spec")).any(|owner| {
+        members(owner, "/securityContext/seLinuxOptions")
+            .any(|(field, _)| matches!(field, "type" | "user" | "role"))
+    })
 }
 
 fn edited_workload(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {

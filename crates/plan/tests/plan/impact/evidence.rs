@@ -44,6 +44,22 @@ fn a_quota_needs_room_for_the_largest_rollout() {
     table.row("scaled", &scaled.create(ample.clone()), "O~", ".");
     let operated = small_folder().with(custom("acme.example/v1", "Database", json!({})));
     table.row("unseen pods", &operated.create(ample.clone()), "O~", ".");
+    let release = json!({"spec": {"targetNamespace": "shop"}});
+    let release = object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "flux-system", release);
+    table.row("pods of a chart", &small_folder().with(release).create(ample.clone()), "O~", ".");
+    let meshed = small_folder().live(
+        "/Namespace//shop",
+        "/metadata/labels/istio-injection",
+        json!("enabled"),
+    );
+    table.row("injected containers", &meshed.create(ample.clone()), "O~", ".");
+    let jobs = |parallelism: i64| {
+        let job = json!({"parallelism": parallelism, "template": {"spec": {"containers": [{"name": "a"}]}}});
+        let jobs = custom("batch/v1", "CronJob", json!({"jobTemplate": {"spec": job}}));
+        small_folder().with(jobs).create(quota("pods", "9"))
+    };
+    table.row("few jobs", &jobs(2), "A~", ".");
+    table.row("many jobs", &jobs(20), "O~", ".");
     let init = small_folder().live(WEB, &format!("{POD}/initContainers"), json!([{"name": "a"}]));
     table.says(&init.create(ample.clone()), "O~", "demands limits.memory");
     table.row("no workloads", &Trial::empty().tree().create(ample), "O~", ".");
@@ -60,6 +76,10 @@ fn a_limit_range_and_an_autoscaler_are_compared_with_the_pods() {
     let range = custom("v1", "LimitRange", json!({"limits": limits}));
     table.says(&small_folder().create(range.clone()), "A~", "refuses no container");
     table.row("pods without limits", &folder([]).create(range), "O~", ".");
+    let limits = json!([{"type": "Container", "defaultRequest": {"memory": "512Gi"}}]);
+    let range = custom("v1", "LimitRange", json!({"limits": limits}));
+    let unbounded = small_folder().live(WEB, &format!("{POD}/containers/0/resources"), json!({}));
+    table.row("a higher request", &unbounded.create(range), "O~", ".");
 
     let target = json!({"kind": "Deployment", "name": "web"});
     let scaler = |least: i64| {
@@ -84,6 +104,18 @@ fn pods_are_compared_with_the_security_level_of_their_namespace() {
     let raised = |trial: Trial, level: &str| trial.update(shop, enforce, json!(level));
     table.row("baseline", &raised(small_folder(), "baseline"), "M!", "admission");
     table.mentions(&raised(small_folder(), "restricted"), "O~", "(allowPrivilegeEscalation)");
+    let injected = small_folder().live(
+        WEB,
+        "/spec/template/metadata/annotations/linkerd.io~1inject",
+        json!("enabled"),
+    );
+    table.row("injected containers", &raised(injected, "baseline"), "O~", "admission");
+    let selinux = small_folder().live(
+        WEB,
+        &format!("{POD}/securityContext/seLinuxOptions/type"),
+        json!("spc_t"),
+    );
+    table.row("SELinux", &raised(selinux, "baseline"), "O~", "admission");
     let context = json!({
         "allowPrivilegeEscalation": false, "runAsNonRoot": true, "capabilities": {"drop": ["ALL"]},
         "seccompProfile": {"type": "RuntimeDefault"},
@@ -109,6 +141,8 @@ fn a_new_policy_cuts_nothing_off_from_new_or_restricted_pods() {
     table.row("unknown pods", &folder([]).create(policy("blog")), "O~", ".");
     let mut blog = named(of_shop(WEB), "blog");
     set(&mut blog, "/spec/template/metadata/labels", json!({"app": "blog"}));
+    let operated = folder([custom("acme.example/v1", "Database", json!({}))]);
+    table.row("unseen pods", &operated.create(policy("blog")).create(blog.clone()), "O~", ".");
     table.says(&folder([]).create(policy("blog")).create(blog), "A~", "only to new workloads");
     let deny = |direction: &str| {
         let spec = json!({"endpointSelector": {}, direction: [{}]});
@@ -130,6 +164,9 @@ fn network_policies_are_compared_with_other_policies_and_declared_ports() {
     table.row("only a denial stays", &denied.clone().delete(name), "O~", "exposure guard-removed");
     let stale = denied.clone().live(name, "/spec/podSelector/matchLabels/app", json!("gone"));
     table.row("its pods are gone", &stale.delete(name), "M!", "exposure guard-removed");
+    let one_pod = json!({"statefulset.kubernetes.io/pod-name": "db-0"});
+    let one_pod = denied.clone().live(name, "/spec/podSelector/matchLabels", one_pod);
+    table.row("a controller's label", &one_pod.delete(name), "O~", "exposure guard-removed");
     let open = named(policy(json!({"podSelector": {}, "ingress": [{}]})), "open");
     table.row("lifts the denial", &denied.create(open), "A!", "exposure guard-removed");
 
@@ -138,6 +175,29 @@ fn network_policies_are_compared_with_other_policies_and_declared_ports() {
     table.row("the declared port", &limited(json!({"port": "postgres"})), "M!", ".");
     table.row("another port", &limited(json!({"port": 80})), "O~", ".");
     table.row("another protocol", &limited(json!({"port": 5432, "protocol": "UDP"})), "O~", ".");
+    let kept = json!([{"port": 5432}]);
+    let undeclared = folder([]).live(name, at, json!([{"port": 5432}, {"port": 9090}]));
+    table.row("an undeclared port", &undeclared.update(name, at, kept), "O~", ".");
+    let selector = &of_shop(name)["spec"]["podSelector"]["matchLabels"];
+    let metrics = custom("v1", "Service", json!({"selector": selector, "ports": [{"port": 9090}]}));
+    table.row("a Service's port", &limited(json!({"port": 5432})).with(metrics), "O~", ".");
+
+    let at = "/spec/ingress/0/from";
+    let peer = |app: &str| json!({"podSelector": {"matchLabels": {"app": app}}});
+    let dropped = folder([]).live(name, at, json!([peer("web"), peer("blog")])).update(
+        name,
+        at,
+        json!([peer("web")]),
+    );
+    table.row("an unknown client", &dropped, "O~", ".");
+    let mut blog = named(of_shop(WEB), "blog");
+    set(&mut blog, "/spec/template/metadata/labels", json!({"app": "blog"}));
+    table.row(
+        "a deleted client",
+        &dropped.with(blog).delete("apps/Deployment/shop/blog"),
+        "M!",
+        ".",
+    );
     table.end();
 }
 
@@ -155,6 +215,20 @@ fn a_permission_that_an_unchanged_binding_also_gives_is_not_lost() {
     let (all, few) = (with_verbs(json!(["get", "list", "watch"])), with_verbs(json!(["get"])));
     table.row("binding", &all.clone().delete(binding), "M!", ".");
     table.row("binding, lost", &few.clone().delete(binding), "O~", ".");
+    let mut shared = named(of_shop(role), "shared");
+    shared["kind"] = json!("ClusterRole");
+    shared["metadata"] = json!({"name": "shared"});
+    let shared = all.clone().with(shared).live(
+        binding,
+        "/roleRef",
+        json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "shared"}),
+    );
+    let shared = shared.update(
+        "rbac.authorization.k8s.io/ClusterRole//shared",
+        "/rules/0/verbs",
+        json!(["get"]),
+    );
+    table.row("holders elsewhere", &shared, "O~", ".");
     table.row("rule", &all.update(role, "/rules/0/verbs", json!(["get"])), "M!", ".");
     table.row("rule, lost", &few.update(role, "/rules/0/verbs", json!(["get"])), "O~", ".");
     table.end();
@@ -165,7 +239,8 @@ fn a_narrower_scope_is_compared_with_its_users() {
     let mut table = Table::default();
     let argo = |kind, spec| custom("argoproj.io/v1alpha1", kind, spec);
     let place = |namespace: &str| json!({"server": "https://a.example", "namespace": namespace});
-    let source = json!({"repoURL": "https://git.example/shop/deploy.git"});
+    let source_url = "https://git.example/shop/deploy.git";
+    let source = json!({"repoURL": source_url});
     let project = folder([
         argo("AppProject", json!({"sourceRepos": ["*"], "destinations": [place("shop*")]})),
         argo(
@@ -175,11 +250,20 @@ fn a_narrower_scope_is_compared_with_its_users() {
     ]);
     let edit =
         |at, value| project.clone().update("argoproj.io/AppProject/shop/x", at, json!([value]));
-    table.row("destination", &edit("/spec/destinations", place("shop")), "M~", ".");
+    table.row("destination", &edit("/spec/destinations", place("shop")), "M!", "privilege");
     table.mentions(&edit("/spec/destinations", place("shop-*")), "O~", "admits Application x");
     let source = |pattern: &str| edit("/spec/sourceRepos", json!(pattern));
-    table.row("source", &source("https://git.example/shop/*"), "M~", ".");
+    table.row("source", &source("https://git.example/shop/*"), "M!", "privilege");
     table.mentions(&source("https://git.example/*"), "O~", "admits Application x");
+
+    let (name, at) = ("argoproj.io/AppProject/shop/x", "/spec/sourceRepos");
+    let lone = folder([argo("AppProject", json!({"sourceRepos": [source_url]}))]);
+    table.row(
+        "a pattern of less depth",
+        &lone.update(name, at, json!(["https://git.example/*"])),
+        "O~",
+        "privilege",
+    );
 
     let version = "external-secrets.io/v1";
     let store = folder([
@@ -205,6 +289,35 @@ fn a_narrower_scope_is_compared_with_its_users() {
 }
 
 #[test]
+fn a_pattern_in_one_entry_does_not_cover_a_new_entry() {
+    let mut table = Table::default();
+    let place = |server: &str, namespace: &str| json!({"server": server, "namespace": namespace});
+    let places = [place("dev", "*"), place("prod", "shop"), place("prod", "kube-system")];
+    let project =
+        custom("argoproj.io/v1alpha1", "AppProject", json!({"destinations": places[..2]}));
+    let project = folder([project]).update(
+        "argoproj.io/AppProject/shop/x",
+        "/spec/destinations",
+        json!(places),
+    );
+    table.row("a destination", &project, "M!", "privilege");
+    let acl = |kind: &str, name: &str| json!({"resource": {"type": kind, "name": name}});
+    let acls = [acl("group", "*"), acl("topic", "a"), acl("topic", "payments")];
+    let user = custom(
+        "kafka.strimzi.io/v1beta2",
+        "KafkaUser",
+        json!({"authorization": {"acls": acls[..2]}}),
+    );
+    let user = folder([user]).update(
+        "kafka.strimzi.io/KafkaUser/shop/x",
+        "/spec/authorization/acls",
+        json!(acls),
+    );
+    table.mentions(&user, "M!", "its clients may do more");
+    table.end();
+}
+
+#[test]
 fn routes_are_compared_by_the_listeners_that_serve_them() {
     let mut table = Table::default();
     let http = json!({"name": "http", "port": 80, "protocol": "HTTP"});
@@ -222,6 +335,12 @@ fn routes_are_compared_by_the_listeners_that_serve_them() {
     let gateway = "gateway.networking.k8s.io/Gateway/shop/x";
     let secure_only = |trial: Trial| trial.update(gateway, "/spec/listeners", json!([https]));
     table.row("an unused listener", &secure_only(edge(Some("https"))), "M!", ".");
+    let shared = edge(Some("https")).live(
+        gateway,
+        "/spec/listeners/0/allowedRoutes/namespaces/from",
+        json!("All"),
+    );
+    table.row("a shared listener", &secure_only(shared), "O~", ".");
     table.row("a used listener", &secure_only(edge(None)), "O~", ".");
 
     let (name, at) =
@@ -241,8 +360,17 @@ fn a_deleted_object_that_nothing_names_takes_nothing_away() {
         let account = core("ServiceAccount", "shop", json!({"metadata": metadata}));
         folder([named(account, "retired")]).delete("/ServiceAccount/shop/retired")
     };
-    table.says(&account(json!({})), "M~", "no object of this folder names it");
-    table.row("a cloud role", &account(json!({"annotations": {"role": "a"}})), "O~", ".");
+    let with_user = |trial: Trial| {
+        trial.live(WEB, &format!("{POD}/serviceAccountName"), json!("retired")).delete(WEB)
+    };
+    table.says(&with_user(account(json!({}))), "M~", "no object of this folder names it");
+    table.row("no former user", &account(json!({})), "O~", ".");
+    table.row(
+        "a cloud role",
+        &with_user(account(json!({"annotations": {"role": "a"}}))),
+        "O~",
+        ".",
+    );
     table.row("in use", &folder([]).delete("/ServiceAccount/shop/web"), "O~", ".");
 
     let (class, at) = ("scheduling.k8s.io/PriorityClass//high", format!("{POD}/priorityClassName"));

@@ -44,6 +44,20 @@ fn an_authorization_policy_is_compared_by_the_requests_that_it_matches() {
     let fewer = allow(&except(&["/a", "/b"]), &except(&["/a"]));
     table.row("fewer exceptions", &fewer, "M!", "exposure guard-removed");
 
+    let moved = |field: &str, old: &str, new: &str| {
+        let [old, new] = [old, new].map(|value| [rule(json!({}), json!({field: [value]}))]);
+        allow(&old, &new)
+    };
+    let opened = "exposure guard-removed";
+    table.row("the case of a path", &moved("paths", "/admin", "/Admin"), "O~", opened);
+    table.row("the case of a host", &moved("hosts", "a.example", "A.example"), "M!", ".");
+    table.row("an inner asterisk", &moved("paths", "/a/v1/b", "/a/*/b"), "O~", opened);
+    table.row("a suffix", &moved("paths", "/a/b", "*/b"), "M!", opened);
+    let second = [from(&["a", "b"]), rule(json!({}), json!({"paths": ["/*"]}))];
+    table.row("anybody, in second place", &allow(&[from(&["a"])], &second), "M!", opened);
+    let block = |range: &str| [rule(json!({"ipBlocks": [range]}), json!({}))];
+    table.row("all addresses", &allow(&block("10.0.0.0/8"), &block("0.0.0.0/0")), "M!", opened);
+
     let deny = |rule: Value| folder([]).create(policy(json!({"action": "DENY", "rules": [rule]})));
     table.says(&deny(json!({})), "O~", "deny arbitrary requests");
     table.mentions(&deny(rule(json!({}), json!({"paths": ["/a"]}))), "O~", "all plain TCP traffic");
@@ -65,6 +79,10 @@ fn beside_a_denial_by_default_a_policy_only_allows() {
     let allowed = policy(json!({"rules": [rule(json!({"namespaces": ["a"]}), json!({}))]}));
     table.row("the first", &folder([]).create(allowed.clone()), "O~", ".");
     table.row("the second", &folder([nothing.clone()]).create(allowed.clone()), "A~", ".");
+    let open = policy(
+        json!({"rules": [allowed["spec"]["rules"][0], rule(json!({}), json!({"paths": ["/*"]}))]}),
+    );
+    table.mentions(&folder([nothing.clone()]).create(open), "A~", "from anybody");
     let deleted = folder([nothing, allowed]).delete("security.istio.io/AuthorizationPolicy/shop/x");
     table.says(&deleted, "O~", "deny requests with namespaces a");
     table.end();

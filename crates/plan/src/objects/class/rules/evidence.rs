@@ -53,6 +53,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
         Evidence::CompliantPods => &["namespace.enforce"],
         Evidence::UsersAdmitted => &[
             "argo.project-narrowed",
+            "argo.source-removed",
             "external-secrets.namespace-removed",
             "external-secrets.store-restricted",
             "istio.hidden",

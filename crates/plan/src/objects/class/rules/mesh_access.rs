@@ -13,7 +13,7 @@ use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::Evidence;
 use crate::objects::object_fields::{annotation, list, members, strings, text};
 use crate::risk::quote;
-use crate::risk::ranges::Admitted;
+use crate::risk::ranges::{Admitted, is_everybody};
 
 /// A policy with more combinations of sources and operations is not compared.
 const MAX_MATCHES: usize = 256;
@@ -23,6 +23,9 @@ const MAX_COMBINATIONS: usize = 64;
 
 /// The fields of an operation. All others are about the source.
 const OPERATION_FIELDS: [&str; 4] = ["hosts", "methods", "paths", "ports"];
+
+/// The attributes that hold the address of a client.
+const CLIENT_ADDRESSES: [&str; 4] = ["ipblocks", "remoteipblocks", "remote.ip", "source.ip"];
 
 /// One field of a source or operation, or one condition.
 #[derive(Clone)]
@@ -43,9 +46,40 @@ impl<'a> Condition<'a> {
     /// Whether every request that meets this condition meets `other` too.
     fn implies(&self, other: &Self) -> bool {
         let (few, many) = if self.is_negated { (other, self) } else { (self, other) };
-        let admitted = Admitted::new(many.values.iter().copied());
         (&self.attribute, self.is_negated) == (&other.attribute, other.is_negated)
-            && few.values.iter().all(|value| admitted.covers(value))
+            && many.has_values_of(few)
+    }
+
+    fn has_values_of(&self, few: &Self) -> bool {
+        if self.is_client_address() || self.attribute == "destination.ip" {
+            let admitted = Admitted::new(self.values.iter().copied());
+            return few.values.iter().all(|range| admitted.covers(range));
+        }
+        let covers = |wide: &str, narrow: &str| match self.attribute.as_str() {
+            "hosts" => text_covers(&wide.to_ascii_lowercase(), &narrow.to_ascii_lowercase()),
+            _ => text_covers(wide, narrow),
+        };
+        few.values.iter().all(|narrow| self.values.iter().any(|wide| covers(wide, narrow)))
+    }
+
+    fn is_client_address(&self) -> bool {
+        CLIENT_ADDRESSES.contains(&self.attribute.as_str())
+    }
+
+    fn admits_any_client(&self) -> bool {
+        let has_all_addresses = self.is_client_address()
+            && !self.is_negated
+            && self.values.iter().any(|range| is_everybody(range));
+        has_all_addresses || OPERATION_FIELDS.contains(&self.attribute.as_str())
+    }
+}
+
+/// Istio matches by suffix (`*x`), by prefix (`x*`) or exactly. Any other asterisk is a character.
+fn text_covers(wide: &str, narrow: &str) -> bool {
+    match (wide.strip_prefix('*'), wide.strip_suffix('*')) {
+        (Some(suffix), _) => narrow.ends_with(suffix),
+        (None, Some(prefix)) => narrow.starts_with(prefix),
+        (None, None) => wide == narrow,
     }
 }
 
@@ -83,7 +117,7 @@ impl Requests<'_> {
     }
 
     fn is_from_anybody(&self) -> bool {
-        self.0.iter().all(|one| OPERATION_FIELDS.contains(&one.attribute.as_str()))
+        self.0.iter().all(Condition::admits_any_client)
     }
 
     /// `requests with namespaces shop and paths /admin`
@@ -132,10 +166,11 @@ fn further_conditions(when: &Value) -> impl Iterator<Item = Condition<'_>> {
     })
 }
 
-/// The first requests among `own` that none of `others` matches.
-fn first_beyond<'a>(own: &[Requests<'a>], others: &[Requests<'a>]) -> Option<Requests<'a>> {
-    let is_beyond = |requests: &Requests<'a>| !others.iter().any(|other| other.covers(requests));
-    own.iter().filter(|one| is_beyond(one)).flat_map(Requests::split).find(is_beyond)
+/// The requests among `own` that none of `others` matches.
+fn beyond<'a>(own: &[Requests<'a>], others: &[Requests<'a>]) -> impl Iterator<Item = Requests<'a>> {
+    let is_beyond =
+        move |requests: &Requests<'a>| !others.iter().any(|other| other.covers(requests));
+    own.iter().filter(move |one| is_beyond(one)).flat_map(Requests::split).filter(is_beyond)
 }
 
 /// The action of a policy. One that is only tried out has no more effect than an audit.
@@ -155,16 +190,17 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         out.mark_unexamined();
         return out.add(OUTAGE, POSSIBLE, "mesh.rules", "has too many rules to compare");
     };
-    let (lost, gained) = (first_beyond(&old, &new), first_beyond(&new, &old));
+    let (lost, gained) = (beyond(&old, &new).next(), beyond(&new, &old).next());
+    let from_anybody = || beyond(&new, &old).find(Requests::is_from_anybody);
     let is_restricted = evidence::is_shown(context, Evidence::AlreadyRestricted);
     match (action(context.object()), context.verb) {
         ("ALLOW", ChangeKind::Create) if is_restricted => {
-            flag_allowed(gained.filter(Requests::is_from_anybody), out);
+            flag_allowed(from_anybody(), out);
         }
         ("ALLOW", ChangeKind::Delete) if is_restricted => warn_denied(lost, out),
         ("ALLOW", ChangeKind::Update) => {
             warn_denied(lost, out);
-            flag_allowed(gained, out);
+            flag_allowed(from_anybody().or(gained), out);
         }
         ("DENY" | "CUSTOM", ChangeKind::Create | ChangeKind::Update) => {
             if action(context.after()) == "DENY" && gained.as_ref().is_some_and(matches_plain_tcp) {

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{Namespace, ONE, Object};
 use crate::manifest::subset::quantity_in_nanos;
 use crate::objects::assessment::ChangeView;
-use crate::objects::facts::evidence::{Evidence, known_workloads};
+use crate::objects::facts::evidence::{Evidence, has_injected_containers, known_workloads};
 use crate::objects::facts::graph::{Graph, Side};
 use crate::objects::facts::required_lists;
 use crate::objects::object_fields::{
@@ -31,6 +31,9 @@ pub(in crate::objects::facts) fn evidence(
     };
     let name = change.id.namespace.as_str();
     let witness = known_workloads(graph, name).first()?.id;
+    if has_injected_containers(graph, name) {
+        return None;
+    }
     let [before, after] = Side::BOTH.map(|side| Namespace::new(graph, name, side));
     let fits = if evidence == Evidence::WithinQuota {
         fits_quota(&after, change)
@@ -128,7 +131,10 @@ fn most_pods(namespace: &Namespace<'_>, workload: Object<'_>) -> Option<i128> {
         let fields = ["/spec/maxReplicas", "/spec/maxReplicaCount"];
         fields.into_iter().find_map(|field| number(scaler.value, field)).unwrap_or(100)
     });
-    let declared = i64::try_from(declared_pods(workload.id, workload.value)).ok()?;
+    let declared = match number(workload.value, "/spec/jobTemplate/spec/parallelism") {
+        Some(of_each_job) => of_each_job,
+        None => i64::try_from(declared_pods(workload.id, workload.value)).ok()?,
+    };
     let pods = maximums.fold(declared.max(1), i64::max);
     let surge = match (workload.id.kind.as_str(), text(workload.value, "/spec/strategy/type")) {
         ("Deployment", "" | "RollingUpdate") => {
@@ -141,7 +147,8 @@ fn most_pods(namespace: &Namespace<'_>, workload: Object<'_>) -> Option<i128> {
     Some(i128::from(pods) + i128::from(surge))
 }
 
-/// Whether a LimitRange has only bounds that are compared, refuses nothing and lowers no limit.
+/// Whether a LimitRange has only bounds that are compared, refuses nothing, lowers no limit and
+/// raises no request.
 fn fits_range(before: &Namespace<'_>, after: &Namespace<'_>, range: &Value) -> bool {
     let is_compared = |bounds: &Value| {
         members(bounds, "").all(|(name, amounts)| match name {
@@ -152,16 +159,18 @@ fn fits_range(before: &Namespace<'_>, after: &Namespace<'_>, range: &Value) -> b
             _ => false,
         })
     };
-    let keeps_limits = |container: &Value| {
+    let keeps_resources = |container: &Value| {
         ["cpu", "memory"].into_iter().all(|resource| {
             let [old, new] =
                 [before, after].map(|side| side.effective(container, "limits", resource));
-            new.is_none() || (old.is_some() && old <= new)
+            let [old_request, new_request] =
+                [before, after].map(|side| side.effective(container, "requests", resource));
+            (new.is_none() || (old.is_some() && old <= new)) && new_request <= old_request
         })
     };
     list(range, "/spec/limits").iter().all(is_compared)
         && after.workloads.iter().all(|workload| {
             after.range_conflicts(*workload).is_empty()
-                && containers(workload.pod()).all(keeps_limits)
+                && containers(workload.pod()).all(keeps_resources)
         })
 }

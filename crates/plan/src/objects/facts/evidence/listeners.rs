@@ -39,6 +39,13 @@ fn routes<'g, 'a>(graph: &'g Graph<'a>) -> impl Iterator<Item = &'g Node<'a>> {
 }
 
 fn gateway_keeps_routes(graph: &Graph<'_>, gateway: &Node<'_>) -> Option<Edge> {
+    // The routes of other namespaces are often in other repositories.
+    let is_shared =
+        |listener: &Value| !matches!(text(listener, "/allowedRoutes/namespaces/from"), "" | "Same");
+    let [old, new] = [gateway.before?, gateway.after?].map(|side| list(side, "/spec/listeners"));
+    if old.iter().any(|listener| is_shared(listener) && !new.contains(listener)) {
+        return None;
+    }
     let mut witness = None;
     for route in routes(graph).filter(|route| route.after.is_some()) {
         if !lost_listeners(graph, gateway, route).is_empty() {

@@ -17,7 +17,7 @@ use super::edge_types::{self, edge_label};
 use super::graph::{Graph, Node, Side};
 use super::{capacity, required_lists};
 use crate::objects::assessment::ChangeView;
-use crate::objects::object_fields::{annotation, is_operator_kind};
+use crate::objects::object_fields::{annotation, id, is_operator_kind, members, template};
 use crate::risk::pattern::glob;
 use crate::risk::references::type_name;
 
@@ -114,11 +114,28 @@ const WITHOUT_PODS: [&str; 13] = [
 /// Whether an operator may run pods in a namespace, which no manifest of the folder describes.
 pub(super) fn has_unseen_pods(graph: &Graph<'_>, namespace: &str) -> bool {
     graph.request(|lists| required_lists::contents(lists, namespace));
+    graph.request(|lists| required_lists::mentions(lists, namespace));
+    if graph.is_install_target(namespace) {
+        return true;
+    }
     graph.in_namespace(namespace).any(|node| {
         let name = type_name(node.id);
         node.workload.is_none()
             && is_operator_kind(node.id)
             && !WITHOUT_PODS.iter().any(|pattern| glob(pattern, &name))
+    })
+}
+
+/// Whether a mesh or an agent may add containers to the pods of a namespace after the plan.
+pub(super) fn has_injected_containers(graph: &Graph<'_>, namespace: &str) -> bool {
+    graph.request(required_lists::namespaces);
+    let own = graph.node(&id("", "Namespace", "", namespace)).and_then(|node| node.after);
+    let nodes = graph.in_namespace(namespace);
+    let pods = nodes.filter_map(|node| template(&node.id.group, &node.id.kind, node.after?));
+    own.into_iter().chain(pods).any(|object| {
+        let metadata = ["/metadata/labels", "/metadata/annotations"].into_iter();
+        let mut keys = metadata.flat_map(|at| members(object, at)).map(|(key, _)| key);
+        keys.any(|key| key.contains("inject") || key == "istio.io/rev")
     })
 }
 

@@ -4,16 +4,28 @@ use countersign_core::document::effect::Edge;
 use countersign_core::document::ids::ResourceId;
 use serde_json::Value;
 
-use super::{Evidence, known_workloads};
+use super::{Evidence, has_unseen_pods, known_workloads};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::required_lists;
 use crate::objects::object_fields::{annotation, id, list, text};
 use crate::objects::selectors::Requirements;
+use crate::risk::pattern::glob;
 use crate::risk::references::type_name;
 
 /// Istio's policies in this namespace apply to the whole mesh.
 const MESH_ROOT: &str = "istio-system";
+
+/// Labels that no manifest has: controllers add them to pods, or Cilium to its endpoints.
+const ADDED_LABELS: [&str; 7] = [
+    "*:*",
+    "*-hash",
+    "*-index",
+    "*controller-uid",
+    "*job-name",
+    "io.*",
+    "statefulset.kubernetes.io/*",
+];
 
 /// The pods that an object selects in its own namespace; `None` if it chooses them in another way.
 fn selection(id: &ResourceId, object: &Value) -> Option<Requirements> {
@@ -62,12 +74,14 @@ fn selected_workloads<'g, 'a>(
     namespace: &str,
     selection: &Requirements,
 ) -> Vec<&'g Node<'a>> {
+    if has_unseen_pods(graph, namespace) {
+        return Vec::new();
+    }
     if selection.required_keys().next().is_none() {
         let own = graph.node(&id("", "Namespace", "", namespace));
         if own.is_none_or(|node| node.before.is_some()) {
             return Vec::new();
         }
-        graph.request(|lists| required_lists::contents(lists, namespace));
         if graph.in_namespace(namespace).any(|node| node.before.is_some()) {
             return Vec::new();
         }
@@ -118,8 +132,8 @@ pub(super) fn already_restricted(graph: &Graph<'_>, change: &ChangeView<'_>) -> 
                     && selection(other.id, policy).is_some_and(|wide| wide.covers(&pods))
             })
         };
-        let (_, other) = graph.of_kind(&own.group, &own.kind).find(|(_, other)| {
-            other.id.namespace == own.namespace
+        let other = graph.in_namespace(&own.namespace).find(|other| {
+            (&other.id.group, &other.id.kind) == (&own.group, &own.kind)
                 && Side::BOTH.into_iter().all(|side| denies(other, side))
         })?;
         witness = Some(other.id);
@@ -132,8 +146,7 @@ pub(super) fn selects_nothing(graph: &Graph<'_>, change: &ChangeView<'_>) -> Opt
         return None;
     }
     let pods = selection(&change.id, change.before)?;
-    // Cilium matches further labels, such as `k8s:app`, which no manifest has.
-    if pods.required_keys().any(|key| key.contains(':') || key.starts_with("io.")) {
+    if pods.required_keys().any(|key| ADDED_LABELS.iter().any(|pattern| glob(pattern, key))) {
         return None;
     }
     let workloads = known_workloads(graph, &change.id.namespace);

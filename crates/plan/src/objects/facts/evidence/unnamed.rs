@@ -3,7 +3,7 @@
 use countersign_core::document::effect::Edge;
 use serde_json::Value;
 
-use super::{Evidence, known_workloads};
+use super::{Evidence, has_unseen_pods};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::required_lists;
@@ -71,7 +71,15 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
         Some(user) => user,
         // Only these have all their users in the namespace.
         None if matches!(gone.id.kind.as_str(), "ServiceAccount" | "Issuer" | "SecretStore") => {
-            known_workloads(graph, &gone.id.namespace).into_iter().next()?
+            let namespace = gone.id.namespace.as_str();
+            if has_unseen_pods(graph, namespace) {
+                return None;
+            }
+            let mut deleted = graph
+                .in_namespace(namespace)
+                .filter(|node| node.after.is_none() && node.id != gone.id);
+            deleted
+                .find(|node| node.before.and_then(|user| user.get("spec")).is_some_and(is_naming))?
         }
         None => return None,
     };
