@@ -140,7 +140,7 @@ pub enum LedgerError {
     Mismatch,
     /// The trust root is older than one that an earlier apply used.
     #[error(
-        "trust root version {offered} is older than version {seen}, which an earlier apply used"
+        "trust.json version {offered} is older than version {seen}, which an earlier apply used"
     )]
     TrustRolledBack {
         /// The highest recorded version.
@@ -149,7 +149,7 @@ pub enum LedgerError {
         offered: u64,
     },
     /// Two different trust roots have the same version.
-    #[error("trust root version {version} has digest {offered}; it was {seen} before")]
+    #[error("trust.json version {version} has digest {offered}; it was {seen} before")]
     TrustDiffers {
         /// The version.
         version: u64,

@@ -197,7 +197,7 @@ pub enum RootError {
     },
     /// The requester may approve a higher class but not a lower one.
     #[error(
-        "the quorum of {environment} falls: the requester may approve class {class} and not what is below it"
+        "the quorum of {environment} falls: the author may approve class {class} and not what is below it"
     )]
     RequesterFalls {
         /// The environment.
