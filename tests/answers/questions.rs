@@ -120,3 +120,69 @@ fn what_a_block_leaves_out_of_a_live_object_is_asked_about() {
     plan(shop, &answer, &["--choose", "2=remove"]).exits(0);
     assert_eq!(take_changes(shop), [beta, "main ConfigMap/flags /data/region removed"]);
 }
+
+const ROLE: &str = "\
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: reader
+  namespace: shop
+  labels:
+    team: web
+    tier: front
+rules:
+";
+const RULE: &str = "\
+- apiGroups: [apps]
+  resources:
+  - deployments
+  - daemonsets
+  verbs: [get]
+";
+
+#[test]
+fn an_item_that_is_repeated_without_one_line_loses_that_line() {
+    let shop = project("folder");
+    shop.write("shop/manifests/role.yaml", format!("{ROLE}{RULE}"));
+    run_git(&shop, "add -A");
+    run_git(&shop, "commit -q -m role");
+    let shorter = RULE.replace("  - daemonsets\n", "");
+    let answer = format!(
+        "In `manifests/role.yaml`:\n\n```yaml\n{RULE}```\n\nbecomes:\n\n```yaml\n{shorter}```\n"
+    );
+    plan(&shop, &answer, &[]).exits(0);
+    assert_eq!(take_changes(&shop), ["shop Role/reader /rules/0/resources/1 removed"]);
+}
+
+#[test]
+fn one_reading_changes_an_item_and_removes_a_field_elsewhere() {
+    let shop = project("folder");
+    let head = "apiVersion: v1\nkind: Service\nmetadata:\n  name: api\n  namespace: shop\n";
+    let rest = "  labels:\n    team: web\n    tier: front\nspec:\n  ports:\n    - port: 80\n      targetPort: 8080\n";
+    shop.write("shop/manifests/api.yaml", format!("{head}{rest}"));
+    run_git(&shop, "add -A");
+    run_git(&shop, "commit -q -m api");
+    let block = "metadata:\n  labels:\n    team: web\nspec:\n  ports:\n    - port: 81\n";
+    let answer = format!("In `manifests/api.yaml`:\n\n```yaml\n{block}```\n");
+    plan(&shop, &answer, &[]).exits(1).says(&["--choose 4=change-2"]);
+    plan(&shop, &answer, &["--choose", "4=change-2"]).exits(0);
+    let expected = [
+        "shop Service/api /metadata/labels/tier removed",
+        "shop Service/api /spec/ports/0/port = 81",
+    ];
+    assert_eq!(take_changes(&shop), expected);
+}
+
+#[test]
+fn a_new_file_keeps_its_bare_name_where_all_manifests_are_at_the_top() {
+    let shop = project("folder");
+    let config = shop.text("shop/countersign.toml");
+    shop.write("shop/countersign.toml", config.replace("path = \"manifests\"", "path = \".\""));
+    run_git(&shop, "mv manifests/web.yaml manifests/flags.yaml .");
+    run_git(&shop, "commit -q -a -m flat");
+    let account =
+        "apiVersion: v1\nkind: ServiceAccount\nmetadata:\n  name: web\n  namespace: shop\n";
+    let answer = format!("Create `account.yaml`:\n\n```yaml\n{account}```\n");
+    plan(&shop, &answer, &["--edit"]).exits(0);
+    assert_eq!(shop.text("shop/account.yaml"), account);
+}

@@ -201,7 +201,8 @@ impl Resolver<'_, '_, '_> {
         text: String,
     ) -> Result<(), WorkflowError> {
         ensure_complete(&text, self.line, "").map_err(|problem| self.problem(problem))?;
-        if let Some(path) = typed.and_then(|typed| self.new_file(typed)) {
+        let place = |typed| self.new_file(typed).or_else(|| self.new_file_at_top(typed, &text));
+        if let Some(path) = typed.and_then(place) {
             return self.edit_file(&path, Some(text));
         }
         self.ensure_filled_in(&text, "")?;
@@ -213,6 +214,23 @@ impl Resolver<'_, '_, '_> {
         }
         self.loose.push(LooseFile { name, text, line: self.line, is_used: false });
         Ok(())
+    }
+
+    /// A bare name is a whole path if all sources are at the top of the project. That holds for new
+    /// objects only: a patch or a new version belongs in the file that has its object.
+    fn new_file_at_top(&self, typed: &str, text: &str) -> Option<String> {
+        let name = typed.trim_start_matches("./");
+        let is_flat =
+            !self.sources.is_empty() && !self.sources.iter().any(|path| path.contains('/'));
+        if !is_flat || name.contains('/') || !object::is_manifest_name(name) {
+            return None;
+        }
+        let files = self.sources.iter().filter_map(|path| self.files.read(path));
+        let known: Vec<_> = files.filter_map(|file| yaml::parse_file(&file)).flatten().collect();
+        let are_new = yaml::parse(text)?.iter().all(|part| {
+            yaml::is_complete(part) && !known.iter().any(|own| yaml::names_object(part, own))
+        });
+        are_new.then(|| name.to_owned())
     }
 
     pub(super) fn add_file(

@@ -1,7 +1,7 @@
 //! Reads a block that only repeats lines of a file. It may show where a change goes, or what is to
 //! be deleted, or what the next block replaces.
 
-use countersign_change::intake::ensure_complete;
+use countersign_change::intake::{ensure_complete, shortened_lines};
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
@@ -17,6 +17,8 @@ pub(super) struct Quote {
     pub(super) path: String,
     text: String,
     line: u32,
+    /// Whether the block has a mark such as `# ...` above or below these lines.
+    is_shortened: bool,
     /// What else it can mean, as a part of that file.
     readings: Vec<Reading>,
 }
@@ -38,11 +40,31 @@ pub(super) fn is_quoted(file: &str, block: &str) -> bool {
     FileDiff::replacing(block, "").apply(file).is_ok()
 }
 
+/// A block without the marks above its first line and below its last. They only say that the file
+/// goes on.
+pub(super) fn without_outer_marks(block: &str, file: &str) -> String {
+    let marks = shortened_lines(block, file);
+    let lines: Vec<&str> = block.lines().collect();
+    let is_outer_mark = |index: usize, line: &str| {
+        marks.contains(&index) && line.trim_start().starts_with(['#', '.', '/'])
+    };
+    let is_content =
+        |(index, line): (usize, &&str)| !line.trim().is_empty() && !is_outer_mark(index, line);
+    let first = lines.iter().enumerate().position(is_content);
+    let last = lines.iter().enumerate().rposition(is_content);
+    match first.zip(last).and_then(|(first, last)| lines.get(first..=last)) {
+        Some(inner) if !marks.is_empty() => inner.join("\n") + "\n",
+        _ => block.to_owned(),
+    }
+}
+
 impl Resolver<'_, '_, '_> {
     /// Keeps a quote until the next step tells what it is for.
-    pub(super) fn hold_quote(&mut self, candidate: Candidate, text: &str) {
-        let Candidate { path, readings, .. } = candidate;
-        self.quote = Some(Quote { path, text: text.to_owned(), line: self.line, readings });
+    pub(super) fn hold_quote(&mut self, candidate: Candidate, block: &str) {
+        let Candidate { path, readings, current, .. } = candidate;
+        let text = without_outer_marks(block, &current);
+        let is_shortened = text != block;
+        self.quote = Some(Quote { path, text, line: self.line, is_shortened, readings });
     }
 
     /// Forgets a quote whose lines a diff changes: it only shows how things are.
@@ -55,7 +77,7 @@ impl Resolver<'_, '_, '_> {
 
     /// Reads a quote that no block replaces.
     pub(super) fn settle_quote(&mut self) -> Result<(), WorkflowError> {
-        let Some(Quote { path, text, line, readings: as_part }) = self.quote.take() else {
+        let Some(Quote { path, text, line, readings: as_part, .. }) = self.quote.take() else {
             return Ok(());
         };
         let current = self.files.read(&path).unwrap_or_default();
@@ -84,24 +106,31 @@ impl Resolver<'_, '_, '_> {
         {
             return Ok(false);
         }
-        let is_complete = ensure_complete(&snippet.text, self.line, &current).is_ok();
-        let replaced = replace(&path, &current, &quote.text, &snippet.text).filter(|_| is_complete);
+        let text = if quote.is_shortened {
+            without_outer_marks(&snippet.text, &current)
+        } else {
+            snippet.text.clone()
+        };
+        let is_complete = ensure_complete(&text, self.line, &current).is_ok();
+        let replaced = replace(&path, &current, &quote.text, &text).filter(|_| is_complete);
         let Some(replaced) = replaced else { return Ok(false) };
         let as_part =
             |file: &str| super::snippets::read(snippet, &path, file).map(|fit| fit.readings);
         let as_part_now = as_part(&current).unwrap_or_default();
 
         let drops_settings =
-            settings(&quote.text).iter().any(|line| !settings(&snippet.text).contains(line));
+            settings(&quote.text).iter().any(|line| !settings(&text).contains(line));
         let may_be_addition = snippet.wording.speaks_of_adding() && drops_settings;
-        let is_new_version = is_new_version(&quote.text, &snippet.text) && !may_be_addition;
+        let is_new_version = (is_new_version(&quote.text, &text)
+            || only_drops_lines(&quote.text, &text))
+            && !may_be_addition;
         let removed = vec![format!("the lines of the block at line {}", quote.line)];
         let mut readings = vec![Reading {
             removed: removed.clone(),
             ..Reading::new("replace", Standing::Likely, replaced)
         }];
         if !is_new_version {
-            let both = format!("{}{}", quote.text, snippet.text);
+            let both = format!("{}{text}", quote.text);
             let added = replace(&path, &current, &quote.text, &both);
             let rest = replace(&path, &current, &quote.text, "");
             let moved = rest.and_then(|rest| as_part(&rest).ok()?.into_iter().next());
@@ -133,6 +162,15 @@ fn is_new_version(quote: &str, block: &str) -> bool {
     let (old_entries, old_settings) = (entries(quote), settings(quote));
     entries(block).iter().any(|entry| old_entries.contains(entry))
         && (has_same_keys || settings(block).iter().any(|line| old_settings.contains(line)))
+}
+
+/// Whether a block is the quote without a few of its lines. As a further item it would add nothing.
+fn only_drops_lines(quote: &str, block: &str) -> bool {
+    let [old, new] = [quote, block].map(|text| text.lines().map(str::trim).collect::<Vec<_>>());
+    let mut rest = old.iter();
+    old.first() == new.first()
+        && new.len() * 2 > old.len()
+        && new.iter().all(|line| rest.any(|own| own == line))
 }
 
 fn key(line: &str) -> &str {

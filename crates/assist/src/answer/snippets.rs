@@ -14,7 +14,7 @@ use super::Resolver;
 use super::candidates::{Candidate, MAX_FILES};
 use super::file_steps::NAME_THE_FILE;
 use super::paths::{list_some, prefer};
-use super::quotes::is_quoted;
+use super::quotes::{is_quoted, without_outer_marks};
 use crate::intake::edit::{EditError, Fit, Reading, Standing, lines, struck_lines, yaml};
 use crate::intake::{Snippet, Wording};
 
@@ -308,7 +308,8 @@ impl Resolver<'_, '_, '_> {
             self.note("this block shows what the steps above have done");
             return Ok(true);
         }
-        let is_quote = |one: &Candidate| is_quoted(&one.current, text);
+        let is_quote =
+            |one: &Candidate| is_quoted(&one.current, &without_outer_marks(text, &one.current));
         if fits.iter().filter(|one| is_quote(one)).count() == 1
             && (fits.len() == 1 || !is_named)
             && let Some(quoted) = fits.extract_if(.., |one| is_quote(one)).next()

@@ -105,13 +105,14 @@ pub(super) fn enumerate(
         list.offer("remove", standing, &list.removals(&open))?;
     }
     list.offer_named(wording)?;
-    for index in open {
-        list.offer("remove", rivals, &list.removals(&[index]))?;
+    for index in &open {
+        list.offer("remove", rivals, &list.removals(&[*index]))?;
     }
     list.offer_swaps(rivals)?;
     for index in removable {
         list.offer_remote(index, wording)?;
     }
+    list.offer_changes_with_removals(&open, rivals)?;
     Ok(list.found)
 }
 
@@ -247,6 +248,26 @@ impl<'n> ReadingList<'n, '_> {
         offers
             .into_iter()
             .try_for_each(|(name, standing, turn)| self.offer(name, standing, &[turn]))
+    }
+
+    /// Offers to change the items of one list, and to remove what is left open elsewhere.
+    fn offer_changes_with_removals(
+        &mut self,
+        open: &[usize],
+        rivals: Standing,
+    ) -> Result<(), EditError> {
+        let mut offers = Vec::new();
+        for (index, fork) in self.comparison.forks.iter().enumerate() {
+            let others: Vec<usize> = open.iter().copied().filter(|one| *one != index).collect();
+            let change = fork.swaps.iter().find(|swap| swap.merges && swap.is_suggested);
+            if let Some(swap) = change.filter(|_| !others.is_empty()) {
+                let mut turns = self.removals(&others);
+                let (edits, removed) = (swap.edits.clone(), swap.replaced.clone());
+                turns.push(Turn { fork: index, edits, removed });
+                offers.push(turns);
+            }
+        }
+        offers.iter().try_for_each(|turns| self.offer("change", rivals, turns))
     }
 
     /// Offers to take a map or list for whole although the snippet shows little of it.

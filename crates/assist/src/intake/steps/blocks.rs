@@ -5,6 +5,7 @@ use countersign_change::intake::fenced_block::{Block, Blocks};
 use countersign_change::intake::undo_typography;
 use countersign_plan::manifest::diagnostic::Problem;
 
+use super::described::without_introduction;
 use super::wording::{self, Doubt, Wording};
 use super::{Change, Hedge, Location, MAX_STEPS, Reader, Snippet, prose, script};
 use crate::intake::edit::diff;
@@ -85,7 +86,8 @@ impl Reader {
         for (index, block) in blocks.blocks.iter().enumerate().take(MAX_STEPS + 1) {
             let lines = text_between(previous, block.line);
             previous = block.line;
-            self.read_described_edits(&lines, &earlier, true);
+            let (remarks, introduction) = lines.split_at(without_introduction(&lines).len());
+            self.read_described_edits(remarks, &earlier);
             self.read_sentences(&lines, true);
             let lead = join(&lines);
             let mut location = prose::locate(block.fence.info, &lead, &earlier, &sparing);
@@ -106,10 +108,14 @@ impl Reader {
             };
             if wanted(block) {
                 self.read_block_after(&lead, block, after, location);
+                // Commands that only deliver or check cannot be the edit that leads into them.
+                if self.follows_commands && self.hedge.is_none() {
+                    self.read_described_edits(introduction, &earlier);
+                }
             }
         }
         let rest = text_between(previous, u32::MAX);
-        self.read_described_edits(&rest, &earlier, false);
+        self.read_described_edits(&rest, &earlier);
         self.read_sentences(&rest, !blocks.blocks.is_empty());
         if blocks.blocks.len() > MAX_STEPS {
             self.problems.push(

@@ -33,14 +33,8 @@ pub struct DescribedEdit {
 }
 
 impl Reader {
-    /// Reads the text before a block, or after the last one. `earlier` are the files named so far.
-    pub(super) fn read_described_edits(
-        &mut self,
-        lines: &[(u32, &str)],
-        earlier: &[String],
-        precedes_block: bool,
-    ) {
-        let lines = if precedes_block { without_introduction(lines) } else { lines };
+    /// Reads text that introduces no step. `earlier` are the files named so far.
+    pub(super) fn read_described_edits(&mut self, lines: &[(u32, &str)], earlier: &[String]) {
         for (number, line) in lines {
             let sentences = wording::sentences(line);
             for (index, sentence) in sentences.iter().enumerate() {
@@ -59,7 +53,7 @@ impl Reader {
 
 /// The lines that do not lead into the next block: those before its paragraph, and before a label
 /// such as "Before:".
-fn without_introduction<'l>(mut lines: &'l [(u32, &'l str)]) -> &'l [(u32, &'l str)] {
+pub(super) fn without_introduction<'l>(mut lines: &'l [(u32, &'l str)]) -> &'l [(u32, &'l str)] {
     let mut words = 0;
     while let Some(((_, last), rest)) = lines.split_last() {
         if last.trim().is_empty() && words > 3 {
