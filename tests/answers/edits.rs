@@ -173,3 +173,16 @@ fn images_are_set_as_kustomize_sets_them() {
         .current_dir(shop.path("shop/overlays/prod")));
     assert_eq!(ours, read());
 }
+
+#[test]
+fn edit_writes_what_commands_change_in_a_folder() {
+    let shop = project("folder");
+    let answer = "```sh\nkubectl -n shop scale deploy web --replicas 5\nkubectl -n shop delete svc web\n```\n";
+    plan(&shop, answer, &["--edit"]).exits(0);
+    let file = shop.text("shop/manifests/web.yaml");
+    assert!(file.contains("replicas: 5") && !file.contains("kind: Service"), "{file}");
+    assert_eq!(
+        take_changes(&shop),
+        ["shop Deployment/web /spec/replicas = 5", "shop Service/web deleted"]
+    );
+}

@@ -52,6 +52,15 @@ fn each_agent_is_denied_in_its_own_protocol_and_gets_the_plan() {
 }
 
 #[test]
+fn kubectl_is_known_by_its_other_names() {
+    let shop = project("folder");
+    for name in ["oc", "kubectl.exe", "minikube kubectl --", "minikube kubectl -p dev --"] {
+        assert!(denial(&shop, &SCALE.replace("kubectl", name), &[]).is_some(), "{name}");
+        assert_eq!(take_changes(&shop), ["shop Deployment/web /spec/replicas = 5"], "{name}");
+    }
+}
+
+#[test]
 fn only_writes_to_a_target_are_denied() {
     let shop = project("folder");
     for passes in [
@@ -73,6 +82,10 @@ fn only_writes_to_a_target_are_denied() {
         "aws cloudformation delete-stack --stack-name shop",
         "aws-vault exec prod -- kubectl -n scratch delete pod a",
         "mise use kubectl helm",
+        "oc whoami && oc -n shop get pods",
+        "oc -n scratch delete pod a",
+        "minikube kubectl -- -n shop get pods",
+        "minikube service argocd -n shop",
         "git add -- helm values.yaml",
         "find helm -type f",
         "timeout 5 grep kubectl README.md",
@@ -98,6 +111,9 @@ fn only_writes_to_a_target_are_denied() {
         "argocd app actions run web restart --kind Deployment",
         "direnv exec . kubectl edit deploy web",
         "microk8s kubectl -n shop edit deploy web",
+        "oc -n shop new-app nginx",
+        "oc project shop && oc delete deploy web",
+        "sudo minikube kubectl -- exec -n shop web -- sh",
         "poetry run kubectl -n shop edit deploy web",
     ] {
         let reason = denial(&shop, denied, &[]).unwrap_or_else(|| panic!("{denied}"));

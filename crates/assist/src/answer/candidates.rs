@@ -61,10 +61,10 @@ impl Candidate {
 
 /// What a reading does with the things that its block leaves out.
 pub(super) fn summarize(reading: &Reading) -> Vec<String> {
-    let lists = [("removes", &reading.removed), ("keeps", &reading.kept)];
+    let lists =
+        [("changes", &reading.changed), ("removes", &reading.removed), ("keeps", &reading.kept)];
     let verb = |verb| match (verb, reading.name) {
         ("removes", "replace") => "replaces",
-        ("removes", "change") => "changes",
         (verb, _) => verb,
     };
     let lists = lists.into_iter().filter(|(_, paths)| !paths.is_empty());
@@ -112,10 +112,10 @@ impl Resolver<'_, '_, '_> {
             );
         }
         for (Candidate { path, .. }, reading) in chosen {
+            let summary = summarize(reading).join(", and ");
             if self.files.read(path).as_ref() == Some(&reading.text) {
                 self.note(&format!("this block changes nothing: {path} has it already"));
-            } else if !reading.kept.is_empty() || !reading.removed.is_empty() {
-                let summary = summarize(reading).join(", and ");
+            } else if !summary.is_empty() {
                 self.note(&format!("read as a part of {path}; it {summary}"));
             }
             self.edit_file(path, Some(reading.text.clone()))?;

@@ -53,7 +53,7 @@ use self::quotes::Quote;
 use self::resolved::Resolved;
 pub(super) use self::secrets::check_typed;
 use self::settle::Input;
-use crate::intake::{Answer, Change, Ignored, Step, ensure_one_change};
+use crate::intake::{Answer, Change, Ignored, Snippet, Step, ensure_one_change};
 
 /// Reads the input as an answer; `None` if it is anything else.
 pub(super) fn read(
@@ -204,6 +204,8 @@ struct Resolver<'a, 's, 'u> {
     consumed: BTreeSet<String>,
     /// The previous block, if it only repeats lines of a file.
     quote: Option<Quote>,
+    /// The blocks that have shown a file as it is, each with that file.
+    old_versions: Vec<(String, Snippet)>,
     removed_folders: Vec<String>,
     objects: Vec<PendingObject>,
     deployment: Option<Deployment>,
@@ -255,6 +257,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
             loose: Vec::new(),
             consumed: BTreeSet::new(),
             quote: None,
+            old_versions: Vec::new(),
             removed_folders: Vec::new(),
             objects: Vec::new(),
             deployment: None,
@@ -274,6 +277,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
         self.inputs.clear();
         self.loose.clear();
         self.consumed.clear();
+        self.old_versions.clear();
         self.removed_folders.clear();
         self.objects.clear();
         self.effective.clear();

@@ -84,6 +84,9 @@ impl Resolver<'_, '_, '_> {
                         "give a diff of its values or templates, or `helm upgrade --set`",
                     ));
                 }
+                (Some(folder), None) if self.args.edits_work_tree => {
+                    self.write_to_manifest(object, folder)?;
+                }
                 (_, None) => {}
                 (Some(folder), Some(_)) => self.write_to_manifest(object, folder)?,
                 (None, Some(line)) => return Err(self.alternatives(line, object.line)),

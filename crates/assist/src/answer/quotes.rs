@@ -10,7 +10,7 @@ use super::candidates::Candidate;
 use super::snippets::Syntax;
 use crate::intake::Snippet;
 use crate::intake::edit::diff::FileDiff;
-use crate::intake::edit::{Reading, Standing, yaml};
+use crate::intake::edit::{EditError, Fit, Reading, Standing, yaml};
 
 /// A block whose lines are in a file as they are, in one place.
 pub(super) struct Quote {
@@ -65,6 +65,22 @@ impl Resolver<'_, '_, '_> {
         let text = without_outer_marks(block, &current);
         let is_shortened = text != block;
         self.quote = Some(Quote { path, text, line: self.line, is_shortened, readings });
+    }
+
+    /// What a block can mean for a file, of which earlier blocks may have shown the old version.
+    pub(super) fn read_as_later_block(
+        &self,
+        snippet: &Snippet,
+        path: &str,
+        file: &str,
+    ) -> Result<Fit, EditError> {
+        let mut snippet = snippet.clone();
+        for (_, earlier) in self.old_versions.iter().filter(|(own, _)| own == path) {
+            if let Ok(fit) = super::snippets::read(earlier, path, file) {
+                snippet.wording.shown_earlier.extend(fit.shown_unchanged(file).iter().cloned());
+            }
+        }
+        super::snippets::read(&snippet, path, file)
     }
 
     /// Forgets a quote whose lines a diff changes: it only shows how things are.
@@ -145,7 +161,9 @@ impl Resolver<'_, '_, '_> {
             let moved = moved.map(|reading| Reading { name: "move", standing, removed, ..reading });
             others.chain(moved).for_each(|reading| reading.add_to(&mut readings));
         }
+        // The quote was the last block, and this one has dealt with it.
         self.quote = None;
+        self.old_versions.pop();
         self.apply_one_of(vec![Candidate { path, current, readings, is_anchored: true }])?;
         Ok(true)
     }

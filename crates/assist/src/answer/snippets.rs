@@ -314,10 +314,17 @@ impl Resolver<'_, '_, '_> {
             && (fits.len() == 1 || !is_named)
             && let Some(quoted) = fits.extract_if(.., |one| is_quote(one)).next()
         {
+            self.old_versions.push((quoted.path.clone(), block.snippet.clone()));
             self.hold_quote(quoted, text);
             return Ok(true);
         }
-        self.apply_to_unspared(fits, location).map(|()| true)
+        let paths: Vec<String> = fits.iter().map(|one| one.path.clone()).collect();
+        let before: Vec<_> = paths.iter().map(|path| self.files.read(path)).collect();
+        self.apply_to_unspared(fits, location)?;
+        if paths.iter().map(|path| self.files.read(path)).eq(before) {
+            self.old_versions.extend(paths.into_iter().map(|path| (path, block.snippet.clone())));
+        }
+        Ok(true)
     }
 
     /// Among files that nothing names, prefers those beside a named one, or in the block's namespace.
@@ -378,7 +385,7 @@ impl Resolver<'_, '_, '_> {
         if is_yaml && !is_named && keys.peek().is_some() && !keys.any(|key| current.contains(key)) {
             return Err(does_not_fit());
         }
-        let fit = match read(block.snippet, path, &current) {
+        let fit = match self.read_as_later_block(block.snippet, path, &current) {
             // Lines that are cut out of a file need not be valid by themselves.
             Err(_) if is_quoted(&current, text) => Fit { readings: Vec::new(), is_anchored: true },
             Err(_) if is_yaml && block.parts.is_none() && is_named && !text.contains("{{") => {

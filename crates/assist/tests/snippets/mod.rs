@@ -5,6 +5,7 @@ mod hcl;
 mod lines;
 mod property;
 mod sed;
+mod shortened;
 mod yq;
 
 use countersign_assist::intake::edit::{Reading, Standing};

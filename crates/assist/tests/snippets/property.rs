@@ -1,19 +1,24 @@
 //! An author makes one change to a random document, and shows it as a snippet in a random way.
-//! Whatever the snippet leaves out, no reading keeps or removes it without saying so.
+//! Whatever the snippet leaves out, no reading keeps or removes it without saying so. If the author
+//! shows the old version first, nothing that only the old one has is kept without a question.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use countersign_assist::intake::Wording;
-use countersign_assist::intake::edit::{Fit, Reading, yaml};
+use countersign_assist::intake::edit::{EditError, Fit, Reading, yaml};
 use countersign_plan::manifest::emit;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use serde_json::{Map, Value, json};
 
-use super::unasked;
+use super::{rivals, unasked};
 
 const SEED: [u8; 32] = [52; 32];
 const CASES: u32 = 200;
+
+/// A value whose line is written as a mark. It is long enough to get a line of its own in HCL.
+const ELIDED: &str = "this-value-is-left-out-of-the-snippet";
 
 /// The texts around a snippet. They may not change what any reading does.
 const PROSE: [&str; 3] = [
@@ -55,6 +60,27 @@ impl Dice {
                 (0..count)
                     .map(|_| json!({key: self.unique("v"), "set": self.unique("v")}))
                     .collect()
+            }
+        }
+    }
+
+    /// Leaves out members and items at any depth. One of each map or list stays if `keeps_one`.
+    fn shorten(&mut self, value: &mut Value, keeps_one: bool) {
+        let children: Vec<&mut Value> = match value {
+            // An item keeps what tells it from the others.
+            Value::Object(members) => {
+                let others = members.iter_mut().filter(|(key, _)| *key != "name" && *key != "id");
+                others.map(|(_, one)| one).collect()
+            }
+            Value::Array(items) => items.iter_mut().collect(),
+            _ => return,
+        };
+        let spared = keeps_one.then(|| self.below(children.len().max(1)));
+        for (index, child) in children.into_iter().enumerate() {
+            if spared != Some(index) && self.below(4) == 1 {
+                *child = ELIDED.into();
+            } else {
+                self.shorten(child, keeps_one);
             }
         }
     }
@@ -160,13 +186,13 @@ fn leaves(value: &Value, path: &str) -> BTreeMap<String, String> {
 struct Syntax {
     write: fn(&Value) -> String,
     parse: fn(&str) -> Value,
-    read: fn(&str, &str, &Wording) -> Fit,
+    read: fn(&str, &str, &Wording) -> Result<Fit, EditError>,
 }
 
 fn check(case: &Case, syntax: &Syntax) {
     let (file, snippet) = ((syntax.write)(&case.before), (syntax.write)(&case.snippet));
     let (old, shown) = (leaves(&case.before, ""), leaves(&case.snippet, ""));
-    let fits = PROSE.map(|prose| (syntax.read)(&file, &snippet, &Wording::new(prose, "")));
+    let fits = PROSE.map(|prose| (syntax.read)(&file, &snippet, &Wording::new(prose, "")).unwrap());
     let context = format!("\n{file}\nwith\n{snippet}\n{:#?}", fits[0].readings);
 
     for reading in fits.iter().flat_map(|fit| &fit.readings) {
@@ -180,7 +206,8 @@ fn check(case: &Case, syntax: &Syntax) {
             "{context}"
         );
         for (value, path) in old.iter().filter(|(value, _)| !shown.contains_key(*value)) {
-            let said = if result.contains_key(value) { &reading.kept } else { &reading.removed };
+            let gone = [reading.removed.as_slice(), &reading.changed].concat();
+            let said = if result.contains_key(value) { &reading.kept } else { &gone };
             let is_within = |outer: &String| {
                 path.strip_prefix(outer)
                     .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
@@ -205,16 +232,60 @@ fn check(case: &Case, syntax: &Syntax) {
     }
 }
 
+/// Shows both versions of a document with marks anywhere. Returns whether the new one lacks something.
+fn check_versions(case: &Case, dice: &mut Dice, syntax: &Syntax) -> bool {
+    let (mut old, mut new) = (case.before.clone(), case.after.clone());
+    old.as_object_mut().unwrap().values_mut().for_each(|member| dice.shorten(member, false));
+    // A key with nothing but a mark says that its value stays.
+    dice.shorten(&mut new, true);
+    let write = |value: &Value| -> String {
+        let line = |line: &str| match line.contains(ELIDED) {
+            true => format!("{}# ...\n", " ".repeat(line.len() - line.trim_start().len())),
+            false => format!("{line}\n"),
+        };
+        (syntax.write)(value).lines().map(line).collect()
+    };
+    let (file, old_block, new_block) = ((syntax.write)(&case.before), write(&old), write(&new));
+    let context = format!("\n{file}\nwith\n{old_block}\nand then\n{new_block}");
+
+    let mut wording = Wording::default();
+    let old_fit = (syntax.read)(&file, &old_block, &wording).expect(&context);
+    wording.shown_earlier.extend(old_fit.shown_unchanged(&file).iter().cloned());
+    assert!(!wording.shown_earlier.is_empty(), "the old version is not recognized{context}");
+    let fit = (syntax.read)(&file, &new_block, &wording).expect(&context);
+
+    let in_new = leaves(&new, "");
+    let mut lacking = leaves(&old, "");
+    lacking.retain(|value, _| value != ELIDED && !in_new.contains_key(value));
+    let removes_it = |reading: &Reading| {
+        !leaves(&(syntax.parse)(&reading.text), "").keys().any(|value| lacking.contains_key(value))
+    };
+    assert!(unasked(&fit.readings, &file).is_none_or(removes_it), "kept unasked{context}");
+    assert!(rivals(&fit.readings).into_iter().any(removes_it), "removal not offered{context}");
+    !lacking.is_empty()
+}
+
 fn run(syntax: &Syntax) {
-    let config = Config { cases: CASES, failure_persistence: None, ..Config::default() };
+    let pairs_that_lack = Cell::new(0);
+    let config = Config {
+        cases: CASES,
+        max_shrink_iters: 100,
+        failure_persistence: None,
+        ..Config::default()
+    };
     let mut runner =
         TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &SEED));
     let rolls = prop::collection::vec(any::<u8>(), 200);
     let outcome = runner.run(&rolls, |rolls| {
-        check(&make_case(&mut Dice { rolls: rolls.into_iter(), serial: 0 }), syntax);
+        let mut dice = Dice { rolls: rolls.into_iter(), serial: 0 };
+        let case = make_case(&mut dice);
+        check(&case, syntax);
+        let lacks = check_versions(&case, &mut dice, syntax);
+        pairs_that_lack.set(pairs_that_lack.get() + u32::from(lacks));
         Ok(())
     });
     outcome.unwrap();
+    assert!(pairs_that_lack.get() > CASES / 2);
 }
 
 #[test]
@@ -222,7 +293,7 @@ fn no_yaml_snippet_keeps_or_removes_anything_silently() {
     run(&Syntax {
         write: emit::document,
         parse: |text| yaml::parse(text).unwrap().pop().unwrap(),
-        read: |file, snippet, wording| yaml::read("values.yaml", file, snippet, wording).unwrap(),
+        read: |file, snippet, wording| yaml::read("values.yaml", file, snippet, wording),
     });
 }
 
@@ -259,6 +330,6 @@ fn no_hcl_snippet_keeps_or_removes_anything_silently() {
             let body: hcl_edit::structure::Body = text.parse().unwrap();
             body.attributes().map(|one| (one.key.as_str(), to_value(&one.value))).collect()
         },
-        read: |file, snippet, wording| hcl::read(file, snippet, wording).unwrap(),
+        read: hcl::read,
     });
 }

@@ -85,6 +85,9 @@ const READING: [&str; 19] = [
     "version",
     "wait",
 ];
+/// The further verbs of `oc` that write nothing to a cluster.
+const READING_OF_OC: [&str; 7] =
+    ["login", "logout", "process", "project", "projects", "status", "whoami"];
 const HARMLESS: [&str; 9] = [
     "output",
     "record",
@@ -168,6 +171,8 @@ pub(super) fn translate(call: Call<'_>, later: &mut ShellState) -> Translation {
         "config set-context" if sets_only_namespace(&flags) && is_literal => {
             later.namespace = flags.last("namespace").map(str::to_owned);
         }
+        "login" => later.is_lost = true,
+        "project" => later.is_lost |= !second.is_empty(),
         _ => later.is_lost |= verb.starts_with("config set"),
     }
     if first == "kustomize" {
@@ -187,6 +192,7 @@ pub(super) fn translate(call: Call<'_>, later: &mut ShellState) -> Translation {
     if is_dry
         || ["help", "local", "list"].iter().any(|name| flags.last(name) == Some("true"))
         || READING.contains(&first.as_str())
+        || READING_OF_OC.contains(&first.as_str())
         || matches!(
             verb.as_str(),
             "rollout status" | "rollout history" | "auth can-i" | "auth whoami"

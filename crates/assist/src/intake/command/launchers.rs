@@ -41,7 +41,7 @@ const RUNNING_VERBS: [&str; 5] = ["develop", "exec", "run", "shell", "x"];
 const SCRIPT_OPTIONS: [&str; 3] = ["-c", "--command", "--run"];
 
 pub(super) fn is_launcher(program: &str) -> bool {
-    LAUNCHERS.iter().any(|(known, _)| *known == program)
+    program == "minikube" || LAUNCHERS.iter().any(|(known, _)| *known == program)
 }
 
 /// Where the command of a launcher starts, if it may write. Any program that is not known otherwise
@@ -50,6 +50,11 @@ pub(super) fn command_start(words: &[Word]) -> Option<usize> {
     let program = words.first().map(name).filter(|program| !takes_no_command(program))?;
     let is_command = |position: &usize| words.get(*position).map(name).is_some_and(leads_to_writer);
     let after_dashes = words.iter().position(|word| word.text == "--").map(|dashes| dashes + 1);
+    if program == "minikube"
+        && let Some(start) = words.iter().position(|word| word.text == "kubectl")
+    {
+        return Some(start);
+    }
     if let Some(start) = after_dashes.filter(is_command) {
         return Some(start);
     }
@@ -62,6 +67,18 @@ pub(super) fn command_start(words: &[Word]) -> Option<usize> {
     // Further words may be the values of options.
     let mut candidates = plain.skip(*own_words).map(|(position, _)| position);
     candidates.find(is_command).filter(|start| after_dashes.is_none_or(|other| *start < other))
+}
+
+/// Those of the `arguments` at the end of `words` that the launched program gets. In
+/// `minikube kubectl -p dev -- get pods`, they begin after the dashes.
+pub(super) fn passed_arguments<'w>(words: &[Word], arguments: &'w [Word]) -> &'w [Word] {
+    let outer = words.get(..words.len().saturating_sub(arguments.len())).unwrap_or_default();
+    let is_dashes = |word: &Word| word.text == "--";
+    let mut after_last_dashes = outer.iter().rev().take_while(|word| !is_dashes(word));
+    let has_own_options = after_last_dashes.any(|word| name(word) == "minikube")
+        && arguments.first().is_some_and(|word| word.text.starts_with('-'));
+    let dashes = arguments.iter().position(is_dashes).filter(|_| has_own_options);
+    dashes.and_then(|at| arguments.get(at + 1..)).unwrap_or(arguments)
 }
 
 /// The command line that a launcher gets as one argument: `sops exec-env FILE 'tofu apply'`.

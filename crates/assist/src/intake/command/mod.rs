@@ -231,7 +231,8 @@ pub fn leaves_targets_alone(script: &str) -> bool {
     let mut words = plain.split(|c: char| !c.is_ascii_alphanumeric());
     let names_writer = TOOLS.iter().any(|tool| plain.contains(tool))
         || words.any(|word| {
-            word == "cloudformation" || (word != "aws" && OTHER_WRITERS.contains(&word))
+            matches!(word, "cloudformation" | "oc")
+                || (word != "aws" && OTHER_WRITERS.contains(&word))
         });
     // Most commands need no parsing.
     !names_writer
@@ -354,6 +355,7 @@ impl ScriptReader {
             return None;
         };
         let name = programs::name(program);
+        let arguments = launchers::passed_arguments(&command.words, arguments);
         if depth < MAX_SHELLS
             && let Some(inner) = programs::inner_script(name, arguments, command)
                 .and_then(|script| shell::parse(&script))

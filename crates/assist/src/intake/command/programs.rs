@@ -73,9 +73,14 @@ pub(super) fn unwrap(command: &Command) -> (&[Word], Vec<(String, Word)>, bool) 
 }
 
 /// The program that a word names. `npx` takes the package of `cdk` for it, with or without a version.
+/// OpenShift's `oc` is `kubectl` with further verbs.
 pub(super) fn name(word: &Word) -> &str {
-    let file = word.text.rsplit('/').next().unwrap_or_default();
-    if matches!(file.split('@').next(), Some("aws-cdk" | "cdk")) { "cdk" } else { file }
+    let file = word.text.rsplit(['/', '\\']).next().unwrap_or_default();
+    match file.strip_suffix(".exe").unwrap_or(file) {
+        "oc" => "kubectl",
+        package if matches!(package.split('@').next(), Some("aws-cdk" | "cdk")) => "cdk",
+        program => program,
+    }
 }
 
 /// Whether a program writes to targets, or runs another one that may.

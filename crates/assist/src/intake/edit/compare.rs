@@ -2,6 +2,7 @@
 //! it leaves out of a map or list may stay or go, which is a [`Fork`].
 
 use super::node::{Node, Overlap, Shape};
+use super::shortened_text::is_shortened;
 
 /// A change of a file's tree. `old`, `parent` and `before` are of the file, `new` is of the snippet.
 #[derive(Clone, Copy)]
@@ -82,6 +83,8 @@ pub(super) struct Comparison<'n> {
     pub(super) forks: Vec<Fork<'n>>,
     /// How many values the snippet repeats unchanged.
     pub(super) repeated: usize,
+    /// The fields and items of the place that the snippet has.
+    pub(super) shown: Vec<&'n Node>,
 }
 
 /// Where in a snippet a map or list is.
@@ -112,10 +115,13 @@ impl<'n> Comparison<'n> {
         self.certain.extend(other.certain);
         self.forks.extend(other.forks);
         self.repeated += other.repeated;
+        self.shown.extend(other.shown);
     }
 
     pub(super) fn compare(&mut self, old: &'n Node, new: &'n Node, level: Level) {
+        self.shown.extend((level == Level::Inner).then_some(old));
         if old.value == new.value {
+            self.shown.extend(old.children.iter().flat_map(Node::descendants));
             self.repeated += new.size();
             return;
         }
@@ -130,11 +136,13 @@ impl<'n> Comparison<'n> {
                     self.compare(old, new, Level::Inner);
                 }
             }
-            Shape::Scalar if drops_most_lines(old, new) => self.forks.push(Fork {
-                keeping: vec![Edit::Extend { old, new }],
-                removing: vec![Edit::Replace { old, new }],
-                ..Fork::new(old, vec![old], Omission::Open)
-            }),
+            Shape::Scalar if drops_most_lines(old, new) || is_shortened(old, new) => {
+                self.forks.push(Fork {
+                    keeping: vec![Edit::Extend { old, new }],
+                    removing: vec![Edit::Replace { old, new }],
+                    ..Fork::new(old, vec![old], Omission::Open)
+                });
+            }
             Shape::Scalar | Shape::Map | Shape::List | Shape::Blocks | Shape::Call(_) => {
                 self.certain.push(Edit::Replace { old, new });
             }
@@ -165,9 +173,18 @@ impl<'n> Comparison<'n> {
         }
 
         let shown: Vec<&Node> = counterparts.into_iter().flatten().collect();
-        let (between, outside) = omitted_children(old, &shown);
+        let (between, mut outside) = omitted_children(old, &shown);
+        let shows_most = total_size(&between) + total_size(&outside) <= new.size();
+        if new.is_broken_off && !new.is_marked && !shown.is_empty() {
+            // What the file has further down is beyond the end of the snippet.
+            let is_shown = |child: &Node| shown.iter().any(|one| one.is(child));
+            let rest: Vec<&Node> =
+                old.children.iter().rev().take_while(|one| !is_shown(one)).collect();
+            let beyond =
+                outside.extract_if(.., |node| rest.iter().any(|one| one.is(node))).collect();
+            self.add_fork(old, beyond, Omission::Outside);
+        }
         let omitted = [between.as_slice(), &outside].concat();
-        let shows_most = total_size(&omitted) <= new.size();
         // Labels, tags and the like, which are often given whole.
         let is_flat = old.children.iter().all(|member| member.shape == Shape::Scalar);
         match level {

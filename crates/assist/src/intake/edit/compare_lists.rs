@@ -103,7 +103,11 @@ fn match_items(old: &Node, new: &Node, key: Option<&str>) -> Vec<Option<usize>> 
             let is_same = key.map_or(own.value == item.value, |key| is_same_item(own, item, key));
             is_same && !positions.contains(&Some(at))
         });
-        positions.push(found);
+        let mut abbreviated = (old.children.iter().enumerate()).filter(|(at, own)| {
+            key.is_none() && !positions.contains(&Some(*at)) && item.abbreviates(own)
+        });
+        let only = abbreviated.next().filter(|_| abbreviated.next().is_none());
+        positions.push(found.or(only.map(|(at, _)| at)));
     }
     // Among repeated items, `--level=debug` exactly where `--level=info` was is that item.
     if old.children.len() == new.children.len() && positions.iter().any(Option::is_some) {

@@ -51,7 +51,8 @@ pub fn read(file: &str, snippet: &str, wording: &Wording) -> Result<Fit, EditErr
     let mut readings = Vec::new();
     if let Some((first, anchor)) = anchor {
         let starts = old.iter().enumerate().filter(|(_, line)| key(line) == key(anchor));
-        let place = |(start, _)| Overlay { old: &old, new: &new, marks: &marks, start, first };
+        let place =
+            |(start, _)| Overlay { old: &old, new: &new, marks: &marks, wording, start, first };
         let mut places: Vec<Overlay<'_>> = starts.map(place).collect();
         let best = places.iter().map(|place| place.align(Manner::Keep).score).max();
         places.retain(|place| Some(place.align(Manner::Keep).score) == best);
@@ -85,6 +86,8 @@ enum Manner {
     Remove,
     /// Also, a directive with other arguments is a further one.
     Add,
+    /// Lines that it lacks go if an earlier block shows them.
+    NewVersion,
 }
 
 /// Line `first` of a snippet on line `start` of a file.
@@ -92,6 +95,7 @@ struct Overlay<'l> {
     old: &'l [&'l str],
     new: &'l [&'l str],
     marks: &'l [usize],
+    wording: &'l Wording,
     start: usize,
     first: usize,
 }
@@ -103,17 +107,28 @@ struct Alignment {
     lines: Vec<String>,
     /// The lines of the file that the snippet skips without a mark, as `lines 3-5`.
     skipped: Vec<String>,
+    /// The lines of the file that the snippet has, as `line 3`.
+    shown: Vec<String>,
     /// Whether a new line comes between a line and those that are nested in it.
     ends_inside: bool,
 }
 
+fn line_name(position: usize) -> String {
+    format!("line {}", position + 1)
+}
+
 impl Overlay<'_> {
     fn add_readings(&self, is_one_of_several: bool, readings: &mut Vec<Reading>) {
-        for (name, manner) in
-            [("keep", Manner::Keep), ("remove", Manner::Remove), ("add", Manner::Add)]
-        {
-            let Alignment { lines, skipped, ends_inside, .. } = self.align(manner);
-            if ends_inside {
+        let manners = [
+            ("keep", Manner::Keep),
+            ("remove", Manner::Remove),
+            ("add", Manner::Add),
+            ("remove", Manner::NewVersion),
+        ];
+        for (name, manner) in manners {
+            let Alignment { lines, skipped, shown, ends_inside, .. } = self.align(manner);
+            let is_same_place = shown.iter().any(|line| self.wording.shown_earlier.contains(line));
+            if ends_inside || (manner == Manner::NewVersion && !is_same_place) {
                 continue;
             }
             let is_likely = manner == Manner::Keep && !is_one_of_several;
@@ -121,12 +136,15 @@ impl Overlay<'_> {
             let mut reading = Reading::new(name, standing, join_lines(&lines));
             if manner == Manner::Remove {
                 reading.removed = skipped;
+            } else if manner == Manner::NewVersion {
+                reading.removed = vec!["the lines that only an earlier block has".to_owned()];
             } else {
                 reading.kept = [skipped, vec!["all other lines".to_owned()]].concat();
             }
             if is_one_of_several {
-                reading.place = format!("line {}", self.start + 1);
+                reading.place = line_name(self.start);
             }
+            reading.shown = shown;
             reading.add_to(readings);
         }
     }
@@ -134,8 +152,13 @@ impl Overlay<'_> {
     fn align(&self, manner: Manner) -> Alignment {
         let column = |lines: &[&str], at: usize| lines.get(at).map_or(0, |line| indent(line));
         let (from, to) = (column(self.new, self.first), column(self.old, self.start));
-        let copy = |range: std::ops::Range<usize>| {
-            self.old.get(range).unwrap_or_default().iter().map(|line| (*line).to_owned())
+        let stays = |position: &usize| {
+            manner != Manner::NewVersion
+                || !self.wording.shown_earlier.contains(&line_name(*position))
+        };
+        let copy = |range: std::ops::Range<usize>| -> Vec<String> {
+            let lines = range.filter(stays).filter_map(|position| self.old.get(position));
+            lines.map(|line| (*line).to_owned()).collect()
         };
         let mut found = Alignment { score: usize::from(from == to), ..Alignment::default() };
         found.lines.extend(copy(0..self.start));
@@ -158,6 +181,7 @@ impl Overlay<'_> {
                 if manner == Manner::Add && !is_equal && !is_assignment(own) {
                     found.lines.push(own.to_owned());
                 }
+                found.shown.push(line_name(position));
                 found.score += if is_equal { 4 } else { 2 };
                 (next, follows_mark) = (position + 1, false);
             }

@@ -4,6 +4,9 @@ use countersign_change::intake::shortened_lines;
 
 use super::indent;
 
+/// What a comment says of the field or item that it stands for.
+const STAYS: [&str; 4] = ["unchanged", "is unchanged", "stays as is", "stays as it is"];
+
 /// A snippet that can be parsed although it has marks.
 pub(super) struct Marked {
     /// Its text, in which each mark is a comment or a key without a value.
@@ -18,13 +21,13 @@ impl Marked {
         let marks = shortened_lines(snippet, file);
         let mut marked = Self { text: String::new(), offsets: Vec::new() };
         for (index, line) in snippet.lines().enumerate() {
-            if !marks.contains(&index) {
+            if !marks.contains(&index) && !stands_for_entry(line, snippet, file) {
                 marked.text.extend([line, "\n"]);
                 continue;
             }
             let code = line.split(['#', '/']).next().unwrap_or_default();
             if let Some((key, _)) = code.split_once(':') {
-                marked.text.extend([key, ":\n"]);
+                marked.text.extend([key, ": # ...\n"]);
             } else if code.trim_end().ends_with(['{', '[']) {
                 marked.text.push_str(code);
                 marked.offsets.push(marked.text.len());
@@ -37,4 +40,18 @@ impl Marked {
         }
         marked
     }
+}
+
+/// Whether a line such as `# DB_HOST unchanged` is in the place of an entry that only the file has.
+fn stands_for_entry(line: &str, snippet: &str, file: &str) -> bool {
+    let comment = line.trim().strip_prefix("# ").and_then(|text| text.split_once(' '));
+    let Some((name, _)) = comment.filter(|(_, rest)| STAYS.contains(rest)) else { return false };
+    let has_entry = |text: &str| {
+        let mut entries = text.lines().map(|own| own.trim().trim_start_matches("- "));
+        entries.any(|own| {
+            own.split_once(':')
+                .is_some_and(|(key, value)| key == name || (key == "name" && value.trim() == name))
+        })
+    };
+    has_entry(file) && !has_entry(snippet) && !file.contains(line.trim())
 }

@@ -15,7 +15,9 @@ mod marks;
 mod node;
 mod place;
 mod readings;
+mod shortened_text;
 pub mod struck_lines;
+mod versions;
 pub mod yaml;
 mod yaml_tree;
 
@@ -37,6 +39,14 @@ pub struct Fit {
     pub readings: Vec<Reading>,
     /// Whether the snippet has something that the file has too, which shows that it is about this file.
     pub is_anchored: bool,
+}
+
+impl Fit {
+    /// What the snippet shows of a file, if it can be read as showing the file as it is.
+    pub fn shown_unchanged(&self, file: &str) -> &[String] {
+        let is_unchanged = |reading: &&Reading| reading.text.trim_end() == file.trim_end();
+        self.readings.iter().find(is_unchanged).map_or(&[], |reading| &reading.shown)
+    }
 }
 
 fn indent(line: &str) -> usize {

@@ -37,8 +37,11 @@ pub(super) struct Node {
     pub(super) entry: Range<usize>,
     /// Whether it says which object or item its parent is. Repeating or omitting it means nothing.
     pub(super) is_identity: bool,
-    /// Whether a mark such as `# ...` says that it has more children than are shown.
+    /// Whether a mark such as `# ...` says that it has more children than are shown, or
+    /// stands for its value.
     pub(super) is_marked: bool,
+    /// Whether the snippet breaks off in it, with a mark for the value of its last key.
+    pub(super) is_broken_off: bool,
 }
 
 impl Node {
@@ -71,6 +74,29 @@ impl Node {
         } else {
             self.children.iter().map(Self::size).sum()
         }
+    }
+
+    /// Whether this node of a snippet is a node of a file, apart from what its marks stand for.
+    pub(super) fn abbreviates(&self, whole: &Self) -> bool {
+        let is_in_whole = |child: &Self| {
+            whole.children.iter().any(|own| own.key == child.key && child.abbreviates(own))
+        };
+        let has_all_or_mark = self.is_marked || self.children.len() == whole.children.len();
+        self.value == whole.value
+            || (self.shape == Shape::Elided && self.is_marked)
+            || (self.shape == whole.shape
+                && !self.children.is_empty()
+                && has_all_or_mark
+                && self.children.iter().all(is_in_whole))
+    }
+
+    /// Finds out whether a snippet breaks off, and notes that in the nodes that lead to its end.
+    pub(super) fn note_break(&mut self) -> bool {
+        self.is_broken_off = match self.children.last_mut() {
+            Some(last) => last.note_break(),
+            None => self.shape == Shape::Elided && self.is_marked,
+        };
+        self.is_broken_off
     }
 
     /// What a sentence would call it.

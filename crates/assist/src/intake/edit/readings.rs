@@ -4,8 +4,9 @@
 use countersign_change::intake::ensure_complete;
 
 use super::EditError;
-use super::compare::{Comparison, Edit, Fork, Omission};
+use super::compare::{Comparison, Edit, Fork, Omission, Swap};
 use super::node::{Node, Shape};
+use super::versions::{self, Extent};
 use crate::intake::Wording;
 
 /// How much speaks for a reading.
@@ -34,18 +35,26 @@ pub struct Reading {
     pub kept: Vec<String>,
     /// What the snippet leaves out and this reading removes or replaces.
     pub removed: Vec<String>,
+    /// The items that this reading takes for the old versions of the snippet's.
+    pub changed: Vec<String>,
+    /// The fields, items or lines of the file that the snippet has.
+    pub shown: Vec<String>,
 }
 
 impl Reading {
     /// A reading that leaves nothing out.
     pub fn new(name: &'static str, standing: Standing, text: String) -> Self {
-        Self { name, standing, text, place: String::new(), kept: Vec::new(), removed: Vec::new() }
+        let [kept, removed, changed, shown] = [const { Vec::new() }; 4];
+        Self { name, standing, text, place: String::new(), kept, removed, changed, shown }
     }
 
     /// Adds this reading to a list, unless that has one with the same result.
     pub fn add_to(self, readings: &mut Vec<Self>) {
         match readings.iter_mut().find(|known| known.text == self.text) {
-            Some(known) => known.standing = known.standing.min(self.standing),
+            Some(known) => {
+                known.standing = known.standing.min(self.standing);
+                known.shown.extend(self.shown);
+            }
             None => readings.push(self),
         }
     }
@@ -97,13 +106,12 @@ pub(super) fn enumerate(
         list.offer("keep", rivals, &[])?;
     } else {
         list.offer("keep", Standing::Likely, &[])?;
-        if list.found.is_empty() {
-            return Err(EditError::Unclear("it is shortened inside something new".to_owned()));
-        }
         // It counts as likely for the case that keeping everything would change nothing.
         let standing = if repeats_most && has_one_omission { Standing::Likely } else { rivals };
         list.offer("remove", standing, &list.removals(&open))?;
     }
+    list.offer_new_version(wording, Extent::Whole)?;
+    list.offer_new_version(wording, Extent::ShownPart)?;
     list.offer_named(wording)?;
     for index in &open {
         list.offer("remove", rivals, &list.removals(&[*index]))?;
@@ -113,6 +121,9 @@ pub(super) fn enumerate(
         list.offer_remote(index, wording)?;
     }
     list.offer_changes_with_removals(&open, rivals)?;
+    if list.found.iter().all(|reading| reading.standing == Standing::Remote) {
+        return Err(EditError::Unclear("it is shortened inside something new".to_owned()));
+    }
     Ok(list.found)
 }
 
@@ -145,6 +156,22 @@ struct Turn<'n> {
     fork: usize,
     edits: Vec<Edit<'n>>,
     removed: Vec<&'n Node>,
+    /// Whether new items are merged into those, and do not take their place.
+    merges: bool,
+}
+
+impl<'n> Turn<'n> {
+    /// Removes some of what is omitted at a fork.
+    fn removing(index: usize, fork: &Fork<'n>, removed: Vec<&'n Node>) -> Self {
+        let removals = removed.iter().copied().map(Edit::Remove);
+        let edits = fork.keeping.iter().copied().chain(removals).collect();
+        Self { fork: index, edits, removed, merges: false }
+    }
+
+    fn swapping(index: usize, swap: &Swap<'n>) -> Self {
+        let (edits, removed) = (swap.edits.clone(), swap.replaced.clone());
+        Self { fork: index, edits, removed, merges: swap.merges }
+    }
 }
 
 struct ReadingList<'n, 'f> {
@@ -165,7 +192,8 @@ impl<'n> ReadingList<'n, '_> {
     fn removals(&self, forks: &[usize]) -> Vec<Turn<'n>> {
         let turn = |index: &usize| {
             let fork = self.fork(*index)?;
-            Some(Turn { fork: *index, edits: fork.removing.clone(), removed: fork.omitted.clone() })
+            let (edits, removed) = (fork.removing.clone(), fork.omitted.clone());
+            Some(Turn { fork: *index, edits, removed, merges: false })
         };
         forks.iter().filter_map(turn).collect()
     }
@@ -208,12 +236,32 @@ impl<'n> ReadingList<'n, '_> {
         let mut reading =
             Reading { removed: self.excluded.clone(), ..Reading::new(name, standing, text) };
         for node in self.comparison.forks.iter().flat_map(|fork| &fork.omitted) {
-            let is_removed = turns.iter().flat_map(|turn| &turn.removed).any(|one| one.is(node));
-            let paths = if is_removed { &mut reading.removed } else { &mut reading.kept };
-            paths.push(node.path.clone());
+            if !turns.iter().flat_map(|turn| &turn.removed).any(|one| one.is(node)) {
+                reading.kept.push(node.path.clone());
+            }
         }
+        for turn in turns {
+            let paths = if turn.merges { &mut reading.changed } else { &mut reading.removed };
+            paths.extend(turn.removed.iter().map(|node| node.path.clone()));
+        }
+        reading.shown = self.comparison.shown.iter().map(|node| node.path.clone()).collect();
         reading.add_to(&mut self.found);
         Ok(())
+    }
+
+    /// Offers to remove what earlier blocks show and this one lacks, as far as it can go.
+    fn offer_new_version(&mut self, wording: &Wording, extent: Extent) -> Result<(), EditError> {
+        let mut turns = Vec::new();
+        for (index, fork) in self.comparison.forks.iter().enumerate() {
+            let mut removed = Vec::new();
+            for node in versions::lacking(fork, &wording.shown_earlier, extent) {
+                turns.push(Turn::removing(index, fork, [removed.as_slice(), &[node]].concat()));
+                removed.extend(self.is_valid(&self.edits(&turns)).then_some(node));
+                turns.pop();
+            }
+            turns.extend((!removed.is_empty()).then(|| Turn::removing(index, fork, removed)));
+        }
+        self.offer("remove", Standing::Possible, &turns)
     }
 
     /// Offers to remove just what the text speaks of removing.
@@ -222,9 +270,7 @@ impl<'n> ReadingList<'n, '_> {
         for (index, fork) in self.comparison.forks.iter().enumerate() {
             let is_named = |node: &&Node| !node.is(fork.parent) && is_named(node, wording);
             let removed: Vec<&Node> = fork.omitted.iter().copied().filter(is_named).collect();
-            let removals = removed.iter().copied().map(Edit::Remove);
-            let edits = fork.keeping.iter().copied().chain(removals).collect();
-            let turn = [Turn { fork: index, edits, removed }];
+            let turn = [Turn::removing(index, fork, removed)];
             if turn.iter().any(|one| !one.removed.is_empty()) && self.is_valid(&self.edits(&turn)) {
                 turns.extend(turn);
             }
@@ -241,8 +287,7 @@ impl<'n> ReadingList<'n, '_> {
             for swap in &fork.swaps {
                 let name = if swap.merges { "change" } else { "replace" };
                 let standing = if swap.is_suggested { rivals } else { Standing::Remote };
-                let (edits, removed) = (swap.edits.clone(), swap.replaced.clone());
-                offers.push((name, standing, Turn { fork: index, edits, removed }));
+                offers.push((name, standing, Turn::swapping(index, swap)));
             }
         }
         offers
@@ -262,8 +307,7 @@ impl<'n> ReadingList<'n, '_> {
             let change = fork.swaps.iter().find(|swap| swap.merges && swap.is_suggested);
             if let Some(swap) = change.filter(|_| !others.is_empty()) {
                 let mut turns = self.removals(&others);
-                let (edits, removed) = (swap.edits.clone(), swap.replaced.clone());
-                turns.push(Turn { fork: index, edits, removed });
+                turns.push(Turn::swapping(index, swap));
                 offers.push(turns);
             }
         }
@@ -300,7 +344,9 @@ fn is_named(node: &Node, wording: &Wording) -> bool {
 fn copies_mark(edit: &Edit<'_>) -> bool {
     match edit {
         Edit::Replace { new, .. } | Edit::Extend { new, .. } | Edit::Insert { new, .. } => {
-            new.descendants().iter().any(|node| node.is_marked && node.shape == Shape::Map)
+            let is_partial =
+                |node: &&Node| node.is_marked && matches!(node.shape, Shape::Map | Shape::Elided);
+            new.descendants().iter().any(is_partial)
         }
         Edit::Remove(_) => false,
     }

@@ -1,5 +1,6 @@
 //! Reads a YAML snippet against a YAML file: as the whole file, as some of its objects, or as a part.
 
+use countersign_change::intake::shortened_lines;
 use countersign_change::schema;
 use countersign_core::document::json::text;
 use countersign_core::document::operation::ResourceRef;
@@ -109,7 +110,8 @@ pub fn read(path: &str, file: &str, snippet: &str, wording: &Wording) -> Result<
     if !parts.iter().all(|part| part.value.is_object() || part.value.is_array()) {
         return Err(does_not_fit("the block has neither fields nor items"));
     }
-    let is_verbatim = marked.text.trim_end() == dedented.trim_end();
+    let is_verbatim = marked.text.trim_end() == dedented.trim_end()
+        && shortened_lines(&dedented, file).is_empty();
     if documents.is_empty() && is_verbatim {
         let readings = vec![Reading::new("keep", Standing::Likely, dedented)];
         return Ok(Fit { readings, is_anchored: false });
@@ -120,6 +122,9 @@ pub fn read(path: &str, file: &str, snippet: &str, wording: &Wording) -> Result<
     let verbatim = is_verbatim.then(|| (dedented.as_str(), values.clone()));
     let format = YamlFile { text: file, is_json: path.ends_with(".json"), root: &root, verbatim };
     let mut parts = trees(&marked.text, &parts, Some(&marked));
+    if let Some(last) = parts.last_mut() {
+        last.note_break();
+    }
     let is_kustomization =
         object::is_kustomization_name(path.rsplit('/').next().unwrap_or_default());
     if !is_kustomization && values.iter().all(has_identity) {

@@ -16,7 +16,7 @@ use super::marks::Marked;
 use super::node::{Node, Shape};
 use super::readings::Format;
 use super::yaml::has_identity;
-use super::{EditError, indent, line_start};
+use super::{EditError, indent, line_start, shortened_text};
 
 /// What says which object a document is.
 const IDENTITY: [&str; 4] = ["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"];
@@ -72,12 +72,15 @@ impl TreeBuilder<'_> {
             && pointer.as_str().rsplit('/').nth(1).is_some_and(|at| at.parse::<usize>().is_ok());
         let is_bare_metadata = pointer.as_str() == "/metadata"
             && children.iter().all(|member: &Node| member.is_identity);
+        let is_marked = if children.is_empty() {
+            shape == Shape::Elided && self.has_comment_for_value(pointer)
+        } else {
+            self.has_mark(offset, column) || (value.is_array() && self.has_mark_above_items(offset))
+        };
         Node {
             key: key.to_owned(),
             is_identity: IDENTITY.contains(&pointer.as_str()) || is_item_name || is_bare_metadata,
-            is_marked: !children.is_empty()
-                && (self.has_mark(offset, column)
-                    || (value.is_array() && self.has_mark_above_items(offset))),
+            is_marked,
             value: value.clone(),
             shape,
             children,
@@ -90,6 +93,17 @@ impl TreeBuilder<'_> {
     fn is_elided(&self, key: &str) -> bool {
         let is_written = |null: &&str| self.source.contains(&format!("{key}: {null}"));
         self.marks.is_some() && !key.is_empty() && !["null", "~"].iter().any(is_written)
+    }
+
+    /// Whether a comment is where the value of a key would be: beside it, or indented below it.
+    fn has_comment_for_value(&self, pointer: &Pointer) -> bool {
+        let start = self.document.node.name_at(pointer);
+        let column = start - line_start(self.source, start);
+        let mut lines = self.source.get(start..).unwrap_or_default().lines();
+        let is_value = |line: &str| {
+            line.trim_start().starts_with('#') && (indent(line) > column || line.trim() == "# ...")
+        };
+        lines.next().is_some_and(|line| line.contains(" #")) || lines.next().is_some_and(is_value)
     }
 
     /// Whether a mark is on the line above the first item of a list, at the column of its dash.
@@ -271,8 +285,14 @@ fn inserted(
 fn edited_value(node: &Node, edits: &[Edit<'_>]) -> Value {
     for edit in edits {
         match edit {
-            Edit::Replace { old, new } if old.is(node) => return new.value.clone(),
-            Edit::Extend { old, new } if old.is(node) => return extended(old, new).into(),
+            Edit::Replace { old, new } if old.is(node) => {
+                let filled = shortened_text::fill(old, new);
+                return filled.map_or_else(|| new.value.clone(), |text| text.removing.into());
+            }
+            Edit::Extend { old, new } if old.is(node) => {
+                let filled = shortened_text::fill(old, new);
+                return filled.map_or_else(|| extended(old, new), |text| text.keeping).into();
+            }
             Edit::Replace { .. } | Edit::Extend { .. } | Edit::Remove(_) | Edit::Insert { .. } => {}
         }
     }

@@ -1,6 +1,7 @@
 //! Reads the English around a block. It can put a step or a reading in question, and it can set a
 //! rollback aside. It never chooses between the readings of a block.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use regex::Regex;
@@ -165,12 +166,14 @@ pub(super) fn words(text: &str) -> Vec<String> {
     all.filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
 }
 
-/// The text before and after a block, and its comments.
+/// What an answer has around a block: the text before and after it, its comments, and earlier blocks.
 #[derive(Clone, Debug, Default)]
 pub struct Wording {
     before: String,
     /// The words of each sentence that is about removing or replacing.
     removals: Vec<Vec<String>>,
+    /// The fields, items or lines of the block's file that earlier blocks show as they are.
+    pub shown_earlier: BTreeSet<String>,
 }
 
 impl Wording {
@@ -178,7 +181,7 @@ impl Wording {
     pub fn new(before: &str, remarks: &str) -> Self {
         let sentences = [before, remarks].into_iter().flat_map(|text| split(&SENTENCE_END, text));
         let removals = sentences.filter(|sentence| says(&REMOVING, sentence)).map(words).collect();
-        Self { before: before.to_owned(), removals }
+        Self { before: before.to_owned(), removals, shown_earlier: BTreeSet::new() }
     }
 
     /// Whether a sentence about removing has this name. "The liveness probe" is `livenessProbe`.
