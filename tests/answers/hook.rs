@@ -128,6 +128,25 @@ fn only_writes_to_a_target_are_denied() {
 }
 
 #[test]
+fn a_namespace_that_is_set_in_another_kubeconfig_is_not_believed() {
+    let shop = project("folder");
+    let (set, delete) =
+        ("kubectl config set-context --current --namespace=dev", "kubectl delete deploy web");
+    assert_eq!(denial(&shop, &format!("{set}; {delete}"), &[]), None);
+    for first in [
+        format!("KUBECONFIG=../other {set}"),
+        format!("KUBECONFIG=$OTHER {set}"),
+        format!("direnv exec . {set}"),
+        format!("{set}; sh -c '{}'", set.replace("dev", "shop")),
+        "KUBECONFIG=../other kubectl config use-context kind".to_owned(),
+        "kubectl config use-context kind --kubeconfig ../other".to_owned(),
+    ] {
+        let said = denial(&shop, &format!("{first}; {delete}"), &["--allow-context", "kind"]);
+        assert!(said.is_some(), "{first}");
+    }
+}
+
+#[test]
 fn a_cluster_is_known_by_its_address_whatever_its_context_is_called() {
     let project = KubeProject::new();
     let shop = &project.shop;

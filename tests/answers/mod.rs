@@ -1,5 +1,6 @@
 //! Answers in the forms that models use: each gives exactly the right plan, or a refusal with a way on.
 
+mod commands;
 mod edits;
 mod hook;
 mod kubectl;

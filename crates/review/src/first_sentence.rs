@@ -40,18 +40,28 @@ pub(super) fn lead(plan: &PlanDocument, items: &[ChangeItem]) -> Consequence {
     lead
 }
 
+/// The class that other changes are measured against. What cannot be built is only at risk, so it
+/// must not hide what is certain.
+fn class_to_compare(first: &ChangeItem) -> Class {
+    if first.is_unbuilt() { Class::Disruptive } else { first.class }
+}
+
 /// The group that the reader needs beside the first change. A flag leads whatever its class, and
 /// would hide a restart; anything else would hide a new image.
 fn hidden_by(first: &ChangeItem, others: &[Vec<&ChangeItem>]) -> Option<usize> {
-    if first.class >= Class::Outage {
+    let class = class_to_compare(first);
+    if class >= Class::Outage {
         return None;
     }
     let firsts = others.iter().enumerate().filter_map(|(at, group)| Some((at, *group.first()?)));
+    let firsts = firsts.filter(|(_, other)| !(first.is_unbuilt() && other.is_unbuilt()));
     let hidden = firsts.filter(|(_, other)| {
-        let is_worse = other.class > first.class;
+        let is_worse = other.class > class;
         other.class >= Class::Disruptive && (is_worse || (other.has_image() && !first.has_image()))
     });
-    hidden.min_by_key(|(_, other)| Reverse(other.has_image())).map(|(at, _)| at)
+    hidden
+        .min_by_key(|(_, other)| Reverse((other.class.max(Class::Disruptive), other.has_image())))
+        .map(|(at, _)| at)
 }
 
 /// Turns `Changes this.` into `also changes this`.
@@ -90,7 +100,7 @@ fn count_rest(first: &ChangeItem, rest: &[&ChangeItem]) -> Option<Line> {
         vec![Span::text(labels::count(rest.len() as u64, "other change"))]
     };
     let classes = rest.iter().filter(|item| !item.is_unbuilt()).map(|item| item.class);
-    let least = first.class.max(Class::Disruptive);
+    let least = class_to_compare(first).max(Class::Disruptive);
     if let Some(worst) = classes.clone().max().filter(|worst| *worst >= least) {
         let count = classes.filter(|class| *class == worst).count();
         line.push(Span::text(format!(" ({count} {})", labels::class(worst))));

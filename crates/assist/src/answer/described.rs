@@ -65,14 +65,34 @@ impl Resolver<'_, '_, '_> {
     }
 
     /// The text of a file after the changes that the answer has made to another one.
-    fn repeat_edit(&self, model: &str, path: &str, current: &str) -> Option<String> {
+    fn repeat_edit(&mut self, model: &str, path: &str, current: &str) -> Option<String> {
         let only_document = |text: &str| <[Value; 1]>::try_from(yaml::parse_file(text)?).ok();
-        let [before] = only_document(&self.files.original(model)?)?;
-        let [after] = only_document(&self.files.read(model)?)?;
+        let [mut before] =
+            only_document(&self.text_for_pattern(model, self.files.original(model)))?;
+        let [after] = only_document(&self.text_for_pattern(model, self.files.read(model)))?;
         let [mut edited] = only_document(current)?;
-        json_patch::patch(&mut edited, &json_patch::diff(&before, &after)).ok()?;
+        for step in json_patch::diff(&before, &after).0 {
+            if !means_the_same(&step, &before, &edited) {
+                return None;
+            }
+            for document in [&mut before, &mut edited] {
+                json_patch::patch(document, std::slice::from_ref(&step)).ok()?;
+            }
+        }
         editor::edit_values(current, &[edited], path.ends_with(".json")).ok()?
     }
+}
+
+/// Whether a step of a patch meets the same value in both documents, in items of the same names.
+fn means_the_same(step: &json_patch::PatchOperation, model: &Value, other: &Value) -> bool {
+    let path = step.path().as_str();
+    let agrees = |pointer: &str| model.pointer(pointer) == other.pointer(pointer);
+    let is_item = |pointer: &&str| {
+        let list = pointer.rsplit_once('/').and_then(|(list, _)| model.pointer(list));
+        list.is_some_and(Value::is_array)
+    };
+    let above = path.match_indices('/').filter_map(|(end, _)| path.get(..end));
+    agrees(path) && above.filter(is_item).all(|item| agrees(&format!("{item}/name")))
 }
 
 fn replace_quote(edit: &DescribedEdit, file: &str) -> Option<String> {

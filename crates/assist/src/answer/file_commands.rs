@@ -3,6 +3,7 @@
 use countersign_plan::manifest::kustomization::{is_within, resolve, split};
 use countersign_plan::manifest::{Limits, read};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 use countersign_target::editor;
 use serde_json::Value;
 
@@ -105,25 +106,6 @@ impl Resolver<'_, '_, '_> {
         self.edit_file(path, Some(edited))
     }
 
-    pub(super) fn copy(&mut self, from: &str, to: &str, moves: bool) -> Result<(), WorkflowError> {
-        let source = self.only_file(from)?;
-        // An agent must not copy a hidden value to where it would be shown.
-        let text = self.text_for_pattern(&source, self.files.read(&source));
-        let is_inside = |folder: &String| {
-            self.files.paths().any(|path| path != folder && is_within(path, folder))
-        };
-        let is_folder = to.ends_with('/') || self.exact_paths(to).iter().any(is_inside);
-        let target = if is_folder {
-            format!("{}/{}", to.trim_end_matches('/'), split(&source).1)
-        } else {
-            to.to_owned()
-        };
-        if moves {
-            self.edit_file(&source, None)?;
-        }
-        self.add_file(&target, &text, false)
-    }
-
     /// A backup or a preview may go to a file that is no part of the project.
     pub(super) fn save_output(&mut self, typed: &str) -> Result<(), WorkflowError> {
         let is_in_project =
@@ -133,14 +115,20 @@ impl Resolver<'_, '_, '_> {
             let message = format!("only running this command would tell what it writes to {typed}");
             return Err(self.refuse(message, "give a diff or the whole file"));
         }
-        self.warnings.push(format!(
-            "{}: line {}: ignored, because it saves output to {typed}, which no target reads",
-            self.input_name, self.line
-        ));
+        self.leave_out_output(typed);
         Ok(())
     }
 
-    fn only_file(&self, typed: &str) -> Result<String, WorkflowError> {
+    pub(super) fn leave_out_output(&mut self, typed: &str) {
+        self.warnings.push(format!(
+            "{}: line {}: ignored, because it saves output to {}, which no target reads",
+            self.input_name,
+            self.line,
+            Untrusted::value(typed)
+        ));
+    }
+
+    pub(super) fn only_file(&self, typed: &str) -> Result<String, WorkflowError> {
         match self.existing_files(typed).as_slice() {
             [path] => Ok(path.clone()),
             [] => self.ensure_editable(typed).and(Err(self.refuse(

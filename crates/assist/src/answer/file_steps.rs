@@ -13,7 +13,7 @@ use similar::{ChangeTag, TextDiff};
 use super::candidates::{Candidate, MAX_FILES};
 use super::paths::{list_some, prefer};
 use super::snippets::Syntax;
-use super::{LooseFile, Resolver};
+use super::{LooseFile, Origin, Resolver};
 use crate::intake::edit::diff::FileDiff;
 use crate::intake::edit::{EditError, Reading, Standing, yaml};
 
@@ -212,7 +212,13 @@ impl Resolver<'_, '_, '_> {
         {
             return Err(self.alternatives(earlier.line, self.line));
         }
-        self.loose.push(LooseFile { name, text, line: self.line, is_used: false });
+        self.loose.push(LooseFile {
+            name,
+            text,
+            line: self.line,
+            is_used: false,
+            origin: Origin::Written,
+        });
         Ok(())
     }
 
@@ -267,7 +273,7 @@ impl Resolver<'_, '_, '_> {
             .iter()
             .filter(|path| object::is_manifest_name(path) && !path.contains('\n'))
             .collect();
-        let count = self.loose.len();
+        let count = self.loose.iter().filter(|file| file.origin == Origin::Written).count();
         for file in std::mem::take(&mut self.loose) {
             let places: Vec<&String> = match &file.name {
                 Some(name) => expected

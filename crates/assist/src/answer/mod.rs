@@ -2,6 +2,7 @@
 //! edited files or into operations, which are then planned like any others.
 
 mod candidates;
+mod copies;
 mod deploy;
 mod described;
 mod file_commands;
@@ -179,6 +180,15 @@ struct LooseFile {
     text: String,
     line: u32,
     is_used: bool,
+    origin: Origin,
+}
+
+/// Where the text of a loose file comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Written,
+    Copied,
+    Moved,
 }
 
 /// The state of the project after the steps so far.
@@ -346,6 +356,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
                 | Change::Refused(_) => {}
             }
         }
+        self.settle_unplaced_copies()?;
         self.apply_loose_files()?;
         self.effective.sort();
         self.ensure_no_secret_is_copied(input.source, input.trusted)?;

@@ -7,6 +7,7 @@ use countersign_change::intake::{patch_between, steps_between};
 use countersign_core::document::effect::Renderer;
 use countersign_core::document::json::{list, text};
 use countersign_core::document::operation::{Patch, ResourceRef};
+use countersign_plan::manifest::image::Image;
 use countersign_plan::manifest::kustomization::resolve;
 use countersign_plan::manifest::{Limits, emit, object, read};
 use countersign_project::config::DirectoryTarget;
@@ -220,12 +221,11 @@ fn update_overrides(overlay: &mut Value, name: &str, object: &PendingObject) -> 
     {
         let (path, new) = (text(step, "/path"), text(step, "/value"));
         let old = object.found.value.pointer(path).cloned().unwrap_or_default();
-        let (field, update) = match new
-            .rsplit_once(':')
-            .filter(|(_, tag)| path.ends_with("/image") && !tag.contains('/') && !new.contains('@'))
-        {
-            Some((repository, tag)) if text(&old, "").starts_with(&format!("{repository}:")) => {
-                ("images", (repository, json!({"newTag": tag})))
+        let image = Image::parse(new);
+        let tag = image.tag.filter(|_| path.ends_with("/image") && image.digest.is_none());
+        let (field, update) = match tag {
+            Some(tag) if text(&old, "").starts_with(&format!("{}:", image.name)) => {
+                ("images", (image.name, json!({"newTag": tag})))
             }
             _ if path == "/spec/replicas" => {
                 ("replicas", (name, json!({"count": step.get("value")})))

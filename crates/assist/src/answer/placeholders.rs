@@ -20,7 +20,8 @@ fn find_new<'t>(text: &'t str, original: &str) -> Option<&'t str> {
     text.lines().find_map(|line| {
         let name = pattern.captures(line)?.get(1)?.as_str();
         // Markup closes its tags, and a hidden value has a check of its own.
-        let is_literal = text.contains("</") || name.starts_with("hidden");
+        let tag = name.split(' ').next().unwrap_or(name);
+        let is_literal = text.contains(&format!("</{tag}>")) || name.starts_with("hidden");
         (!is_literal && !original.contains(&format!("<{name}>"))).then_some(name)
     })
 }
@@ -49,6 +50,7 @@ mod tests {
             "- value: \"<tag>\"",
             "a = \"<tag>\"",
             "a: <tag>",
+            "a: <b>x</b>\nimage: web:<tag>",
         ] {
             assert_eq!(find_new(line, ""), Some("tag"), "{line}");
             assert_eq!(find_new(line, line), None, "{line}");

@@ -150,6 +150,7 @@ struct Walker<'v> {
     /// The line of the outermost command, while a substitution in it is read.
     outer_line: Option<u32>,
     rounds: usize,
+    expanded_bytes: usize,
     line: u32,
 }
 
@@ -277,7 +278,11 @@ impl Walker<'_> {
                     command.variables.push((name.to_owned(), self.word(value)?));
                 }
                 Item::Word(one) | Item::AssignmentWord(_, one) => {
-                    for raw in following::expand_braces(&one.value) {
+                    let Some(alternatives) = following::expand_braces(&one.value) else {
+                        command.words.push(Word { text: one.value.clone(), is_literal: false });
+                        continue;
+                    };
+                    for raw in alternatives {
                         command.words.push(self.word(&raw)?);
                     }
                 }

@@ -56,3 +56,18 @@ fn an_item_with_a_mark_for_a_value_is_a_version_of_an_old_one() {
     assert_eq!(both.changed, ["rules[0]"]);
     assert_eq!(both.removed, ["notes.b"]);
 }
+
+#[test]
+fn a_text_inside_a_text_is_not_filled() {
+    let nested = |levels: usize, inner: &str| {
+        (0..levels).fold(inner.to_owned(), |text, _| {
+            text.lines().fold("a: |\n".to_owned(), |outer, line| format!("{outer}  {line}\n"))
+        })
+    };
+    for (levels, is_filled) in [(1, true), (2, false), (30, false)] {
+        let [file, snippet] =
+            ["b: 1\nc: 2\nd: 3\n", "b: 4\n# ...\n"].map(|one| nested(levels, one));
+        let fit = yaml::read("values.yaml", &file, &snippet, &Wording::default());
+        assert_eq!(fit.is_ok(), is_filled, "{levels}");
+    }
+}

@@ -220,3 +220,21 @@ fn a_new_image_is_shown_before_the_descriptions_of_definitions() {
     let shown = text.find("operator:v0.87").expect(&text);
     assert!(text.find("New ").is_none_or(|description| shown < description), "{text}");
 }
+
+#[test]
+fn what_cannot_be_built_does_not_hide_a_certain_outage() {
+    let mut claim = delete("/PersistentVolumeClaim/shop/data", "data-loss");
+    claim["before"] =
+        json!({"metadata": {"annotations": {"countersign.invalid/cause": "unbuilt"}}});
+    let (before, after) = (json!({"spec": {"replicas": 3}}), json!({"spec": {"replicas": 0}}));
+    let stops = update("apps/Deployment/shop/web", "outage", before, after);
+    let mut plan = directory("x", &[claim, delete("/Service/shop/web", "outage"), stops], &[]);
+    plan["effect"]["target"]["render"] = json!("flux");
+    let plan: PlanDocument = serde_json::from_value(plan).unwrap();
+    let review = countersign_review::json(&page(&plan));
+    let summary = review["summary"].as_str().unwrap();
+    assert!(
+        summary.ends_with("; also deletes Service shop/web; 1 other change (1 OUTAGE)."),
+        "{summary}"
+    );
+}

@@ -1,5 +1,6 @@
 //! Recognizes the steps with which an answer delivers or checks its change. They are no part of it.
 
+use super::sed;
 use crate::intake::shell::Word;
 
 const SYNCS: &str = "they only make a controller fetch what is merged";
@@ -57,7 +58,7 @@ pub(super) fn reason_to_ignore(program: &str, arguments: &[Word]) -> Option<&'st
         }
         ("git", ["apply", _]) | ("patch", []) if !has(&["-R", "--reverse"]) => Some(APPLIES_DIFF),
         // In a pipe, they only format what another command prints.
-        ("sed", [_]) if !has(&["-i", "--in-place"]) => Some(DELIVERS),
+        ("sed", [_]) if !sed::edits_in_place(own) => Some(DELIVERS),
         ("awk", [script]) if !script.contains(['>', '|']) && !script.contains("system") => {
             Some(DELIVERS)
         }

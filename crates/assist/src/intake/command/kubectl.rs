@@ -164,16 +164,22 @@ pub(super) fn translate(call: Call<'_>, later: &mut ShellState) -> Translation {
     let has_subcommand = matches!(first.as_str(), "set" | "rollout" | "auth" | "config");
     let verb = if has_subcommand { format!("{first} {second}") } else { first.clone() };
     let is_literal = call.arguments.iter().all(|word| word.is_literal);
+    // What is set in another kubeconfig may or may not reach the later commands.
+    let can_follow = is_literal
+        && flags.last("kubeconfig").is_none()
+        && call.state.kubeconfig == later.kubeconfig
+        && !call.state.is_aim_lost
+        && !call.state.has_hidden_variables;
     match verb.as_str() {
-        "config use-context" => {
+        "config use-context" | "config use" if can_follow => {
             (later.context, later.namespace) = (Some(flags.word(2).to_owned()), None);
         }
-        "config set-context" if sets_only_namespace(&flags) && is_literal => {
+        "config set-context" if can_follow && sets_only_namespace(&flags) => {
             later.namespace = flags.last("namespace").map(str::to_owned);
         }
-        "login" => later.is_lost = true,
-        "project" => later.is_lost |= !second.is_empty(),
-        _ => later.is_lost |= verb.starts_with("config set"),
+        "config use-context" | "config use" | "login" => later.is_aim_lost = true,
+        "project" => later.is_aim_lost |= !second.is_empty(),
+        _ => later.is_aim_lost |= verb.starts_with("config set"),
     }
     if first == "kustomize" {
         let folder = call.state.path(if second.is_empty() { "." } else { &second });

@@ -1,6 +1,7 @@
 //! Translates `kustomize edit`. Source: `kustomize help edit` of version 5.8.
 
 use countersign_core::document::json::{list, text};
+use countersign_plan::manifest::image::Image;
 use serde_json::{Map, Value, json};
 
 pub(super) const FORMS: &str = "of `kustomize edit`, `set image`, `add resource` and `remove resource` are translated; for anything else, give a diff";
@@ -68,10 +69,8 @@ impl KustomizeEdit {
 fn parse_image(argument: &str) -> Result<Map<String, Value>, String> {
     let (name, reference) =
         argument.split_once('=').map_or((None, argument), |(name, rest)| (Some(name), rest));
-    let (reference, digest) = reference.split_once('@').unwrap_or((reference, ""));
-    // The colon of a registry's port comes before a slash.
-    let tagged = reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
-    let (repository, tag) = tagged.unwrap_or((reference, ""));
+    let Image { name: repository, tag, digest, .. } = Image::parse(reference);
+    let (tag, digest) = (tag.unwrap_or_default(), digest.unwrap_or_default());
     if repository.is_empty() || (name.is_none() && tag.is_empty() && digest.is_empty()) {
         return Err("an image is none of NAME=NEW, NAME:TAG and NAME@DIGEST".to_owned());
     }

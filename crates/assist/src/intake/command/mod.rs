@@ -127,8 +127,10 @@ struct ShellState {
     /// Where `cd -` and `popd` lead.
     previous_folder: Option<String>,
     pushed_folders: Vec<String>,
-    /// Whether the folder or the kubeconfig was changed in a way that cannot be followed.
-    is_lost: bool,
+    /// Whether the folder was changed in a way that cannot be followed.
+    is_folder_lost: bool,
+    /// Whether that happened to what aims the tools: the cluster, the namespace, their variables.
+    is_aim_lost: bool,
     /// Whether a wrapper has set variables that the command line does not show.
     has_hidden_variables: bool,
     kubeconfig: Option<String>,
@@ -148,8 +150,8 @@ pub(super) struct ShellSession {
 impl ShellState {
     /// Only what chooses the cluster and the namespace.
     fn cluster_choice(self) -> Self {
-        let Self { kubeconfig, context, namespace, .. } = self;
-        Self { kubeconfig, context, namespace, ..Self::default() }
+        let Self { kubeconfig, context, namespace, is_aim_lost, .. } = self;
+        Self { kubeconfig, context, namespace, is_aim_lost, ..Self::default() }
     }
 
     /// Follows `cd`, `pushd` or `popd`.
@@ -165,7 +167,7 @@ impl ShellState {
             _ => None,
         };
         let Some(next) = next else {
-            self.is_lost = true;
+            self.is_folder_lost = true;
             return;
         };
         let left = std::mem::replace(&mut self.folder, next);
@@ -294,7 +296,7 @@ impl ScriptReader {
             return self.leave_subshell(outer);
         }
         if !pipeline.is_conditional
-            && !self.state.is_lost
+            && !self.state.is_folder_lost
             && let Some(edit) = SedEdit::parse_pipeline(&pipeline.commands, &self.state)
         {
             return self.found.push(Invocation {
@@ -323,7 +325,8 @@ impl ScriptReader {
     /// The folder and the variables of a subshell end with it. What it wrote to a kubeconfig stays.
     fn leave_subshell(&mut self, outer: ShellState) {
         let inner = std::mem::replace(&mut self.state, outer);
-        self.state.is_lost |= inner.is_lost;
+        self.state.is_folder_lost |= inner.is_folder_lost;
+        self.state.is_aim_lost |= inner.is_aim_lost;
         if inner.kubeconfig == self.state.kubeconfig {
             (self.state.context, self.state.namespace) = (inner.context, inner.namespace);
         }
@@ -365,7 +368,7 @@ impl ScriptReader {
                 inner.move_to(pipeline.line, pipeline.is_conditional || has_more_arguments);
                 self.pipeline(&inner, depth + 1);
             }
-            self.state = outer;
+            self.leave_subshell(outer);
             return None;
         }
         let is_literal = words.iter().all(|word| word.is_literal) && !has_more_arguments;
@@ -386,8 +389,11 @@ impl ScriptReader {
             found.destination = Some(Destination::Unknown(TargetKind::of_program(name)));
         }
         // What holds after a branch is not what its last command has set.
-        self.state.is_lost |= pipeline.is_conditional
-            && (self.state.folder != state.folder || self.state.namespace != state.namespace);
+        if pipeline.is_conditional {
+            self.state.is_folder_lost |= self.state.folder != state.folder;
+            self.state.is_aim_lost |=
+                self.state.context != state.context || self.state.namespace != state.namespace;
+        }
         found.output = found.output.filter(|_| is_literal);
         let reason_to_ignore = checks::reason_to_ignore(name, arguments)
             .filter(|_| !matches!(found.effect, Effect::Changes(_)));
@@ -397,7 +403,7 @@ impl ScriptReader {
             found.effect = programs::write_output(file, *appends, found.output.take(), &state);
         }
         if matches!(found.effect, Effect::Changes(_))
-            && (!is_literal || pipeline.is_conditional || state.is_lost)
+            && (!is_literal || pipeline.is_conditional || state.is_folder_lost)
         {
             let why = "it depends on a variable, a placeholder, a condition or the output of another command";
             found.effect = Effect::Refused(
@@ -405,8 +411,17 @@ impl ScriptReader {
                 "write it as a command of its own, with literal arguments",
             );
         }
+        let is_aimed = TOOLS.contains(&name) || OTHER_WRITERS.contains(&name);
+        if matches!(found.effect, Effect::Changes(_)) && is_aimed && state.is_aim_lost {
+            found.effect = Effect::Refused(
+                "it depends on a variable or an earlier command that changes what it is aimed at"
+                    .to_owned(),
+                "remove that variable or command, and give this one literal arguments such as `-n`",
+            );
+        }
         // With a variable among the arguments, it can be aimed anywhere.
-        if found.destination.is_some() && (state.is_lost || !is_literal) {
+        let is_lost = state.is_folder_lost || state.is_aim_lost;
+        if found.destination.is_some() && (is_lost || !is_literal) {
             found.destination = Some(Destination::Unknown(TargetKind::of_program(name)));
         }
         if let Some(Destination::Cluster(choice)) = &found.destination

@@ -143,9 +143,9 @@ pub(super) fn set_variable(state: &mut ShellState, name: &str, value: &Word) {
         "KUBECONFIG" if value.is_literal => {
             (state.kubeconfig, state.namespace) = (Some(state.path(&value.text)), None);
         }
-        "HOME" | "KUBECONFIG" => state.is_lost = true,
+        "HOME" | "KUBECONFIG" => state.is_aim_lost = true,
         _ => {
-            state.is_lost |=
+            state.is_aim_lost |=
                 ["HELM_KUBE", "HELM_NAMESPACE", "TF_VAR_", "TF_CLI_", "TF_WORKSPACE", "AWS_"]
                     .iter()
                     .any(|start| name.starts_with(start))
@@ -193,7 +193,7 @@ pub(super) fn translate(program: &str, call: Call<'_>, state: &mut ShellState) -
             reads(None)
         }
         ("kubectx" | "kubens" | "source" | ".", _) => {
-            state.is_lost = true;
+            (state.is_aim_lost, state.is_folder_lost) = (true, true);
             with(
                 "",
                 Effect::Refused(
@@ -275,8 +275,8 @@ pub(super) fn translate(program: &str, call: Call<'_>, state: &mut ShellState) -
                 .ok_or_else(|| "this expression or flag has no translation".to_owned());
             Translation::writes("", change, yq::FORMS)
         }
-        ("sed", _) if has(&["-n"]) && !has(&["-i", "--in-place"]) => reads(None),
-        ("sed", _) if has(&["-i", "--in-place", "-Ei", "-ri"]) => {
+        ("sed", _) if has(&["-n"]) && !sed::edits_in_place(&texts) => reads(None),
+        ("sed", _) if sed::edits_in_place(&texts) => {
             let edit = SedEdit::parse(&texts, state).filter(|edit| !edit.paths.is_empty());
             let why = || "this script or flag has no translation".to_owned();
             Translation::writes("", edit.map(Change::Sed).ok_or_else(why), sed::FORMS)

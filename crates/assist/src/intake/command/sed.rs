@@ -270,3 +270,11 @@ fn translate_replacement(replacement: &str) -> Option<String> {
     }
     Some(own)
 }
+
+/// Whether the arguments have `-i` in any spelling, also among other letters as in `-nEi`.
+pub(super) fn edits_in_place(arguments: &[&str]) -> bool {
+    arguments.iter().filter_map(|text| text.strip_prefix('-')).any(|flags| {
+        flags.trim_start_matches(['E', 'n', 'r', 's', 'u', 'z']).starts_with(['i', 'I'])
+            || flags.starts_with("-i")
+    })
+}

@@ -2,6 +2,8 @@
 //! snippet of its own, and the old value is its file.
 
 use countersign_change::intake::shortened_lines;
+use countersign_commands::workflow::project_files::strings;
+use serde_json::Value;
 
 use super::node::Node;
 use super::{Standing, indent, lines, yaml};
@@ -21,14 +23,26 @@ pub(super) fn is_shortened(old: &Node, new: &Node) -> bool {
     old.contains('\n') && new.contains('\n') && !shortened_lines(new, old).is_empty()
 }
 
-/// `None` if the text has no marks, or more readings than these two.
+/// Whether any value has several lines, as a block scalar does.
+fn has_text(documents: &[Value]) -> bool {
+    documents.iter().flat_map(strings).any(|text| text.contains('\n'))
+}
+
+/// `None` if the text has no marks, a text of its own, or more readings than these two.
 pub(super) fn fill(old: &Node, new: &Node) -> Option<Filled> {
     if !is_shortened(old, new) {
         return None;
     }
     let (old, new) = (old.value.as_str()?, new.value.as_str()?);
     let [file, snippet] = [old, new].map(|text| format!("{}\n", text.trim_end_matches('\n')));
-    let is_yaml = yaml::parse(&file).is_some();
+    let documents = yaml::parse(&file);
+    // A text inside the text would be filled in turn, several times for each level.
+    if documents.as_deref().is_some_and(has_text)
+        && yaml::parse_shortened(&snippet).as_deref().is_none_or(has_text)
+    {
+        return None;
+    }
+    let is_yaml = documents.is_some();
     let fit = if is_yaml {
         yaml::read("text.yaml", &file, &snippet, &Wording::default())
     } else {

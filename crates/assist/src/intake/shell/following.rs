@@ -7,6 +7,12 @@ use super::{Command, Pipeline, Walker, Word};
 
 /// How many rounds of all its loops a script may have to be followed.
 const MAX_ROUNDS: usize = 64;
+/// The longest value of a variable, and the longest word with braces, that is followed.
+const MAX_VALUE_BYTES: usize = 4 << 10;
+/// How much the variables of a script may add to its words. Beyond that, they are unknown.
+const MAX_EXPANDED_BYTES: usize = 64 << 10;
+/// How many words a group in braces may stand for.
+const MAX_ALTERNATIVES: usize = 64;
 
 /// Commands that can set any variable.
 const ASSIGNING: [&str; 13] = [
@@ -87,32 +93,39 @@ impl Walker<'_> {
             // `NAME+=` and `NAME[0]=` change it in part.
             let plain = name.split(['+', '[']).next().unwrap_or_default();
             known.remove(plain);
-            if is_certain && value.is_literal && plain == name && !value.text.starts_with('(') {
+            let is_plain = value.text.len() <= MAX_VALUE_BYTES && !value.text.starts_with('(');
+            if is_certain && value.is_literal && plain == name && is_plain {
                 known.insert(name, value.text);
             }
         }
     }
 
     /// The value of `$NAME` or `${NAME}`, if it is known and the shell would not split it.
-    pub(super) fn expand(&self, raw: &str, is_quoted: bool) -> Option<&str> {
+    pub(super) fn expand(&mut self, raw: &str, is_quoted: bool) -> Option<&str> {
         let name = raw.strip_prefix('$')?;
         let name = name.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(name);
         let value = self.variables.as_ref()?.get(name)?;
+        self.expanded_bytes = self.expanded_bytes.saturating_add(value.len());
+        if self.expanded_bytes > MAX_EXPANDED_BYTES {
+            return None;
+        }
         let is_one_word = !value.is_empty() && !value.contains([' ', '\t', '\n', '*', '?', '[']);
         (is_quoted || is_one_word).then_some(value)
     }
 }
 
 /// The words that `envs/{eu,us}/web.yaml` stands for. A word with several groups, with quotes or
-/// with variables stays as it is.
-pub(super) fn expand_braces(raw: &str) -> Vec<String> {
+/// with variables stays as it is. `None` if they are too many or too long.
+pub(super) fn expand_braces(raw: &str) -> Option<Vec<String>> {
     let is_plain = !raw.contains(['"', '\'', '\\', '$', '`']);
     if let Some((start, rest)) = raw.split_once('{').filter(|_| is_plain)
         && let Some((group, end)) = rest.split_once('}')
         && group.contains(',')
         && !rest.contains('{')
     {
-        return group.split(',').map(|part| format!("{start}{part}{end}")).collect();
+        let parts = group.split(',');
+        let is_small = raw.len() <= MAX_VALUE_BYTES && parts.clone().count() <= MAX_ALTERNATIVES;
+        return is_small.then(|| parts.map(|part| format!("{start}{part}{end}")).collect());
     }
-    vec![raw.to_owned()]
+    Some(vec![raw.to_owned()])
 }
