@@ -72,8 +72,8 @@ fn a_crate_uses_only_those_before_it() {
 
 #[test]
 fn the_gate_links_no_cluster_or_aws_client() {
-    // `change` is named too, because the program switches its downloads on.
-    for name in ["countersign-gate", "countersign-change"] {
+    // `render` is named too, because the program switches its downloads on.
+    for name in ["countersign-gate", "countersign-render"] {
         assert_links_none(name, &["kube", "k8s", "aws-sdk", "aws-config", "object_store"]);
     }
 }
@@ -86,9 +86,17 @@ fn documents_plans_and_policies_link_no_runtime_and_no_client() {
 }
 
 #[test]
+fn signatures_are_checked_without_yaml_or_risk_rules() {
+    assert_links_none("countersign-core", &["countersign-manifest", "countersign-risk", "granit"]);
+}
+
+#[test]
 fn documents_and_plans_are_opened_without_io() {
     let io = r"\bstd::(\{|fs|process|env|os|path|io::[Ss]td|net::(Tcp|Udp|ToSocket))|::now(_utc)?\b|print(ln)?!";
-    let files = files_matching(&["crates/core/src", "crates/plan/src"], io);
+    let files = files_matching(
+        &["crates/core/src", "crates/manifest/src", "crates/risk/src", "crates/plan/src"],
+        io,
+    );
     assert!(files.is_empty(), "{files:#?}");
 }
 
@@ -104,14 +112,21 @@ fn a_preview_uses_nothing_that_executes() {
 #[test]
 fn the_core_and_the_interfaces_match_on_no_target_kind() {
     let folders = [
-        "crates/plan/src/plan",
+        "crates/plan/src",
         "crates/gate/src",
         "crates/review/src",
-        "crates/commands/src/workflow",
+        "crates/commands/src",
+        "crates/snippets/src",
         "crates/assist/src",
+        "crates/terminal/src",
+        "crates/setup/src/ci",
+        "crates/setup/src/doctor",
+        "crates/setup/src/init",
         "src/web",
         "src/cli",
     ];
-    let files = files_matching(&folders, r"\bTarget(Identity)?::[A-Z]");
+    let mut files = files_matching(&folders, r"\bTarget(Identity)?::[A-Z]");
+    let dispatchers = ["crates/plan/src/check", "crates/commands/src/targets/kinds.rs"];
+    files.retain(|file| !dispatchers.iter().any(|path| file.starts_with(root().join(path))));
     assert!(files.is_empty(), "ask the target's traits instead: {files:#?}");
 }

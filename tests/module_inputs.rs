@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use countersign_change::modules::{ChangedInputs, changed_inputs};
 use countersign_project::config::{Limits, Target};
 use countersign_project::git::{GitEnvironment, ObjectId, Repository};
+use countersign_render::modules::{ChangedInputs, changed_inputs};
 use serde_json::{Value, json};
 
 use crate::support::git::{git, git_environment, write_script};

@@ -67,7 +67,7 @@ mod intake {
 }
 
 mod manifest {
-    #[path = "../../crates/plan/tests/manifest/any_value.rs"]
+    #[path = "../../crates/manifest/tests/manifest/any_value.rs"]
     mod any_value;
     mod as_kubectl;
     mod as_pyyaml;

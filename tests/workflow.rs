@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign_commands::workflow::{
-    self, ApplyRequest, ApproveRequest, Context, Event, PlanRequest, PlanState, ProgressCallback,
+use countersign_commands::{
+    ApplyRequest, ApproveRequest, Context, Event, PlanRequest, PlanState, ProgressCallback,
     Session, User, VerifyRequest,
 };
 use countersign_core::document::exit_code::Code;
@@ -73,7 +73,7 @@ fn change(name: &str, project: &Project, context: &Arc<Context>) -> String {
     let text = format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {object}\ndata: {{x: \"1\"}}\n");
     std::fs::write(&file, text).unwrap();
     let request = PlanRequest {
-        source: workflow::PlanSource::files_or_edits(vec![file]),
+        source: countersign_commands::PlanSource::files_or_edits(vec![file]),
         name: Some(name.parse().unwrap()),
         requested_by: Some("erin".parse().unwrap()),
         ..PlanRequest::default()
@@ -82,7 +82,7 @@ fn change(name: &str, project: &Project, context: &Arc<Context>) -> String {
     let [one] = planned.plans.as_slice() else { panic!("{planned:?}") };
     let (digest, plan) = (one.plan.digest(), PathBuf::from(&one.place));
     let state = |session: &mut Session<'_>| {
-        workflow::status(std::slice::from_ref(&plan), session).unwrap().remove(0).state
+        countersign_commands::status(std::slice::from_ref(&plan), session).unwrap().remove(0).state
     };
     assert_eq!(state(session), PlanState::Waiting);
     for person in ["alice", "bob"] {
@@ -93,14 +93,14 @@ fn change(name: &str, project: &Project, context: &Arc<Context>) -> String {
             digest: vec![digest],
             ..ApproveRequest::default()
         };
-        workflow::approve(&request, session).unwrap();
+        countersign_commands::approve(&request, session).unwrap();
     }
     let request = VerifyRequest { plan: plan.clone(), live: true, ..VerifyRequest::default() };
-    let verified = workflow::verify(&request, |page| page.digest, session).unwrap();
+    let verified = countersign_commands::verify(&request, |page| page.digest, session).unwrap();
     assert_eq!((verified.page, verified.cleared.plan().digest()), (digest, digest));
     let request = ApplyRequest { plan: plan.clone(), ..ApplyRequest::default() };
     let done = loop {
-        match workflow::apply(&request, session) {
+        match countersign_commands::apply(&request, session) {
             // The other thread is at it.
             Err(error) if error.code() == Code::LockHeld => {
                 std::thread::sleep(Duration::from_millis(20));

@@ -1,21 +1,20 @@
 //! `countersign apply`
 
-use countersign_commands::workflow::{self, AppliedPlan, ApplyRequest, PlanOrigin};
+use countersign_commands::{AppliedPlan, ApplyRequest, PlanOrigin};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Fate, Outcome};
 use countersign_gate::apply::ApplyResult;
-use countersign_plan::manifest::object;
+use countersign_manifest::object;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use super::session::Session;
 
 pub(super) fn run(
     args: &ApplyRequest,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let done = workflow::apply(args, &mut session.workflow())?;
+    let done = countersign_commands::apply(args, &mut session.workflow())?;
     let (applied, code) = (&done.applied, exit_code(&done.applied));
     if session.json() && code == Code::Ok {
         session.print_json(&json!({

@@ -3,17 +3,16 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use countersign_commands::workflow::{
-    self, Acknowledgement, ApproveOutcome, ApproveRequest, RejectRequest, SignedDecision,
+use countersign_commands::{
+    Acknowledgement, ApproveOutcome, ApproveRequest, RejectRequest, SignedDecision,
 };
 use countersign_core::document::denial::AcceptableRule;
-use countersign_core::document::effect::Class;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_manifest::document::effect::Class;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
-
-use super::session::Session;
 
 const EXPIRES_IN: &str = "How long the approval is valid, such as `30m` or `2d`. `approval-hours` in countersign.toml replaces the default [default: 8h]";
 
@@ -140,8 +139,12 @@ pub(super) fn run(
     };
     session.set_full_detail(args.full);
     let approved = match &args.request {
-        Some(name) => workflow::approve::request::approve(name, &request, &mut session.workflow())?,
-        None => workflow::approve(&request, &mut session.workflow())?,
+        Some(name) => countersign_commands::approve::request::approve(
+            name,
+            &request,
+            &mut session.workflow(),
+        )?,
+        None => countersign_commands::approve(&request, &mut session.workflow())?,
     };
     report(&approved, args.plan.is_some(), session);
     Ok(Code::Ok)
@@ -171,15 +174,19 @@ pub(super) fn reject(
 ) -> Result<Code, WorkflowError> {
     if let Some(name) = &args.request {
         let key = args.key.as_deref();
-        let rejected =
-            workflow::approve::request::reject(name, &args.reason, key, &mut session.workflow())?;
+        let rejected = countersign_commands::approve::request::reject(
+            name,
+            &args.reason,
+            key,
+            &mut session.workflow(),
+        )?;
         report(&rejected, false, session);
         return Ok(Code::Ok);
     }
     let (plan, reason, key) =
         (args.plan.clone().unwrap_or_default(), args.reason.clone(), args.key.clone());
     let request = RejectRequest { plan, reason, key, shown: None, push: false };
-    let signed = workflow::reject(&request, &mut session.workflow())?;
+    let signed = countersign_commands::reject(&request, &mut session.workflow())?;
     if session.json() {
         session.print_json(&to_json(&signed));
     }

@@ -6,9 +6,9 @@ use clap::Args;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 
 use super::evidence::ScopeArgs;
-use super::session::Session;
 
 /// Ask your own model about a target; you see the evidence before it is sent
 ///

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use countersign_commands::workflow::audit::{Audit, AuditRequest, Bound, Kind, Review, Row, audit};
+use countersign_commands::audit::{Audit, AuditRequest, Bound, Kind, Review, Row, audit};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_review::sanitize::sanitize_prose;
+use countersign_terminal::options::OutputFormat;
+use countersign_terminal::session::Session;
 use serde_json::json;
 
-use super::OutputFormat;
-use super::session::Session;
 use super::standing::parse_date;
 
 const COLUMNS: [&str; 15] = [

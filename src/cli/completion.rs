@@ -4,9 +4,8 @@ use clap::Args;
 use clap_complete::Shell;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use super::session::Session;
 
 /// Print a shell completion script
 ///

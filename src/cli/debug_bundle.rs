@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use clap::Args;
-use countersign_commands::workflow::{self, User, masker};
+use countersign_commands::User;
+use countersign_commands::session::masker;
 use countersign_core::document::exit_code::Code;
 use countersign_project::files::{self, Mode};
 use countersign_project::workflow_error::WorkflowError;
-
-use super::session::Session;
+use countersign_terminal::session::Session;
 
 /// How many bytes to include from the end of a log.
 const MAX_LOG_BYTES: usize = 256 << 10;
@@ -80,7 +80,7 @@ fn sections(
     };
     sections.push(("countersign.toml", read("countersign.toml")));
     sections.push(("trust.json", read("trust.json")));
-    let status = workflow::status(&[], &mut session.workflow());
+    let status = countersign_commands::status(&[], &mut session.workflow());
     sections.push((
         "Plans",
         match status {

@@ -10,17 +10,15 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use countersign_commands::workflow::diff::{
-    self, Checkout, Diff, Range, Rules, TreeComparer, judge_history,
-};
-use countersign_core::document::effect::Class;
+use countersign_commands::diff::{self, Checkout, Diff, Range, Rules, TreeComparer, judge_history};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::effect::Class;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
+use countersign_terminal::options::OutputFormat;
+use countersign_terminal::session::Session;
 
-use super::OutputFormat;
-use super::session::Session;
 use report::Report;
 
 /// Show what an edit, a commit or a Terraform plan would do; needs no set-up

@@ -1,17 +1,14 @@
 //! `countersign drift`
 
-use countersign_commands::workflow::{
-    self, DriftRequest, DriftState, FieldReport, ItemReport, TargetReport,
-};
+use countersign_commands::{DriftRequest, DriftState, FieldReport, ItemReport, TargetReport};
 use countersign_core::document::exit_code::Code;
 use countersign_ledger::applied::DriftKind;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_review::escape::code_span;
+use countersign_terminal::options::OutputFormat;
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
-
-use super::OutputFormat;
-use super::session::Session;
 
 /// How much of a value is shown. JSON has all of it.
 const MAX_VALUE_CHARS: usize = 120;
@@ -22,7 +19,7 @@ pub(super) fn run(
     args: &DriftRequest,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let targets = workflow::drift(args, &mut session.workflow())?;
+    let targets = countersign_commands::drift(args, &mut session.workflow())?;
     let state = targets.iter().map(|one| one.state).max().unwrap_or(DriftState::Unreadable);
     if session.json() {
         session.print_json(&json!({"state": state, "targets": targets}));

@@ -3,16 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use countersign_commands::workflow::evidence::DEFAULT_TOKENS;
-use countersign_commands::workflow::{self, EvidenceRequest};
+use countersign_commands::EvidenceRequest;
+use countersign_commands::evidence::DEFAULT_TOKENS;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_project::files::Mode;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_target::evidence::{Evidence, Question};
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use super::session::Session;
 
 /// Show the masked evidence that `ask` would send about a target, without sending it
 ///
@@ -63,7 +62,8 @@ pub(super) fn run(
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
     let request = args.place.request(&args.question);
-    let found = workflow::evidence(&request, &mut session.workflow())?.within_budget(args.tokens);
+    let found = countersign_commands::evidence(&request, &mut session.workflow())?
+        .within_budget(args.tokens);
     if let Some(typed) = &args.save {
         save(typed, &found, session)?;
     }

@@ -7,13 +7,12 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use countersign_assist::hook::{self, Decision, WorkingFolder};
-use countersign_assist::intake::command::leaves_targets_alone;
-use countersign_commands::workflow::masker;
+use countersign_commands::session::masker;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::command::leaves_targets_alone;
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
-
-use super::session::Session;
 
 /// What the printed configuration allows. An agent runs the command if its hook takes longer.
 const AGENT_TIMEOUT_SECONDS: u64 = 120;

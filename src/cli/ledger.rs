@@ -1,20 +1,17 @@
 //! `countersign ledger create`, `ledger show`, `ledger unlock`
 
 use clap::{Args, Subcommand};
-use countersign_commands::workflow::keys;
-use countersign_commands::workflow::ledger::open::{OpenBackend, OpenMode};
-use countersign_commands::workflow::ledger::selection::LedgerSelection;
-use countersign_commands::workflow::starting_rules;
+use countersign_commands::ledger::selection::LedgerSelection;
+use countersign_commands::ledger::{CreatedLedger, create};
+use countersign_commands::rules::starting_rules;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::ApprovalId;
-use countersign_ledger::{Ledger, LedgerSummary};
-use countersign_project::config::{self, Config};
+use countersign_ledger::LedgerSummary;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use super::session::Session;
 
 /// Manage the ledger, which lets each approval be used once
 #[derive(Debug, Subcommand)]
@@ -84,7 +81,8 @@ pub(super) fn run(
             let trusted = session.trusted(false)?;
             let whose = whose.clone().resolve(&trusted.config)?;
             let ledger = whose.configured(&trusted.config);
-            let CreatedLedger { place, proof } = create(&trusted.config, ledger, session)?;
+            let CreatedLedger { place, proof } =
+                create(&trusted.config, ledger, &mut session.workflow())?;
             if *ledger == trusted.config.ledger {
                 // Before the first push there is none. `doctor` tells if one is needed later.
                 let _no_starting_point = starting_rules::record(&trusted, &mut session.workflow());
@@ -107,7 +105,7 @@ pub(super) fn run(
         }
         LedgerCommand::Show(whose) => show(whose, session)?,
         LedgerCommand::Restore { plan } => {
-            let place = countersign_commands::workflow::stored_plans::restore(
+            let place = countersign_commands::ledger::stored_plans::restore(
                 *plan,
                 &mut session.workflow(),
             )?;
@@ -121,31 +119,6 @@ pub(super) fn run(
         LedgerCommand::Forget(args) => forget(args, session)?,
     }
     Ok(Code::Ok)
-}
-
-/// A newly created ledger.
-pub(super) struct CreatedLedger {
-    /// Where it is.
-    pub(super) place: String,
-    /// The result of the store's self-test, if one was required.
-    proof: Option<String>,
-}
-
-/// Makes the empty ledger of a project.
-pub(super) fn create(
-    config: &Config,
-    ledger: &config::Ledger,
-    session: &mut Session<'_, '_>,
-) -> Result<CreatedLedger, WorkflowError> {
-    let (id, now) = (keys::random_id()?, session.now());
-    let OpenBackend { backend: home, proof } = countersign_commands::workflow::ledger::open::open(
-        config,
-        ledger,
-        OpenMode::Create,
-        &mut session.workflow(),
-    )??;
-    let ledger = Ledger::create(home, &config.name, id, now)?;
-    Ok(CreatedLedger { place: ledger.location(), proof })
 }
 
 fn show(selection: &LedgerSelection, session: &mut Session<'_, '_>) -> Result<(), WorkflowError> {
@@ -230,7 +203,7 @@ fn forget(args: &ForgetArgs, session: &mut Session<'_, '_>) -> Result<(), Workfl
     let trusted = session.trusted(false)?;
     let whose = args.whose.clone().resolve(&trusted.config)?;
     let configured = whose.configured(&trusted.config);
-    let memory = countersign_commands::workflow::ledger::open::rollback_guard_for(
+    let memory = countersign_commands::ledger::open::rollback_guard_for(
         &trusted.config,
         configured,
         &mut session.workflow(),

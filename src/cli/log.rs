@@ -3,15 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use countersign_commands::workflow::emergencies;
-use countersign_commands::workflow::ledger::selection::LedgerSelection;
-use countersign_commands::workflow::log::{LoggedReceipt, log};
+use countersign_commands::ledger::selection::LedgerSelection;
+use countersign_commands::log::{LoggedReceipt, log};
+use countersign_commands::status::emergencies;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::log::{ChainLink, Entry};
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
-
-use super::session::Session;
 
 /// Show what was applied, when and with whose approval, and verify the receipts
 ///

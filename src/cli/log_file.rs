@@ -6,9 +6,10 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use countersign_commands::workflow::{Context, masker};
+use countersign_commands::Context;
+use countersign_commands::session::masker;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::json::to_text;
+use countersign_manifest::document::json::to_text;
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Map, Value};

@@ -6,9 +6,8 @@ use clap::Args;
 use countersign_core::document::exit_code::Code;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use super::session::Session;
 
 /// Write the man pages of all commands into a folder
 ///

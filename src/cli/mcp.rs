@@ -3,9 +3,8 @@
 use clap::{Args, ValueEnum};
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
-
-use super::session::Session;
 
 /// Run a Model Context Protocol server that lets an agent propose changes
 ///

@@ -10,47 +10,44 @@ mod completion;
 mod debug_bundle;
 mod demo;
 mod diff;
-mod doctor;
 mod drift;
 mod evidence;
 mod help;
 mod hook;
-mod init;
-mod job_log;
 mod ledger;
 mod log;
 mod log_file;
 mod man;
 mod mcp;
-mod pager;
 mod plan;
 mod policy;
-mod output;
-mod progress;
 mod publish;
 mod request;
 mod review;
 mod schema;
-mod session;
 mod standing;
 mod status;
 mod trust;
 mod usage;
 mod verify;
 mod web;
-pub mod process;
 
+use countersign_setup::doctor;
+use countersign_setup::init;
+use countersign_terminal::output;
+use countersign_terminal::process;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
-use countersign_commands::workflow::{ApplyRequest, DriftRequest, masker};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use countersign_commands::session::masker;
+use countersign_commands::{ApplyRequest, DriftRequest};
 use countersign_core::document::exit_code::Code;
 use countersign_policy::worker;
 use countersign_project::workflow_error::WorkflowError;
-
-use process::ProcessContext;
-use session::Session;
+use countersign_terminal::options::{GlobalOptions, OutputFormat};
+use countersign_terminal::process::ProcessContext;
+use countersign_terminal::session::Session;
 
 /// The help text on environment variables and exit codes.
 const ENVIRONMENT: &str = "\
@@ -83,68 +80,6 @@ struct Cli {
     options: GlobalOptions,
     #[command(subcommand)]
     command: Command,
-}
-
-/// Heading of the options that every command takes.
-const GLOBAL_HEADING: &str = "Global options";
-
-/// Options that every command takes.
-#[derive(Clone, Debug, Args)]
-pub(crate) struct GlobalOptions {
-    /// Work as if started in this folder
-    #[arg(short = 'C', value_name = "DIR", global = true, help_heading = GLOBAL_HEADING)]
-    directory: Option<std::path::PathBuf>,
-    /// The output format
-    #[arg(short, long, value_enum, default_value_t = OutputFormat::Text, global = true, value_name = "FORMAT", help_heading = GLOBAL_HEADING)]
-    output: OutputFormat,
-    /// When to use colour
-    #[arg(long, value_enum, default_value_t = Colour::Auto, global = true, value_name = "WHEN", help_heading = GLOBAL_HEADING)]
-    color: Colour,
-    /// Hide progress and most notes
-    #[arg(short, long, global = true, help_heading = GLOBAL_HEADING)]
-    quiet: bool,
-    /// Explain why each change has its class
-    #[arg(short, long, global = true, help_heading = GLOBAL_HEADING)]
-    verbose: bool,
-    /// Never prompt; fail and name the required option instead
-    #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
-    no_input: bool,
-    /// Do not use a pager
-    #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
-    no_pager: bool,
-    /// Read the rules (countersign.toml, trust.json, policies) from this folder, usually a checkout
-    /// of the protected branch
-    #[arg(long, value_name = "DIR", global = true, help_heading = GLOBAL_HEADING)]
-    trusted: Option<std::path::PathBuf>,
-    /// Write a log to this file, as JSON lines with secrets masked
-    #[arg(long, value_name = "FILE", global = true, help_heading = GLOBAL_HEADING)]
-    log: Option<std::path::PathBuf>,
-}
-
-/// The format of results on stdout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum OutputFormat {
-    /// Human-readable text.
-    Text,
-    /// Exactly one JSON document.
-    Json,
-    /// For pull requests (`diff`, `review` and `drift` only).
-    Markdown,
-    /// One file for a browser (`diff` and `review` only).
-    Html,
-    /// For a spreadsheet (`audit` only).
-    Csv,
-}
-
-/// When colour is used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Colour {
-    /// On a terminal, unless NO_COLOR is set.
-    Auto,
-    /// Always.
-    Always,
-    /// Never.
-    Never,
 }
 
 #[derive(Debug, Subcommand)]

@@ -3,17 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use countersign_commands::workflow::{
-    self, PlanOutcome, PlanRequest, PlanSource, SetRequest, StackRequest,
-};
+use countersign_commands::{PlanOutcome, PlanRequest, PlanSource, SetRequest, StackRequest};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_core::document::proposal::Intent;
+use countersign_manifest::document::proposal::Intent;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use super::session::Session;
 
 /// Save what your edits would do as a plan, for people to approve
 ///
@@ -206,7 +203,7 @@ pub(super) fn run(args: &PlanArgs, session: &mut Session<'_, '_>) -> Result<Code
     let request = args.request(session);
     session.set_full_detail(args.full);
     let done = match &args.saved_plan {
-        Some(file) => workflow::plan::plan_saved(
+        Some(file) => countersign_commands::plan::plan_saved(
             &request,
             file,
             args.push.as_deref(),
@@ -252,7 +249,7 @@ fn print_notes(done: &PlanOutcome, request: &PlanRequest, session: &mut Session<
     if done.plans.is_empty() && !done.sources.is_empty() {
         session.print("No change: the edits build the same objects. Nothing was written.\n");
     } else if done.from_edits && done.plans.is_empty() && done.unchanged.is_empty() {
-        session.print(&workflow::no_edits_message(request.base.as_deref()));
+        session.print(&countersign_commands::no_edits_message(request.base.as_deref()));
         if done.has_exempt {
             session.note("Files that match `exempt` in `[requests]` need no plan.");
         }
@@ -264,7 +261,7 @@ fn print_notes(done: &PlanOutcome, request: &PlanRequest, session: &mut Session<
         session.print("\nSource diff, for information. Approvers sign the rendered objects above, not these lines:\n\n");
         session.print(&session.render_diffs(&done.sources));
     }
-    if let Some(strays) = workflow::stray_files_message(&done.strays) {
+    if let Some(strays) = countersign_commands::stray_files_message(&done.strays) {
         session.note(&strays);
     }
 }

@@ -3,16 +3,15 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use countersign_commands::workflow::plan_folder;
+use countersign_commands::plan_files::folder;
 use countersign_core::document::exit_code::Code;
 use countersign_gate::evaluate_policies;
 use countersign_gate::policy::evaluate::{WorkerLimits, run_tests};
 use countersign_policy::test::Outcome;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use super::session::Session;
 
 /// Check plans against the policies, or test the policies
 #[derive(Debug, Subcommand)]
@@ -55,7 +54,7 @@ fn check(args: &CheckArgs, session: &mut Session<'_, '_>) -> Result<Code, Workfl
     let mut verdicts = Vec::new();
     for typed in &args.plan {
         let folder =
-            plan_folder::open(typed, trusted.config.limits.max_plan_bytes, &session.workflow())?;
+            folder::open(typed, trusted.config.limits.max_plan_bytes, &session.workflow())?;
         let plan = folder.plan()?;
         session.progress("evaluating policies");
         let verdict = evaluate_policies(&worker, &trusted, &plan)?;

@@ -4,8 +4,8 @@ use std::path::{Component, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use countersign_commands::workflow::publish::{self, Hold, Round, Route, StartRequest, State};
-use countersign_commands::workflow::{self, masker};
+use countersign_commands::publish::{self, Hold, Round, Route, StartRequest, State};
+use countersign_commands::session::masker;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::trust::root::TrustRoot;
@@ -14,10 +14,12 @@ use countersign_project::git::{ObjectId, RefName, Remote};
 use countersign_project::subprocess::{self, Limits};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
+use countersign_terminal::options::OutputFormat;
+use countersign_terminal::output;
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
 
-use super::session::Session;
-use super::{OutputFormat, output, trust};
+use super::trust;
 
 /// How long the command of `--on-hold` may run.
 const ALARM_TIMEOUT: Duration = Duration::from_secs(60);
@@ -131,7 +133,7 @@ fn start(
     let project =
         args.project.as_deref().unwrap_or_default().trim_start_matches("./").trim_matches('/');
     let request = StartRequest { commit, project: if project == "." { "" } else { project } };
-    let confirm = &mut |root: &TrustRoot, session: &mut workflow::Session<'_>| {
+    let confirm = &mut |root: &TrustRoot, session: &mut countersign_commands::Session<'_>| {
         confirm(root, args.trust_digest, session)
     };
     publish::start(route, request, confirm, &mut session.workflow())?;
@@ -147,7 +149,7 @@ fn start(
 fn confirm(
     root: &TrustRoot,
     expected: Option<Digest>,
-    session: &mut workflow::Session<'_>,
+    session: &mut countersign_commands::Session<'_>,
 ) -> Result<(), WorkflowError> {
     let digest = root.digest();
     match expected {
@@ -176,7 +178,7 @@ fn run_round(
     route: &Route,
     session: &mut Session<'_, '_>,
 ) -> Result<Round, WorkflowError> {
-    let alarm = &mut |round: &Round, session: &mut workflow::Session<'_>| {
+    let alarm = &mut |round: &Round, session: &mut countersign_commands::Session<'_>| {
         args.on_hold.as_deref().is_some_and(|command| raise_alarm(command, &json!(round), session))
     };
     let result = publish::round(route, alarm, &mut session.workflow());
@@ -195,7 +197,11 @@ fn raise_alarm_for_failure(
 }
 
 /// Returns whether the command succeeded.
-fn raise_alarm(command: &str, result: &Value, session: &mut workflow::Session<'_>) -> bool {
+fn raise_alarm(
+    command: &str,
+    result: &Value,
+    session: &mut countersign_commands::Session<'_>,
+) -> bool {
     let mut shell = subprocess::command("/bin/sh", &session.environment);
     shell.args(["-c", command]).current_dir(&session.directory);
     let interrupted = &|| session.is_interrupted();

@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::is_plan_record;
-use countersign_commands::workflow::request_check::{PullRequestCheck, check_request};
+use countersign_commands::check::{PullRequestCheck, check_request};
 use countersign_core::document::basis::Basis;
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::{CoveredFile, PathState, RequestCheck};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use super::session::Session;
 
 /// The notice for a project that lets rules change without approval.
 const UNGUARDED_RULES: &str = "This pull request changes the rules, and nobody has to approve that. To require approval, put `approve-rule-changes = true` at the top of countersign.toml.";
@@ -49,7 +48,7 @@ pub(super) fn report_check(
             "This check would block the merge if it were required.\n{}{}",
             render_coverage(checked),
             countersign_review::error_entry(
-                &fault.masked(&countersign_commands::workflow::masker::for_context(session))
+                &fault.masked(&countersign_commands::session::masker::for_context(session))
             )
         )),
     }

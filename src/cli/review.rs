@@ -3,15 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use countersign_commands::workflow::view::{PageData, rule_texts};
-use countersign_commands::workflow::{self, PlanReview, ReviewContent};
+use countersign_commands::review::view::{PageData, rule_texts};
+use countersign_commands::{PlanReview, ReviewContent};
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::html::{Html, HtmlOptions, PolicySources};
 use countersign_review::{ApprovalsView, Detail, Page, Style};
-
-use super::OutputFormat;
-use super::session::Session;
+use countersign_terminal::options::OutputFormat;
+use countersign_terminal::session::Session;
 
 /// Show what a plan does, worst effect first
 ///
@@ -29,7 +28,7 @@ pub(super) struct ReviewArgs {
 pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let detail = if args.full { Detail::Full } else { Detail::Folded };
 
-    let plans = workflow::review(&args.plan, &mut session.workflow())?;
+    let plans = countersign_commands::review(&args.plan, &mut session.workflow())?;
     let views: Vec<Option<PageData<'_>>> = plans
         .iter()
         .map(|one| match &one.content {
@@ -56,7 +55,7 @@ pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Co
         return Ok(Code::Ok);
     }
     if session.options().output == OutputFormat::Markdown {
-        let masker = workflow::masker::for_context(session);
+        let masker = countersign_commands::session::masker::for_context(session);
         session.print(countersign_review::markdown(&pages, detail, &masker).as_str());
         return Ok(Code::Ok);
     }

@@ -1,11 +1,10 @@
 //! `countersign schema`
 
 use clap::{Args, ValueEnum};
-use countersign_change::intake::schema;
+use countersign_change::proposal::schema;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
-
-use super::session::Session;
+use countersign_terminal::session::Session;
 
 /// Print a JSON Schema, for editors and for a model's structured output
 ///
@@ -38,7 +37,7 @@ pub(super) fn run(args: &SchemaArgs, session: &mut Session<'_, '_>) -> Result<Co
         SchemaKind::Receipt => schema::receipt(),
         SchemaKind::Config => schema::config(),
         SchemaKind::Risk => {
-            schemars::schema_for!(countersign_plan::risk::format::RuleFile).to_value()
+            schemars::schema_for!(countersign_risk::rules::format::RuleFile).to_value()
         }
     };
     session.print_json(&schema);

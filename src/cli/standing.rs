@@ -1,22 +1,21 @@
 //! `countersign standing create`, `sign`, `renew`, `list`, `revoke`
 
 use clap::{ArgGroup, Args, Subcommand};
-use countersign_commands::workflow::keys;
-use countersign_commands::workflow::standing::manage;
-use countersign_core::document::effect::{Class, Flag};
+use countersign_commands::session::keys;
+use countersign_commands::standing::manage;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
-use countersign_core::document::plan::ApiVersion;
 use countersign_core::instant::Instant;
 use countersign_gate::standing::{
     FOLDER, Field, FieldChange, IMAGE_FIELDS, Standing, StandingError, StandingKind, Terms,
 };
+use countersign_manifest::document::effect::{Class, Flag};
+use countersign_manifest::document::plan::ApiVersion;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
-
-use super::session::Session;
 
 /// Approve routine changes in advance, such as new image tags
 #[derive(Debug, Subcommand)]

@@ -5,16 +5,16 @@ mod requests;
 use std::path::PathBuf;
 
 use clap::Args;
-use countersign_commands::workflow::standing::manage::{self, Ending};
-use countersign_commands::workflow::status::applied::MAX_EXAMINED;
-use countersign_commands::workflow::{self, PlanState, PlanStatus, protected_rules};
+use countersign_commands::rules::protected_rules;
+use countersign_commands::standing::manage::{self, Ending};
+use countersign_commands::status::applied::MAX_EXAMINED;
+use countersign_commands::{PlanState, PlanStatus};
 use countersign_core::document::exit_code::Code;
 use countersign_project::trusted::read_settings;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
-
-use super::session::Session;
 
 /// Show what each plan waits for, and the pull requests that wait for you
 ///
@@ -48,7 +48,7 @@ pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Co
             Some(rules) => own.with_rules(rules.path()),
             None => own,
         };
-        let found = workflow::status(&args.plan, session)?;
+        let found = countersign_commands::status(&args.plan, session)?;
         if let Ok((_, root)) = read_settings(&session.trusted_folder(false)?) {
             session.warn_of_expiry(&root);
         }
@@ -79,7 +79,7 @@ pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Co
     texts.extend(endings);
     match (texts.is_empty(), args.state) {
         (true, Some(state)) => session.print(&format!("No plan is {}.\n", state.label())),
-        (true, None) => session.print(workflow::NO_PLAN),
+        (true, None) => session.print(countersign_commands::NO_PLAN),
         (false, _) => session.print(&texts.join("\n")),
     }
     Ok(Code::Ok)

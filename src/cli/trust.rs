@@ -7,9 +7,8 @@ pub(super) mod show;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use countersign_commands::workflow::keys;
-use countersign_commands::workflow::lock_out::{Trap, find_trap};
-use countersign_core::document::effect::Class;
+use countersign_commands::rules::lock_out::{Trap, find_trap};
+use countersign_commands::session::keys;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::PrincipalKind;
@@ -17,13 +16,13 @@ use countersign_core::trust::quorum::RoleRequirement;
 use countersign_core::trust::root::{
     EmergencyRule, NewPrincipal, Revocation, RootError, TrustRoot,
 };
-use countersign_plan::manifest::nearest::nearest;
+use countersign_manifest::document::effect::Class;
+use countersign_manifest::nearest::nearest;
 use countersign_project::files::{self, FileError};
 use countersign_project::trusted::read_settings;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use super::session::Session;
 
 /// Manage approvers, their keys and the quorum, in trust.json
 #[derive(Debug, Subcommand)]
@@ -184,7 +183,7 @@ pub(super) fn run(
         TrustCommand::Add(args) => add(args, &root, session)?,
         TrustCommand::Remove(args) => {
             let changed = hand_over::remove(args, &root, session)?;
-            countersign_commands::workflow::past::keep_root(&root, session)?;
+            countersign_commands::rules::past::keep_root(&root, session)?;
             changed
         }
         TrustCommand::Revoke(args) => root.revoke(&args.id).map_err(root_error)?,
@@ -205,7 +204,7 @@ pub(super) fn run(
                     root.with_emergencies(EmergencyRule { environment, review_hours, role })
                 }
                 None => {
-                    countersign_commands::workflow::past::keep_root(&root, session)?;
+                    countersign_commands::rules::past::keep_root(&root, session)?;
                     root.without_emergencies(&environment)
                 }
             }

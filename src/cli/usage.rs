@@ -6,9 +6,11 @@ use clap::CommandFactory as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::options::OutputFormat;
+use countersign_terminal::output;
+use countersign_terminal::process::ProcessContext;
 
-use super::process::ProcessContext;
-use super::{Cli, OutputFormat, output};
+use super::Cli;
 
 /// Prints clap's help, version or usage error, and returns the exit code.
 pub(super) fn show(

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use countersign_commands::workflow::{self, VerifyRequest};
+use countersign_commands::VerifyRequest;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 use serde_json::json;
 
 use super::request;
-use super::session::Session;
 
 /// Check a plan and its approvals offline, without credentials
 ///
@@ -46,7 +46,7 @@ pub(super) fn run(args: &VerifyArgs, session: &mut Session<'_, '_>) -> Result<Co
             style,
         )
     };
-    let done = workflow::verify(&request, status, &mut session.workflow())?;
+    let done = countersign_commands::verify(&request, status, &mut session.workflow())?;
     if session.json() {
         session.print_json(&json!({
             "plan": done.cleared.plan().digest(), "verified": true,

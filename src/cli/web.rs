@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
-
-use super::session::Session;
+use countersign_terminal::session::Session;
 
 /// Browse, review and approve plans in a local web page
 ///

@@ -9,8 +9,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use askama::Template;
-use countersign_commands::workflow::apply::process;
-use countersign_commands::workflow::{PlanState, Session, external_access};
+use countersign_commands::apply::process;
+use countersign_commands::session::external_access;
+use countersign_commands::{PlanState, Session};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_project::files;

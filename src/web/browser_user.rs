@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use countersign_commands::workflow::{Event, User};
+use countersign_commands::{Event, User};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Page;
 

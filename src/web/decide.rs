@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::http::StatusCode;
-use countersign_commands::workflow::approve::{Question, questions, signature_branch};
-use countersign_commands::workflow::{
-    self, ApproveRequest, Context, PlanStatus, PushedBranch, RejectRequest, Session,
-    SignedDecision, keys,
+use countersign_commands::approve::{Question, questions, signature_branch};
+use countersign_commands::session::keys;
+use countersign_commands::{
+    ApproveRequest, Context, PlanStatus, PushedBranch, RejectRequest, Session, SignedDecision,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::proposal::Proposal;
 use countersign_core::document::statement::Decision;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Page;
 use countersign_review::html::{self, Html};
@@ -109,7 +109,7 @@ fn render_form(
     let trusted = session.trusted(false)?;
     let signer = keys::load_person(key(&context).as_deref(), true, &trusted, session);
     let most = i64::from(trusted.root.approval_max_hours());
-    let usual = i64::from(workflow::validity::approval_hours(&trusted));
+    let usual = i64::from(countersign_commands::rules::validity::approval_hours(&trusted));
     let offered = VALIDITY_HOURS.into_iter().filter(|hours| *hours <= most).chain([usual]);
     let page = DecisionForm {
         root: server.login.root(),
@@ -165,7 +165,7 @@ pub(super) fn approve(
         shown: Some(digest(fields)?),
         ..ApproveRequest::default()
     };
-    let signed = workflow::approve(&request, &mut Session::new(&context, &mut visitor));
+    let signed = countersign_commands::approve(&request, &mut Session::new(&context, &mut visitor));
     server.plan_cache.invalidate();
     match signed {
         Ok(done) => {
@@ -196,7 +196,7 @@ pub(super) fn reject(
         shown: Some(digest(fields)?),
         push: !field(fields, "push").is_empty(),
     };
-    let signed = workflow::reject(&request, &mut Session::new(&context, &mut visitor));
+    let signed = countersign_commands::reject(&request, &mut Session::new(&context, &mut visitor));
     server.plan_cache.invalidate();
     match signed {
         Ok(signed) => show_result(server, plan, Some(signed), None, visitor.warnings),

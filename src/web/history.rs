@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use askama::Template;
-use countersign_commands::workflow::Session;
-use countersign_commands::workflow::log::all_logs;
+use countersign_commands::Session;
+use countersign_commands::log::all_logs;
 use countersign_core::instant::Instant;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::html::{self, Html};

@@ -17,7 +17,7 @@ mod browser_user;
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign_commands::workflow::Context;
+use countersign_commands::Context;
 use countersign_project::workflow_error::WorkflowError;
 use tokio::sync::Semaphore;
 

@@ -8,11 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-use countersign_commands::workflow::status::list_plans;
-use countersign_commands::workflow::view::{PageData, rule_texts};
-use countersign_commands::workflow::{self, Context, PlanState, PlanStatus, Session, keys};
-use countersign_core::document::effect::Effect;
+use countersign_commands::review::view::{PageData, rule_texts};
+use countersign_commands::session::keys;
+use countersign_commands::status::list_plans;
+use countersign_commands::{Context, PlanState, PlanStatus, Session};
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::effect::Effect;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::html::{ChangeList, Html, PolicySources};
@@ -166,7 +167,7 @@ fn load_snapshot(
             plans.push(Arc::clone(known));
             continue;
         }
-        let found = workflow::status(std::slice::from_ref(&typed), &mut session);
+        let found = countersign_commands::status(std::slice::from_ref(&typed), &mut session);
         for status in found.unwrap_or_else(|fault| {
             unread.push((typed.display().to_string(), fault));
             Vec::new()

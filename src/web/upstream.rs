@@ -4,7 +4,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use countersign_change::request::UpstreamChanges;
-use countersign_commands::workflow::{Session, upstream};
+use countersign_commands::Session;
+use countersign_commands::pull_requests::upstream;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::Server;

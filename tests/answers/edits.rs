@@ -163,7 +163,7 @@ fn images_are_set_as_kustomize_sets_them() {
     let images = ["registry.example/web:1.5", "z=*:2", "w:3", "a=host:5000/a", "b=c:1@sha256:0f"];
     let command = format!("cd overlays/prod\nkustomize edit set image '{}'", images.join("' '"));
     plan(&shop, &command, &["--edit"]).exits(0);
-    let read = || countersign_assist::intake::edit::yaml::parse(&shop.text(path)).unwrap();
+    let read = || countersign_snippets::edit::yaml::parse(&shop.text(path)).unwrap();
     let ours = read();
     run_git(&shop, "checkout -q .");
     let mut kustomize = Command::new(programs::kubectl().join("kustomize"));

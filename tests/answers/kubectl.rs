@@ -2,10 +2,8 @@
 
 use std::process::Command;
 
-use countersign_assist::intake::Change;
-use countersign_assist::intake::command::{
-    Effect, Kubectl, KubectlRequest, ManifestInput, read_script,
-};
+use countersign_snippets::Change;
+use countersign_snippets::command::{Effect, Kubectl, KubectlRequest, ManifestInput, read_script};
 use serde_json::{Value, json};
 
 use super::{plan, run_git, take_changes};

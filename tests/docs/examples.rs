@@ -1,6 +1,6 @@
 //! The examples in the pages are valid: configurations load, and proposals can be read.
 
-use countersign_change::intake::{self, Source};
+use countersign_change::proposal::{self, Source};
 use countersign_project::config::{Config, Limits};
 
 use super::page;
@@ -43,6 +43,6 @@ fn the_example_of_a_proposal_can_be_read() {
     let text = blocks(&page("document-formats.md"), "yaml").remove(0);
     let source = Source { name: "example".to_owned(), bytes: text.into_bytes() };
     let defaults = crate::support::proposal::defaults("shop");
-    let read = intake::read(&[source], &defaults, &Limits::default()).unwrap();
+    let read = proposal::read(&[source], &defaults, &Limits::default()).unwrap();
     assert_eq!(read.proposal.operations.len(), 3);
 }

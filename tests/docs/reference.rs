@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use countersign_change::intake::schema;
+use countersign_change::proposal::schema;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use serde_json::Value;
 
@@ -100,7 +100,7 @@ fn the_table_of_crates_has_their_order() {
 
 #[test]
 fn one_table_has_every_flag() {
-    let schema = schemars::schema_for!(countersign_core::document::effect::Flag).to_value();
+    let schema = schemars::schema_for!(countersign_manifest::document::effect::Flag).to_value();
     let flags =
         schema["oneOf"].as_array().unwrap().iter().map(|one| one["const"].as_str().unwrap());
     let page = page("document-formats.md");

@@ -1,8 +1,9 @@
 //! The fenced blocks of a chat text.
 
-use countersign_assist::intake::{Answer, Change};
-use countersign_change::intake::{Defaults, Source, read};
+use countersign_change::proposal::read;
+use countersign_change::proposal::{Defaults, Source};
 use countersign_project::config::Limits;
+use countersign_snippets::{Answer, Change};
 
 use super::{Target, fuzz};
 use crate::support::trust::label;

@@ -1,7 +1,7 @@
 //! The reader and the editor of YAML.
 
-use countersign_plan::manifest::cloudformation_tags::Dialect;
-use countersign_plan::manifest::{Limits, emit, read};
+use countersign_manifest::cloudformation_tags::Dialect;
+use countersign_manifest::{Limits, emit, read};
 use countersign_target::editor::{self, EditError};
 use serde_json::{Map, Value, json};
 

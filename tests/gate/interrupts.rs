@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use countersign::cli;
-use countersign::cli::process::ProcessContext;
 use countersign_core::document::exit_code::Code;
+use countersign_terminal::process::ProcessContext;
 
 use crate::support::apply::now;
 use crate::support::project::{PLAN, Project};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use countersign_core::document::effect::Renderer;
+use countersign_manifest::document::effect::Renderer;
 use serde_json::{Value, json};
 
 use super::servers::{Server, command};

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use countersign_core::document::effect::Renderer;
 use countersign_core::document::ids::Digest;
+use countersign_manifest::document::effect::Renderer;
 use serde_json::{Value, json};
 
 use super::downloads::release;

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
-use countersign_core::document::effect::Renderer;
 use countersign_core::document::ids::Digest;
+use countersign_manifest::document::effect::Renderer;
 use serde_json::{Value, json};
 
 use super::servers::{Server, command};

@@ -1,7 +1,7 @@
 //! Compares Kustomizations with `flux build`. It renders no chart and skips `substituteFrom`, so
 //! those expectations come from the specifications.
 
-use countersign_core::document::effect::Renderer;
+use countersign_manifest::document::effect::Renderer;
 use serde_json::{Value, json};
 
 use super::servers::command;

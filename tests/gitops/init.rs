@@ -1,7 +1,7 @@
 //! `init --gitops` finds the entry points.
 
-use countersign_core::document::effect::Renderer;
 use countersign_core::document::exit_code::Code;
+use countersign_manifest::document::effect::Renderer;
 use countersign_project::config::Config;
 
 use super::{Fixture, URL, copy_fixture, object, stream, write};

@@ -22,12 +22,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use countersign_change::gitops::{Comparison, Deployment, Destinations, Engine, EntryPoint, Setup};
-use countersign_core::document::effect::Renderer;
-use countersign_plan::manifest::{Limits, read};
+use countersign_manifest::document::effect::Renderer;
+use countersign_manifest::{Limits, read};
 use countersign_project::config::{Gitops, HelmOptions};
 use countersign_project::files::Scratch;
 use countersign_project::git::Repository;
+use countersign_render::gitops::{Comparison, Deployment, Destinations, Engine, EntryPoint, Setup};
 use serde_json::{Value, json};
 
 use crate::support::git::{git, git_environment};
@@ -144,7 +144,7 @@ fn yaml(text: &str) -> Value {
 fn stream(objects: &[Value]) -> String {
     objects
         .iter()
-        .map(|one| format!("---\n{}", countersign_plan::manifest::emit::document(one)))
+        .map(|one| format!("---\n{}", countersign_manifest::emit::document(one)))
         .collect()
 }
 

@@ -1,6 +1,6 @@
 //! What a controller deletes when owners change. The expectations come from the controllers' sources.
 
-use countersign_core::document::effect::Renderer;
+use countersign_manifest::document::effect::Renderer;
 use serde_json::{Value, json};
 
 use super::requests::CLAIM;

@@ -1,6 +1,6 @@
 //! ResourceSets and declared plugins. The expectations for the sets come from the operator's source.
 
-use countersign_core::document::effect::Renderer;
+use countersign_manifest::document::effect::Renderer;
 use countersign_project::config::{Config, GitopsPlugin};
 use serde_json::json;
 

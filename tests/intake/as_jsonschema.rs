@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use countersign_change::intake::schema;
-use countersign_plan::manifest::{Limits, read};
+use countersign_change::proposal::schema;
+use countersign_manifest::{Limits, read};
 use serde_json::{Value, json};
 
 use crate::cli::shop::fixtures;

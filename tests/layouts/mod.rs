@@ -8,11 +8,12 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use countersign_change::intake::{Defaults, Source, read};
-use countersign_core::document::effect::FileChange;
+use countersign_change::proposal::read;
+use countersign_change::proposal::{Defaults, Source};
 use countersign_core::document::ids::Label;
 use countersign_directory::preview::observe;
 use countersign_gate::observe::TargetError as _;
+use countersign_manifest::document::effect::FileChange;
 use countersign_plan::Plan;
 use countersign_project::config::{Config, Limits, Target};
 use similar::TextDiff;

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use countersign_plan::manifest::text::{self, Encoding};
-use countersign_plan::manifest::{Limits, read};
+use countersign_manifest::text::{self, Encoding};
+use countersign_manifest::{Limits, read};
 use serde_json::{Map, Value};
 
 /// Values that readers of YAML take for different things.

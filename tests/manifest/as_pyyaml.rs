@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use countersign_plan::manifest::emit;
+use countersign_manifest::emit;
 use proptest::prelude::*;
 use serde_json::Value;
 

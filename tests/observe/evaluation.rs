@@ -1,7 +1,7 @@
 //! Evaluates operations on a folder in memory.
 
-use countersign_core::document::effect::{PreviewState, TargetIdentity};
 use countersign_directory::preview::ObserveError;
+use countersign_manifest::document::effect::{PreviewState, TargetIdentity};
 use serde_json::{Value, json};
 
 use super::{configmap, observed, project, said, target};
@@ -167,10 +167,10 @@ fn the_examples_fit_the_shop() {
         ("flags.json", vec!["shop/config.yaml"]),
     ] {
         let bytes = std::fs::read(root.join("proposals").join(name)).unwrap();
-        let source = countersign_change::intake::Source { name: name.to_owned(), bytes };
+        let source = countersign_change::proposal::Source { name: name.to_owned(), bytes };
         let limits = countersign_project::config::Limits::default();
         let proposal =
-            countersign_change::intake::read(&[source], &defaults, &limits).unwrap().proposal;
+            countersign_change::proposal::read(&[source], &defaults, &limits).unwrap().proposal;
         let seen =
             countersign_directory::preview::observe(proposal, &root, target, &limits).unwrap();
         assert_eq!(super::old_texts(&seen).keys().collect::<Vec<_>>(), files, "{name}");

@@ -1,7 +1,7 @@
 //! kubectl treats anything with top-level `items` as a list. That must not bypass the scope.
 
-use countersign_core::document::operation::{Action, Patch, PatchBody, ResourceRef};
 use countersign_directory::preview::Tree;
+use countersign_manifest::document::operation::{Action, Patch, PatchBody, ResourceRef};
 use countersign_plan::check::directory::{PatchBudget, evaluate_action};
 use countersign_project::config::Limits;
 use serde_json::json;

@@ -8,9 +8,9 @@ mod tree;
 
 use std::path::Path;
 
-use countersign_core::document::content::Content;
 use countersign_core::document::ids::Label;
 use countersign_directory::preview::{ObserveError, observe};
+use countersign_manifest::document::content::Content;
 use countersign_plan::check::{FileTexts, Observed};
 use countersign_project::config::{Config, DirectoryTarget, Limits, Target};
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use countersign_core::document::operation::{
+use countersign_manifest::document::operation::{
     Action, DeleteBody, Patch, PatchBody, Propagation, ResourceRef,
 };
 use countersign_plan::check::directory::{PatchBudget, evaluate_action};

@@ -121,7 +121,7 @@ impl Requests {
 
     /// Runs the step of the workflow that plans modules, as its file has it.
     fn allow(&self, commit: &str) -> Run {
-        let step = include_str!("../../src/pipeline/templates/plan-modules.sh");
+        let step = include_str!("../../crates/setup/src/pipeline/templates/plan-modules.sh");
         let line = step.lines().last().unwrap().replace("@BRANCH@", "main");
         let line = line.replace("\"$BRANCH\"", "more").replace("\"$COMMIT\"", commit);
         let words: Vec<&str> = line.split(' ').collect();

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use countersign::cli;
-use countersign::cli::process::ProcessContext as Surroundings;
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
+use countersign_terminal::process::ProcessContext as Surroundings;
 
 use crate::cli::shop::{copy, fixtures};
 

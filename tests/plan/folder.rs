@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::ResourceId;
 use countersign_directory::preview::{Tree, observe};
+use countersign_manifest::document::effect::Effect;
 use countersign_plan::Plan;
 use countersign_project::config::{DirectoryTarget, Limits};
 use serde_json::json;

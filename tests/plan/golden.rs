@@ -3,11 +3,12 @@
 
 use std::path::Path;
 
-use countersign_change::intake::{Defaults, Source, read};
-use countersign_core::document::effect::Class;
+use countersign_change::proposal::read;
+use countersign_change::proposal::{Defaults, Source};
 use countersign_core::document::ids::Label;
-use countersign_core::document::plan::RULES;
 use countersign_directory::preview::observe;
+use countersign_manifest::document::effect::Class;
+use countersign_manifest::document::plan::RULES;
 use countersign_plan::Plan;
 use countersign_project::config::{Config, Limits, Target};
 

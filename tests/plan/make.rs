@@ -6,8 +6,8 @@ use std::path::Path;
 
 use countersign_core::document::canonical;
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::proposal::Proposal;
 use countersign_directory::preview::{Tree, observe};
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::{OpenError, Plan};
 use countersign_project::config::{DirectoryTarget, Limits};
 use proptest::prelude::*;
@@ -86,7 +86,7 @@ fn texts(objects: &[Object]) -> BTreeMap<String, String> {
             text.push_str("# keep me\n");
         }
         let value = manifest(&object.name, &object.data);
-        text.push_str(&countersign_plan::manifest::emit::document(&value));
+        text.push_str(&countersign_manifest::emit::document(&value));
     }
     files
 }
@@ -191,7 +191,7 @@ proptest! {
 
 /// The same objects again, as they are after the plan: nothing is left to do.
 fn after_all(plan: &Plan) -> Vec<Wish> {
-    let after = |change: &countersign_core::document::effect::Change| {
+    let after = |change: &countersign_manifest::document::effect::Change| {
         let data = change.after.get("data")?.as_object()?;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let data = data.iter().map(|(name, value)| (name.clone(), text(value))).collect();

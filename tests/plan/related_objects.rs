@@ -3,12 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::{Because, Class, Preview, PreviewState, TargetIdentity};
-use countersign_core::document::operation::ResourceRef;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{
+    Because, Class, Preview, PreviewState, TargetIdentity,
+};
+use countersign_manifest::document::operation::ResourceRef;
 use countersign_plan::check::Observed;
-use countersign_plan::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
 use countersign_plan::{MakeError, Plan};
+use countersign_risk::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
 use serde_json::{Value, json};
 
 /// What a cluster said about one operation.

@@ -21,8 +21,8 @@ fn places(asked: Value, seen: Value) -> Vec<String> {
     let (template, object) = (template(asked), json!({"Type": "AWS::X::Y", "Properties": seen}));
     let none = BTreeSet::new();
     let secrets = Secrets::new(&Value::Null, &template, &none);
-    let resource = countersign_plan::template::diff::stack_ref("It");
-    let resource = countersign_core::document::operation::ResourceRef {
+    let resource = countersign_manifest::template::diff::stack_ref("It");
+    let resource = countersign_manifest::document::operation::ResourceRef {
         namespace: "shop".to_owned(),
         ..resource
     };

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use countersign_core::document::proposal::Proposal;
 use countersign_directory::preview::observe;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_policy::builtin::FILES;
 use countersign_policy::verdict::Verdict;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::Class;
+use countersign_manifest::document::effect::Class;
 use countersign_policy::bundle::Bundle;
 use countersign_project::files::open_folder;
 use countersign_project::policy::folders::{BundleFolder, load_bundle};

@@ -1,6 +1,6 @@
 //! How real API server responses are classified.
 
-use countersign_core::document::operation::Propagation;
+use countersign_manifest::document::operation::Propagation;
 use countersign_remote::kubernetes::{
     ApiError, ApiResponse, Cluster, Kind, ManagedFields, Mutation, ObjectRequest, StatusError,
     StatusReason, Writer,

@@ -3,10 +3,10 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use countersign_change::render::{BUILD_INPUTS_FILE, BuildDiff, BuildSetup, Builds};
 use countersign_core::document::ids::Label;
 use countersign_project::config::Config;
 use countersign_project::git::{ObjectId, Repository};
+use countersign_render::{BUILD_INPUTS_FILE, BuildDiff, BuildSetup, Builds};
 
 use super::{BASE, FILES, OVERLAY, PROD, WEB, shop};
 use crate::gitops::servers::{Server, command};

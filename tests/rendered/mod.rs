@@ -9,7 +9,7 @@ mod gate;
 mod guards;
 mod overlays;
 
-use countersign_core::document::effect::TargetIdentity;
+use countersign_manifest::document::effect::TargetIdentity;
 
 use crate::requests::Shop;
 use crate::support::programs::{helm, kubectl};

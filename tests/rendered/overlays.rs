@@ -1,7 +1,7 @@
 //! Overlays of Kustomize, from the edit to the receipt.
 
-use countersign_core::document::effect::{Class, TargetIdentity};
 use countersign_core::document::exit_code::Code;
+use countersign_manifest::document::effect::{Class, TargetIdentity};
 
 use super::{FILES, OVERLAY, PROD, WEB, shop};
 use crate::requests::{Shop, run_in};

@@ -20,7 +20,8 @@ fn root() -> &'static Path {
 
 /// The commands of the step that comments, as the workflow has them.
 fn commands() -> String {
-    let workflow = include_str!("../../src/pipeline/templates/github/post-comment.yml");
+    let workflow =
+        include_str!("../../crates/setup/src/pipeline/templates/github/post-comment.yml");
     workflow.rsplit_once("run: |\n").unwrap().1.to_owned()
 }
 

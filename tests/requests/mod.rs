@@ -37,7 +37,7 @@ use std::path::{Path, PathBuf};
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::Plan;
 
 use crate::support::git::git;

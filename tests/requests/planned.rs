@@ -2,12 +2,12 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
-use countersign_core::document::effect::{Class, Step};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::operation::Consent;
 use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::sign::Sign as _;
+use countersign_manifest::document::effect::{Class, Step};
+use countersign_manifest::document::operation::Consent;
 
 use super::{FLAGS, Shop};
 use crate::support::git::git;

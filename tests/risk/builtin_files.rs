@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
-use countersign_plan::risk::RuleSet;
-use countersign_plan::risk::format::RuleFile;
-use countersign_plan::risk::pattern::{fold, glob};
+use countersign_risk::rules::RuleSet;
+use countersign_risk::rules::format::RuleFile;
+use countersign_risk::rules::pattern::{fold, glob};
 use serde_json::Value;
 
 use crate::support::trust::run;

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use countersign_core::document::effect::{Class, Flag};
+use countersign_manifest::document::effect::{Class, Flag};
 use serde::Deserialize;
 use serde_json::Value;
 

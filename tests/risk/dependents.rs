@@ -1,6 +1,6 @@
 //! Dependents that host names and rule files lead to.
 
-use countersign_core::document::effect::Class;
+use countersign_manifest::document::effect::Class;
 use serde_json::{Value, json};
 
 use super::corpus::{Files, Verdict, review_folder};

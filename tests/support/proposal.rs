@@ -1,7 +1,8 @@
 //! Parses proposals for tests.
 
-use countersign_change::intake::{Defaults, Source, read};
-use countersign_core::document::proposal::Proposal;
+use countersign_change::proposal::read;
+use countersign_change::proposal::{Defaults, Source};
+use countersign_manifest::document::proposal::Proposal;
 use countersign_project::config::Limits;
 
 use super::trust::label;

@@ -8,23 +8,24 @@ use std::cell::Cell;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use countersign_change::intake;
-use countersign_commands::workflow::evidence::{CollectedEvidence, EvidenceRequest, evidence};
-use countersign_commands::workflow::plan::{AgentRequest, PlanOutcome, PlanRequest};
-use countersign_commands::workflow::{Event, Session, external_access, masker};
+use countersign_change::proposal;
+use countersign_commands::evidence::{CollectedEvidence, EvidenceRequest, evidence};
+use countersign_commands::plan::{AgentRequest, PlanOutcome, PlanRequest};
+use countersign_commands::session::{external_access, masker};
+use countersign_commands::{Event, Session};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::proposal::Intent;
+use countersign_manifest::document::proposal::Intent;
 use countersign_project::config::{EvidenceKind, ModelEntry};
 use countersign_project::custody::masked::Masked;
 use countersign_project::files::{self, Mode};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
+use countersign_snippets::{choices_in, extract_prose, requested_evidence_ids, writes_placeholder};
 use countersign_target::evidence::{Evidence, estimate_tokens, has_placeholder};
 
 use self::conversation::{Conversation, system_prompt};
-use crate::intake::{choices_in, extract_prose, requested_evidence_ids, writes_placeholder};
 use crate::model::{Client, ModelError};
 use crate::{answer, plan};
 
@@ -167,7 +168,7 @@ impl ModelExchange<'_> {
             self.done.tokens.1 += answer.tokens.1;
             self.done.answer.clone_from(&answer.text);
             let text =
-                intake::strip_reasoning(&answer.text).ok().filter(|text| !text.trim().is_empty());
+                proposal::strip_reasoning(&answer.text).ok().filter(|text| !text.trim().is_empty());
             let text = text.ok_or_else(|| model_error(&ModelError::Empty))?;
             let masked = self.found.masker.mask_text(&text);
             if let Some(ids) = requested_evidence_ids(&text) {
@@ -257,9 +258,7 @@ impl ModelExchange<'_> {
             _ => Digest::of(all.as_bytes()),
         };
         let args = PlanRequest {
-            source: countersign_commands::workflow::PlanSource::files_or_edits(vec![
-                PathBuf::from("-"),
-            ]),
+            source: countersign_commands::PlanSource::files_or_edits(vec![PathBuf::from("-")]),
             name: self.args.name.clone(),
             // With several targets, the proposal's objects determine the target.
             env: Some(self.found.environment.clone()),

@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use countersign_commands::workflow::Session;
-use countersign_commands::workflow::plan::modules::NamedTarget;
-use countersign_commands::workflow::project_files::{ProjectFiles, ignored_paths};
-use countersign_commands::workflow::source_files::masked_source;
-use countersign_commands::workflow::target_reader::{TargetReader, display, has_objects, select};
+use countersign_commands::Session;
+use countersign_commands::evidence::project_files::{ProjectFiles, ignored_paths};
+use countersign_commands::evidence::source_files::masked_source;
+use countersign_commands::plan::modules::NamedTarget;
+use countersign_commands::targets::reader::{TargetReader, display, has_objects, select};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_core::document::json::{list, text};
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::{Limits, object, read};
-use countersign_plan::objects::facts::topology::Topology;
+use countersign_manifest::document::json::{list, text};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::{Limits, object, read};
 use countersign_project::config::{Config, Target};
 use countersign_project::custody::masked::Masker;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_risk::objects::facts::topology::Topology;
 use countersign_target::evidence::findings::for_topology;
 use countersign_target::evidence::{FoundObject, Inventory, ObjectQuery, Question, Source};
 use schemars::JsonSchema;

@@ -7,7 +7,6 @@
     allow(unused, reason = "a part that was left out is all that needs it")
 )]
 
-pub mod intake;
 mod answer;
 mod plan;
 pub mod hook;

@@ -1,7 +1,7 @@
 //! Decides what the input of `plan` is, and has it planned.
 
-use countersign_commands::workflow::plan::{self, PlanningContext, input};
-use countersign_commands::workflow::{PlanOutcome, PlanRequest, Session};
+use countersign_commands::plan::{self, PlanningContext, input};
+use countersign_commands::{PlanOutcome, PlanRequest, Session};
 use countersign_project::workflow_error::WorkflowError;
 
 use crate::answer;

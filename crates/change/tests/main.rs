@@ -9,7 +9,15 @@
     reason = "a test stops at the first surprise"
 )]
 
-mod schema;
+mod proposals;
+
+#[path = "../../../tests/support"]
+#[allow(dead_code, reason = "shared with the tests of the program")]
+mod support {
+    pub(crate) mod keys;
+    pub(crate) mod proposal;
+    pub(crate) mod trust;
+}
 
 /// The top of the repository, which has the fixtures.
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");

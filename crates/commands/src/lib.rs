@@ -1,4 +1,6 @@
-//! What a user can ask for, for every interface: plan, approve, apply, status, drift and log.
+//! What a user can ask for, with one function and one module for each command. An interface parses
+//! its input, calls that function and displays the result. A [`Context`] is owned and can be shared
+//! between threads. Callers implement [`User`] to receive events and answer prompts.
 //!
 //! An internal crate of the `countersign` program: any release may change its interface.
 #![cfg_attr(
@@ -6,5 +8,44 @@
     allow(unused, reason = "a part that was left out is all that needs it")
 )]
 
+// The commands.
+pub mod apply;
+pub mod approve;
+pub mod audit;
+pub mod check;
+pub mod diff;
+mod drift;
+pub mod evidence;
+pub mod log;
+pub mod plan;
+pub mod publish;
+pub mod review;
+pub mod standing;
+pub mod status;
+mod verify;
+
+// What several commands share.
+pub mod ledger;
+pub mod plan_files;
+pub mod pull_requests;
+pub mod rules;
+pub mod session;
 pub mod targets;
-pub mod workflow;
+
+pub use apply::{AppliedPlan, ApplyRequest, PlanOrigin, apply};
+pub use approve::{
+    Acknowledgement, ApproveOutcome, ApproveRequest, PushedBranch, RejectRequest, SignedDecision,
+    approve, reject,
+};
+pub use check::{PullRequestCheck, check_request};
+pub use drift::{DriftRequest, DriftState, FieldReport, ItemReport, TargetReport, drift};
+pub use evidence::{CollectedEvidence, EvidenceRequest, evidence};
+pub use plan::{
+    AgentRequest, CreatedPlan, PlanOutcome, PlanRequest, PlanSource, SetRequest, StackRequest,
+    no_edits_message, stray_files_message, unchanged_message,
+};
+pub use review::{PlanReview, ReviewContent, review};
+pub use session::context::{Context, state_error};
+pub use session::{Event, ProgressCallback, Session, User};
+pub use status::{NO_PLAN, PlanState, PlanStatus, status};
+pub use verify::{VerifyOutcome, VerifyRequest, verify};

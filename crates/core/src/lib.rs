@@ -1,4 +1,4 @@
-//! The documents that Countersign signs, and who may sign them: canonical JSON, statements, keys,
+//! The statements that Countersign signs, and who may sign them: canonical JSON, statements, keys,
 //! the trust root and the quorum. Performs no I/O.
 //!
 //! An internal crate of the `countersign` program: any release may change its interface.

@@ -1,14 +1,22 @@
-//! Makes and opens plans, and assesses their risk. Performs no I/O, edits no text and guesses no
-//! secret, so the result depends on the bytes of a plan alone.
+//! Makes and opens plans: canonical bytes that are the same on every machine. Performs no I/O, edits
+//! no text and guesses no secret, so the result depends on the bytes of a plan alone.
 //!
 //! An internal crate of the `countersign` program: any release may change its interface.
 
-pub mod mask;
-pub mod manifest;
-pub mod template;
-pub mod risk;
-pub mod objects;
 pub mod check;
-mod plan;
+mod derive;
+pub mod built;
+pub mod diff;
+pub mod live_text;
+mod order;
+mod packing;
+mod parse;
+mod risk;
+mod hidden_values;
+mod sealed_plan;
+pub mod source_diff;
+pub mod unblock;
 
-pub use plan::*;
+pub use packing::{UnpackError, add_packed_members, read_unverified};
+pub use risk::{RecordedRisk, Risk, adopt, shorten};
+pub use sealed_plan::{MakeError, OpenError, Plan, first_difference};

@@ -9,7 +9,6 @@
     reason = "a test stops at the first surprise"
 )]
 
-mod manifest;
 mod plan;
 
 /// The top of the repository, which has the fixtures.

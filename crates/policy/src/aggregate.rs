@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Label;
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use regorus::Value;
 use serde::de::DeserializeOwned;
 

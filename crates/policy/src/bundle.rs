@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::ids::Digest;
-use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::{self, Limits};
+use countersign_manifest::Limits;
+use countersign_manifest::diagnostic::Problem;
 use serde_json::Value;
 use thiserror::Error;
 
@@ -183,7 +183,7 @@ pub fn role(path: &str) -> Option<FileRole> {
     match name.rsplit_once('.') {
         Some((stem, "rego")) if stem.ends_with("_test") => Some(FileRole::Tests),
         Some((_, "rego")) => Some(FileRole::Rules),
-        Some(_) if name.ends_with(countersign_plan::risk::SUFFIX) => Some(FileRole::Risk),
+        Some(_) if name.ends_with(countersign_risk::rules::SUFFIX) => Some(FileRole::Risk),
         Some((_, "json" | "yaml" | "yml")) => Some(FileRole::Data),
         Some(_) | None => None,
     }
@@ -257,7 +257,7 @@ fn parse(file: &BundleFile) -> Result<Option<Value>, Problem> {
         })?
     } else {
         let limits = Limits { max_bytes: file.text.len().max(1 << 20), ..Limits::default() };
-        let reading = manifest::read::parse_strict(&file.text, &limits);
+        let reading = countersign_manifest::read::parse_strict(&file.text, &limits);
         let documents = reading.into_result().map_err(|problems| {
             let first = problems.into_iter().next();
             let first = first.unwrap_or_else(|| Problem::new("not YAML"));

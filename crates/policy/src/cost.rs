@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use regorus::Value;
 use serde::{Deserialize, Serialize};
 use serde_json::Number;

@@ -1,7 +1,7 @@
 //! Merges data files. Each is nested under its folder path, no two may set the same value, and an
 //! override of a built-in setting must match its name and type.
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 

@@ -4,12 +4,11 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use regorus::utils::limits::ExecutionTimerConfig;
 use regorus::{Engine, Value};
 
-use super::functions;
-use super::rego_version;
+use super::{functions, rego_version};
 
 /// Name of the engine, which receipts record.
 pub const ENGINE_NAME: &str = "regorus";

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use regorus::Value;
 
 use super::aggregate::{self, invalid_result, parse_requirement};

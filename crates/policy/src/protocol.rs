@@ -1,7 +1,7 @@
 //! The protocol between Countersign and its policy worker. A request is an 8-byte big-endian
 //! length, that many bytes of JSON, then the plan until EOF. The response is one JSON document.
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use serde::{Deserialize, Serialize};
 
 use super::builtin;

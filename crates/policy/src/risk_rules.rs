@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::proposal::Proposal;
-use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::risk::format::RuleFile;
-use countersign_plan::risk::{RuleFileError, RuleSet};
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_risk::rules::format::RuleFile;
+use countersign_risk::rules::{RuleFileError, RuleSet};
 
 use super::bundle::{Bundle, BundleFile, FileRole};
 use super::test::{Outcome, TestResult};

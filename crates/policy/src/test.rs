@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use regorus::Value;
 use serde::{Deserialize, Serialize};
 
-use super::engine;
 use super::lint::{self, TestCase};
 use super::protocol::{Request, RuleSet};
-use super::{data, unread_data};
+use super::{data, engine, unread_data};
 
 /// How one test ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

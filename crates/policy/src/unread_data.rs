@@ -1,6 +1,6 @@
 //! Finds data in user bundles that no rule reads, such as a misplaced limit that has no effect.
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use serde_json::Value;
 
 use super::data::{DataFile, SETTINGS, closest_name};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::denial::{AcceptableRule, Denial};
-use countersign_core::document::effect::Certainty;
 use countersign_core::document::ids::{Digest, Label};
+use countersign_manifest::document::effect::Certainty;
 use serde::{Deserialize, Serialize};
 
 use super::cost::Cost;

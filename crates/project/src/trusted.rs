@@ -7,16 +7,15 @@ use std::sync::Arc;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{RootError, TrustRoot};
-use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::text;
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::text;
 use countersign_policy::bundle::Bundle;
 use thiserror::Error;
 
 use super::standing::StandingFolder;
 use crate::config::{Config, ConfigError, PolicyFolder};
 use crate::files::{self, FileError, Folder};
-use crate::policy::folders::load_bundle;
-use crate::policy::folders::{BundleError, BundleFolder};
+use crate::policy::folders::{BundleError, BundleFolder, load_bundle};
 use crate::workflow_error::WorkflowError;
 
 /// Maximum size of countersign.toml and of trust.json, in bytes.

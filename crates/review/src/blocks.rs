@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Class, Flag};
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::{Class, Flag};
 
 use super::change::ChangeItem;
 use super::consequence::{self, Consequence};

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Change, Class, Effect};
 use countersign_core::document::ids::{IdParts, ResourceId};
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::effect::{Change, Class, Effect};
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::built::marks::{self, Cause};
 use countersign_plan::built::records::{Record, UnknownCause, downloads_only_in};
 use countersign_plan::check;

@@ -3,15 +3,15 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::{Certainty, Change, Class, Flag, Step};
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
-use countersign_core::document::root_module::PlannedChange;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, Step};
+use countersign_manifest::document::root_module::PlannedChange;
+use countersign_manifest::parallel;
 use countersign_plan::built::marks::Cause;
-use countersign_plan::manifest::parallel;
-use countersign_plan::objects::assessment::Assessment;
-use countersign_plan::objects::object_fields::is_workload;
 use countersign_policy::verdict::Finding;
+use countersign_risk::objects::assessment::Assessment;
+use countersign_risk::objects::object_fields::is_workload;
 
 use super::built::{self, Story};
 use super::field_change::{self, FieldView};

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::{Because, Change, PreviewState, Step};
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
-use countersign_core::document::json::list;
-use countersign_core::document::root_module::PlannedChange;
-use countersign_core::document::stack::STACK_GROUP;
-use countersign_plan::manifest::hook;
-use countersign_plan::objects::assessment::{Assessment, Reason};
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{Because, Change, PreviewState, Step};
+use countersign_manifest::document::json::list;
+use countersign_manifest::document::root_module::PlannedChange;
+use countersign_manifest::document::stack::STACK_GROUP;
+use countersign_manifest::hook;
+use countersign_risk::objects::assessment::{Assessment, Reason};
 
 use super::field_change::FieldView;
 use super::span::{Line, MAX_NAMES, Span, comma_list, listing};

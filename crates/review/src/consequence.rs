@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Class, Flag};
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::{Class, Flag};
 
 use super::built::{self, Story};
 use super::change::ChangeItem;

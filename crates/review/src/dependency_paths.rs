@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Change, Effect, Step};
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::objects::blast_radius;
+use countersign_manifest::document::effect::{Change, Effect, Step};
+use countersign_risk::objects::blast_radius;
 
 use super::span::{Line, MAX_NAMES, Span};
 use super::{Detail, labels};

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::Hash;
 
-use countersign_core::document::effect::Class;
+use countersign_manifest::document::effect::Class;
 
 use super::Detail;
 use super::change::ChangeItem;

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use countersign_core::document::ids::Digest;
-use countersign_plan::manifest::{Limits, read};
+use countersign_manifest::{Limits, read};
 use serde_json::Value;
 use similar::{Algorithm, DiffOp, capture_diff_slices};
 use unicode_width::UnicodeWidthChar as _;

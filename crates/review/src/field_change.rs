@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Change, Step};
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::root_module::MODULE_GROUP;
+use countersign_manifest::document::effect::{Change, Step};
+use countersign_manifest::document::root_module::MODULE_GROUP;
+use countersign_manifest::emit;
+use countersign_manifest::mask::{self, is_masked};
 use countersign_plan::diff::{self, Aspect, Difference, Segment};
-use countersign_plan::manifest::emit;
-use countersign_plan::mask::{self, is_masked};
 use countersign_project::secrets::text::abbreviate_masks;
 use serde_json::Value;
 

@@ -3,8 +3,8 @@
 
 use std::cmp::Reverse;
 
-use countersign_core::document::effect::Class;
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::effect::Class;
+use countersign_manifest::document::plan::PlanDocument;
 
 use super::built::{self, VersionStep};
 use super::change::ChangeItem;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use countersign_core::document::effect::Class;
 use countersign_core::document::ids::Digest;
+use countersign_manifest::document::effect::Class;
 
 use super::span::Span;
 use super::text_diff::FileDiff;

@@ -1,7 +1,7 @@
 //! Renders a review as JSON for programs. Members are always present, and strings are raw.
 
-use countersign_core::document::effect::Change;
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::effect::Change;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::diff;
 use serde_json::{Value, json};
 

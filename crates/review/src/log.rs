@@ -4,14 +4,13 @@
 use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Fate, Receipt, ReceiptItem};
-use countersign_plan::manifest::object;
+use countersign_manifest::object;
 
 use super::approvals::{self, DecisionReason};
-use super::labels;
 use super::span::{Line, Span};
 use super::untrusted::Untrusted;
-use super::ways_on;
 use super::wrap::{Style, TerminalWriter, Tone};
+use super::{labels, ways_on};
 
 /// How a receipt links to its predecessor.
 #[derive(Clone, Debug, PartialEq, Eq)]

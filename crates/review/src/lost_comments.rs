@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::{Limits, parallel, read};
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::{Limits, parallel, read};
 
 /// The number of comments that a plan drops.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

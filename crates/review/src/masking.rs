@@ -5,10 +5,10 @@
 
 use std::ops::Range;
 
-use countersign_core::document::effect::{Change, Effect, FileChange};
 use countersign_core::document::ids::Pointer;
-use countersign_plan::manifest::span::{Node, NodeKind};
-use countersign_plan::manifest::{Limits, parallel, read};
+use countersign_manifest::document::effect::{Change, Effect, FileChange};
+use countersign_manifest::span::{Node, NodeKind};
+use countersign_manifest::{Limits, parallel, read};
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::secrets::{Field, values};
 use serde_json::Value;

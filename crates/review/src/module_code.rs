@@ -1,7 +1,7 @@
 //! The code that a root module's plan runs: providers, downloaded modules and commands.
 
-use countersign_core::document::effect::Effect;
-use countersign_core::document::root_module::ModuleSource;
+use countersign_manifest::document::effect::Effect;
+use countersign_manifest::document::root_module::ModuleSource;
 use countersign_project::secrets::text::abbreviate_masks;
 
 use super::Detail;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Effect, Flag, Step, UnreadFile};
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::stack::Stack;
+use countersign_manifest::document::effect::{Effect, Flag, Step, UnreadFile};
+use countersign_manifest::document::stack::Stack;
 
 use super::change::ChangeItem;
 use super::span::{Line, MAX_NAMES, Span, comma_list};

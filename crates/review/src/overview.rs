@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::{Class, Effect, Flag};
-use countersign_core::document::plan::PlanDocument;
-use countersign_plan::check;
-use countersign_plan::check::DescriptionPart;
+use countersign_manifest::document::effect::{Class, Effect, Flag};
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::check::{self, DescriptionPart};
 use countersign_policy::verdict::Verdict;
 
 use super::change::ChangeItem;

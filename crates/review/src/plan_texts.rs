@@ -3,15 +3,15 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::{Change, Effect, FileChange};
-use countersign_core::document::operation::ResourceRef;
-use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::source_edit::SourceEdit;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{Change, Effect, FileChange};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::kustomization::split;
+use countersign_manifest::{Limits, object, parallel, read};
 use countersign_plan::check;
 use countersign_plan::diff::Side;
-use countersign_plan::manifest::kustomization::split;
-use countersign_plan::manifest::{Limits, object, parallel, read};
 use serde_json::Value;
 
 use super::masking::PageMasker;

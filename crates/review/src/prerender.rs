@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use countersign_core::document::plan::PlanDocument;
-use countersign_plan::manifest::parallel;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::parallel;
 use countersign_project::custody::masked::Masker;
 
 use super::Detail;

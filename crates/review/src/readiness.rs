@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::Step;
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::{Operation, Wait};
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::effect::Step;
+use countersign_manifest::document::operation::{Operation, Wait};
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::check;
 
 use super::span::{Line, Span, listing};

@@ -1,8 +1,8 @@
 //! Shows the edits of source files that a plan binds beside its objects.
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceKind, SourceLine};
+use countersign_manifest::document::effect::FileChange;
 
 use super::Detail;
 use super::masking::PageMasker;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::{IdParts, ResourceId};
-use countersign_plan::manifest::object;
+use countersign_manifest::object;
 
 use super::Detail;
 use super::escape::code_span;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Effect, PreviewState};
+use countersign_manifest::document::effect::{Effect, PreviewState};
 use countersign_policy::verdict::Verdict;
 
 use super::approvals::{self, ApprovalsView};

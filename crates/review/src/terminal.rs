@@ -1,7 +1,7 @@
 //! Prints a review for a terminal. Colour never carries meaning on its own, and the digest is always
 //! on the last line.
 
-use countersign_core::document::effect::{Class, FileChange};
+use countersign_manifest::document::effect::{Class, FileChange};
 use countersign_plan::diff::Side;
 use countersign_policy::verdict::Verdict;
 use unicode_width::UnicodeWidthStr as _;

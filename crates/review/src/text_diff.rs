@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::FileChange;
+use countersign_manifest::document::effect::FileChange;
 use countersign_plan::diff::{self, Hunk, Side};
 
 use super::Detail;

@@ -1,9 +1,9 @@
 //! What a plan does besides changing objects: its release, its hooks, and what leaves the record.
 
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::operation::Operation;
-use countersign_core::document::plan::PlanDocument;
-use countersign_core::document::tracking::{Hook, Release, ReleaseAction};
+use countersign_manifest::document::operation::Operation;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::tracking::{Hook, Release, ReleaseAction};
 
 use super::span::{Line, Span, listing};
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Certainty, Change, Class, Effect};
+use countersign_manifest::document::effect::{Certainty, Change, Class, Effect};
 use countersign_plan::built::marks::{self, Cause};
 use countersign_plan::diff::Side;
 

@@ -1,6 +1,6 @@
 //! Finds the old and new version in a change, and starts the sentence about an update that has both.
 
-use countersign_plan::manifest::image::Image;
+use countersign_manifest::image::Image;
 
 use super::change::ChangeItem;
 use super::field_change::FieldView;

@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::{Digest, ResourceId};
-use countersign_core::document::plan::PlanDocument;
-use countersign_core::document::proposal::Proposal;
+use countersign_manifest::document::effect::Effect;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::object;
 use countersign_plan::Plan;
-use countersign_plan::manifest::object;
-use countersign_plan::objects::assessment::Assessment;
 use countersign_policy::verdict::{Finding, Verdict};
+use countersign_risk::objects::assessment::Assessment;
 
 use super::approvals::{self, ApprovalsView};
 use super::change::{self, ChangeItem};

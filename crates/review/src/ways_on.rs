@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::denial::Denial;
-use countersign_core::document::effect::{Effect, PreviewState};
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::effect::{Effect, PreviewState};
 use countersign_plan::unblock;
 use countersign_policy::verdict::Verdict;
 

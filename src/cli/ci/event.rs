@@ -7,9 +7,8 @@ use countersign_change::request::Trigger;
 use countersign_core::document::exit_code::Code;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 use serde_json::Value;
-
-use crate::cli::session::Session;
 
 /// The size limit for an event file.
 const MAX_EVENT_BYTES: u64 = 32 << 20;

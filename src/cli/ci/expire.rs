@@ -1,11 +1,10 @@
 //! `ci expire`: a forge keeps a passed check until the branch gets another commit, so this makes one.
 
-use countersign_commands::workflow::open_requests;
+use countersign_commands::pull_requests::open_requests;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use crate::cli::session::Session;
 
 pub(super) fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let branches = open_requests::expire(&mut session.workflow())?;

@@ -4,29 +4,28 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use countersign_change::request::protected_config;
-use countersign_commands::workflow::ledger::selection::LedgerSelection;
-use countersign_commands::workflow::request_check::{
-    PullRequestCheck, check, examine_signed_again,
-};
-use countersign_commands::workflow::status::BEGUN_IN_PIPELINE;
-use countersign_commands::workflow::unapplied::Unapplied;
-use countersign_commands::workflow::{
-    ApplyRequest, PlanOrigin, authors, checkout, rule_history, unapplied,
-};
-use countersign_core::document::effect::FileChange;
+use countersign_commands::check::{PullRequestCheck, check, examine_signed_again};
+use countersign_commands::ledger::selection::LedgerSelection;
+use countersign_commands::plan_files::unapplied::{self, Unapplied};
+use countersign_commands::pull_requests::authors;
+use countersign_commands::rules::rule_history;
+use countersign_commands::session::checkout;
+use countersign_commands::status::BEGUN_IN_PIPELINE;
+use countersign_commands::{ApplyRequest, PlanOrigin};
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::plan::PlanDocument;
 use countersign_directory::preview::drifted_files;
 use countersign_gate::request::{ExaminedPlan, PathState, RequestCheck, Stage};
 use countersign_gate::{OfflineChecks, Refusal, freeze};
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
+use countersign_terminal::session::Session;
 
 use super::ordered::ApplyQueue;
 use super::recover::{MergedApply, hint_for_ended};
 use super::{CiContext, MergedArgs};
-use crate::cli::session::Session;
 
 pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let step = CiContext::load(args.base.as_deref(), None, session)?;

@@ -8,15 +8,16 @@ mod output;
 mod pushes;
 mod recover;
 mod request;
-mod setup;
 mod signers;
 
+use countersign_setup::ci;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use countersign_change::request::{RequestError, WorkTree, is_plan_record, rules_only_merge};
-use countersign_commands::workflow::ledger::selection::LedgerSelection;
-use countersign_commands::workflow::{checkout, validity};
+use countersign_commands::ledger::selection::LedgerSelection;
+use countersign_commands::rules::validity;
+use countersign_commands::session::checkout;
 use countersign_core::document::exit_code::Code;
 use countersign_core::trust::root::TrustRoot;
 use countersign_gate::Author;
@@ -28,9 +29,9 @@ use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_terminal::session::Session;
 
 use self::event::CiEvent;
-use super::session::Session;
 
 /// How long git may take for one step.
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -38,7 +39,7 @@ const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Set up a pipeline, or run its steps: check a pull request, apply merged plans
 #[derive(Debug, Subcommand)]
 pub(super) enum CiCommand {
-    Setup(setup::SetupArgs),
+    Setup(ci::SetupArgs),
     Request(RequestArgs),
     Merged(MergedArgs),
     /// Make the check of a pull request run again if its approvals have expired
@@ -104,7 +105,7 @@ pub(super) fn run(
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
     match command {
-        CiCommand::Setup(args) => setup::run(args, session),
+        CiCommand::Setup(args) => ci::run(args, session),
         CiCommand::Expire => expire::run(session),
         CiCommand::Request(args) => request::run(args, session),
         CiCommand::Merged(args) => merged::run(args, session),

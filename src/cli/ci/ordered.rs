@@ -2,16 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use countersign_commands::workflow::order::{ApplyOrder, target_name};
+use countersign_commands::targets::order::{ApplyOrder, target_name};
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::plan::PlanDocument;
-use countersign_core::document::root_module::OUTPUT;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::root_module::OUTPUT;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
-
-use crate::cli::output;
-use crate::cli::session::Session;
+use countersign_terminal::output;
+use countersign_terminal::session::Session;
 
 /// A plan that passed the check.
 pub(super) struct ReadyPlan {

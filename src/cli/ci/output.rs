@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use countersign_commands::workflow::request_check::PullRequestCheck;
-use countersign_commands::workflow::standing::manage;
-use countersign_commands::workflow::view::PageData;
-use countersign_commands::workflow::{Context, masker};
+use countersign_commands::Context;
+use countersign_commands::check::PullRequestCheck;
+use countersign_commands::review::view::PageData;
+use countersign_commands::session::masker;
+use countersign_commands::standing::manage;
 use countersign_core::document::basis::{Basis, Emergency};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Approval;
@@ -18,11 +19,11 @@ use countersign_review::comment::{sentence, table_head, table_row};
 use countersign_review::escape::code_span;
 use countersign_review::sanitize::{TextKind, sanitize};
 use countersign_review::{ApprovalsView, Page};
+use countersign_terminal::session::Session;
 
 use super::event::CiEvent;
 use super::{CiContext, signers};
 use crate::cli::request::{ended_standing_message, notices, unplanned_message};
-use crate::cli::session::Session;
 
 /// Lets the step that posts the comment find the previous one.
 const MARK: &str = "<!-- countersign -->";

@@ -3,14 +3,15 @@
 use countersign_change::request::{
     PushRecord, RequestEvent, RequestId, fetch_record, is_unknown_person, record_push,
 };
-use countersign_commands::workflow::{authors, keys};
+use countersign_commands::pull_requests::authors;
+use countersign_commands::session::keys;
 use countersign_gate::Author;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_terminal::session::Session;
 
 use super::CiContext;
-use crate::cli::session::Session;
 
 /// Adds this job's event to the record of its request. A job that cannot sign only fetches what
 /// others have recorded. `is_author_given` says that an option names the request's author.

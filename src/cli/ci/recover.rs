@@ -3,21 +3,21 @@
 
 use std::time::{Duration, Instant};
 
-use countersign_commands::workflow::apply::supersede::{Superseded, supersede};
-use countersign_commands::workflow::ledger::selection::LedgerSelection;
-use countersign_commands::workflow::{ApplyRequest, PlanOrigin};
+use countersign_commands::apply::supersede::{Superseded, supersede};
+use countersign_commands::ledger::selection::LedgerSelection;
+use countersign_commands::{ApplyRequest, PlanOrigin};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Outcome;
 use countersign_ledger::{Ledger, TargetKey};
+use countersign_manifest::object;
 use countersign_plan::Plan;
-use countersign_plan::manifest::object;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
+use countersign_terminal::session::Session;
 
 use crate::cli::apply;
-use crate::cli::session::Session;
 
 /// How long an apply waits for a running one, and the delay between attempts.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10 * 60);

@@ -3,19 +3,21 @@
 use countersign_change::request::{
     Destination, Identity, RequestError, RequestId, TargetName, publish,
 };
-use countersign_commands::workflow::rejections::RejectionCopies;
-use countersign_commands::workflow::request_check::{PullRequestCheck, check};
-use countersign_commands::workflow::{keys, plan, plan_removal};
+use countersign_commands::check::{PullRequestCheck, check};
+use countersign_commands::plan;
+use countersign_commands::plan_files::removal;
+use countersign_commands::pull_requests::rejections::RejectionCopies;
+use countersign_commands::session::keys;
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::{CheckInputs, ExaminedPlan, Stage};
 use countersign_project::git::RefName;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_terminal::session::Session;
 
 use super::event::CiEvent;
 use super::{CiContext, RequestArgs, output, pushes};
 use crate::cli::request::report_check;
-use crate::cli::session::Session;
 
 pub(super) fn run(
     args: &RequestArgs,
@@ -36,8 +38,7 @@ pub(super) fn run(
         return Err(fault);
     }
     let message = "This check would block the merge if it were required.";
-    let masked =
-        fault.clone().masked(&countersign_commands::workflow::masker::for_context(session));
+    let masked = fault.clone().masked(&countersign_commands::session::masker::for_context(session));
     session.print(&format!("{message}\n{}", countersign_review::error_entry(&masked)));
     Ok(Code::Ok)
 }
@@ -210,13 +211,7 @@ fn plan_and_push(
     let parent = parent.ok_or(RequestError::Unborn)?;
     let to = Destination { remote: "origin".parse()?, branch: RefName::branch(&branch)?, parent };
     let (tree, trusted) = (&step.tree, &step.trusted);
-    names.extend(plan_removal::remove_applied(
-        tree,
-        &names,
-        &to,
-        trusted,
-        &mut session.workflow(),
-    )?);
+    names.extend(removal::remove_applied(tree, &names, &to, trusted, &mut session.workflow())?);
     let message = "Plan what the request edits";
     let published = match publish(&step.tree, &names, &to, (message, Identity::Countersign)) {
         Err(RequestError::Moved(branch)) => {

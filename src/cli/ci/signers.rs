@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_commands::workflow::request_check::PullRequestCheck;
+use countersign_commands::check::PullRequestCheck;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::MissingApprovals;
 use countersign_gate::Refusal;
@@ -12,9 +12,9 @@ use countersign_project::config::Requests;
 use countersign_project::trusted::Trusted;
 use countersign_review::escape::code_span;
 use countersign_review::shell_quote;
+use countersign_setup::pipeline::is_login;
 
 use super::event::CiEvent;
-use crate::pipeline::is_login;
 
 /// A large team is not notified as a whole.
 const MAX_MENTIONS: usize = 10;

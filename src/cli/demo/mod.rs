@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 use std::time::Instant as Monotonic;
 
 use clap::Args;
-use countersign_commands::workflow::keys::random_hex;
+use countersign_commands::session::keys::random_hex;
 use countersign_core::document::exit_code::Code;
 use countersign_project::custody::key_file::SecretKey;
 use countersign_project::custody::random;
 use countersign_project::files::{self, Folder, Mode};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 
-use super::session::Session;
 use runner::DemoRunner;
 
 /// Show the workflow on a sample project, in a scratch folder

@@ -6,8 +6,7 @@ use std::process::{Command, Output, Stdio};
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize;
-
-use crate::cli::session::Session;
+use countersign_terminal::session::Session;
 
 /// The expected result of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,14 +1,14 @@
 //! Prints what `diff --history` has found.
 
-use countersign_commands::workflow::diff::{CommitVerdict, History};
-use countersign_commands::workflow::masker;
+use countersign_commands::diff::{CommitVerdict, History};
+use countersign_commands::session::masker;
 use countersign_project::custody::masked::Masker;
 use countersign_review::sanitize::sanitize_prose;
+use countersign_terminal::options::OutputFormat;
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
 
 use super::report::{list, quote};
-use crate::cli::OutputFormat;
-use crate::cli::session::Session;
 
 /// How many commits are named.
 const RISKIEST: usize = 10;

@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_commands::workflow::diff::{Diff, Draft, Rules};
-use countersign_commands::workflow::masker;
+use countersign_commands::diff::{Diff, Draft, Rules};
+use countersign_commands::session::masker;
 use countersign_project::custody::masked::Masker;
 use countersign_review::escape::code_span;
 use countersign_review::html::{self, Html};
 use countersign_review::sanitize::sanitize_prose;
 use countersign_review::{Detail, Page, Style, Untrusted};
+use countersign_terminal::options::OutputFormat;
+use countersign_terminal::session::Session;
 use serde_json::json;
 
-use crate::cli::OutputFormat;
 use crate::cli::review::html_articles;
-use crate::cli::session::Session;
 
 /// How many names a sentence has, and how many applications that fail are explained.
 const MAX_LISTED: usize = 8;

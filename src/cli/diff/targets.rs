@@ -1,22 +1,21 @@
 //! Gives `diff` the targets that `init` would write, where there is no project.
 
-use countersign_commands::workflow::diff::{Checkout, Diff, Range, Rules};
-use countersign_commands::workflow::gitops::survey_tree;
-use countersign_core::document::effect::Renderer;
+use countersign_commands::diff::{Checkout, Diff, Range, Rules};
+use countersign_commands::targets::gitops::survey_tree;
 use countersign_core::document::ids::Label;
-use countersign_plan::manifest::kustomization::{is_within, split};
-use countersign_plan::manifest::object;
+use countersign_manifest::document::effect::Renderer;
+use countersign_manifest::kustomization::{is_within, split};
+use countersign_manifest::object;
 use countersign_project::config::{Config, DownloadConsent, Target};
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_setup::targets::discovery::Discovery;
+use countersign_setup::targets::init::environment::{environment_in, or_default};
+use countersign_setup::targets::init::repository::RepositoryFiles;
+use countersign_setup::targets::init::root_modules::is_module_file;
+use countersign_setup::targets::init::unique_name;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use crate::cli::session::Session;
-use crate::targets::discovery::Discovery;
-use crate::targets::init::environment::{environment_in, or_default};
-use crate::targets::init::repository::RepositoryFiles;
-use crate::targets::init::root_modules::is_module_file;
-use crate::targets::init::unique_name;
 
 /// The targets of one side of a change.
 struct Side {

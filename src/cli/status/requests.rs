@@ -1,17 +1,16 @@
 //! The open pull requests in `countersign status`.
 
-use countersign_commands::workflow::PlanState;
-use countersign_commands::workflow::open_requests::{self, RequestStatus, RequestSubject};
+use countersign_commands::PlanState;
+use countersign_commands::pull_requests::open_requests::{self, RequestStatus, RequestSubject};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_core::document::plan::PlanDocument;
 use countersign_gate::standing::Terms;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
 use countersign_review::shell_quote;
+use countersign_terminal::session::Session;
 use serde_json::{Value, json};
-
-use crate::cli::session::Session;
 
 /// `status --requests`
 pub(super) fn list_all(

@@ -4,13 +4,12 @@
 use std::path::Path;
 use std::time::Duration;
 
-use countersign_commands::workflow::ledger::open::git_environment;
+use countersign_commands::ledger::open::git_environment;
 use countersign_core::document::exit_code::Code;
 use countersign_core::trust::root::{MAX_BYTES, TrustRoot};
 use countersign_project::git::{GitError, Repository, WorkTreeLocation};
 use countersign_project::workflow_error::WorkflowError;
-
-use crate::cli::session::Session;
+use countersign_terminal::session::Session;
 
 /// How long git may take.
 const GIT_TIMEOUT: Duration = Duration::from_secs(30);

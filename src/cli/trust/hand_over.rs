@@ -4,9 +4,9 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::{APPLIER, PLANNER};
 use countersign_core::trust::root::TrustRoot;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_terminal::session::Session;
 
 use super::{RemoveArgs, root_error};
-use crate::cli::session::Session;
 
 /// Removes a principal. With `--hand-over-to`, the machines on a person's own computer go too, and the
 /// others get a new owner.

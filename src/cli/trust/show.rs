@@ -1,16 +1,15 @@
 //! The read-only commands `trust show`, `trust check` and `trust whoami`.
 
-use countersign_commands::workflow::keys;
-use countersign_core::document::effect::Class;
+use countersign_commands::session::keys;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::PrincipalKind;
 use countersign_core::trust::root::TrustRoot;
+use countersign_manifest::document::effect::Class;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
+use countersign_terminal::session::Session;
 use serde_json::json;
-
-use crate::cli::session::Session;
 
 pub(super) fn show(root: &TrustRoot, session: &mut Session<'_, '_>) {
     if session.json() {

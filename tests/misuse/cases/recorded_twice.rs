@@ -1,7 +1,7 @@
 use countersign_project::files::Folder;
 use countersign_ledger::Recorded;
 use countersign_remote::kubernetes::ObjectRequest;
-use countersign_core::document::effect::FileChange;
+use countersign_manifest::document::effect::FileChange;
 
 fn file(recorded: Recorded, change: &FileChange, root: &Folder) {
     let _ = countersign_directory::execute::write(recorded, change, root);

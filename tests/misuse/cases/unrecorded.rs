@@ -1,6 +1,6 @@
 use countersign_project::files::Folder;
 use countersign_remote::kubernetes::ObjectRequest;
-use countersign_core::document::effect::FileChange;
+use countersign_manifest::document::effect::FileChange;
 
 fn write(change: &FileChange, root: &Folder, call: ObjectRequest) {
     let _ = countersign_directory::execute::write((), change, root);

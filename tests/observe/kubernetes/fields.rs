@@ -1,7 +1,7 @@
 //! Ignored fields and field ownership.
 
-use countersign_core::document::effect::PreviewState;
 use countersign_kubernetes::preview::{ClusterConnection, observe};
+use countersign_manifest::document::effect::PreviewState;
 use countersign_project::custody::vault::Vault;
 use countersign_remote::kubernetes::ClusterConfig;
 use serde_json::{Value, json};

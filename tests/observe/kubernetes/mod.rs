@@ -15,13 +15,13 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use countersign_core::document::effect::PreviewState;
 use countersign_kubernetes::preview::{ClusterConnection, ObserveError, observe};
+use countersign_manifest::document::effect::PreviewState;
 use countersign_plan::check::Observed;
-use countersign_plan::objects::observed::ObservedChange;
 use countersign_project::config::{Config, KubernetesTarget, Target};
 use countersign_project::custody::vault::Vault;
 use countersign_remote::kubernetes::{Cluster as Connection, ClusterConfig};
+use countersign_risk::objects::observed::ObservedChange;
 use serde_json::{Value, json};
 
 use super::label;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use countersign_core::document::effect::{Forced, PreviewState};
-use countersign_plan::objects::observed::ObservedChange;
+use countersign_manifest::document::effect::{Forced, PreviewState};
+use countersign_risk::objects::observed::ObservedChange;
 use serde_json::{Value, json};
 
 use super::{Stage, state, texts, uid};

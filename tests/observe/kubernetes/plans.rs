@@ -1,8 +1,8 @@
 //! Any cluster response gives a valid, reproducible plan.
 
-use countersign_core::document::effect::{PreviewState, Step};
 use countersign_gate::observe::plan;
 use countersign_kubernetes::preview::ClusterTarget;
+use countersign_manifest::document::effect::{PreviewState, Step};
 use countersign_plan::Plan;
 use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
@@ -72,7 +72,7 @@ fn a_plan_of_many_outcomes_is_the_same_each_time_and_opens() {
     assert_eq!(actions("gone"), [Step::Delete]);
     assert_eq!(actions("db"), [Step::Create]);
     let web = |kind: &str| {
-        let is = |change: &&countersign_core::document::effect::Change| {
+        let is = |change: &&countersign_manifest::document::effect::Change| {
             change.resource.name == "web" && change.resource.kind == kind
         };
         effect.changes.iter().find(is).unwrap()

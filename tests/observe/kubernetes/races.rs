@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use countersign_core::document::effect::PreviewState;
 use countersign_kubernetes::preview::{ClusterConnection, observe};
-use countersign_plan::objects::observed::ObservedChange;
+use countersign_manifest::document::effect::PreviewState;
 use countersign_project::custody::vault::Vault;
 use countersign_remote::kubernetes::{ClusterConfig, Proxies};
+use countersign_risk::objects::observed::ObservedChange;
 use serde_json::{Value, json};
 
 use super::super::label;

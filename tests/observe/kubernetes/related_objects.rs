@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_kubernetes::preview::list_related_objects;
-use countersign_plan::objects::observed::ResourceList;
 use countersign_project::custody::vault::Vault;
+use countersign_risk::objects::observed::ResourceList;
 use serde_json::json;
 
 use super::{Stage, planning};

@@ -1,13 +1,13 @@
 //! Without a dry-run result, a plan shows the real changes but not server-filled fields.
 
-use countersign_core::document::effect::PreviewState;
+use countersign_manifest::document::effect::PreviewState;
 use countersign_plan::diff;
 use serde_json::{Value, json};
 
 use super::{Stage, state, texts};
 
 /// The paths in which both sides of a change differ.
-fn differs(change: &countersign_plan::objects::observed::ObservedChange) -> Vec<String> {
+fn differs(change: &countersign_risk::objects::observed::ObservedChange) -> Vec<String> {
     let fields = diff::fields(&change.before, &change.after);
     fields.iter().map(|field| field.path.to_string()).collect()
 }

@@ -1,8 +1,8 @@
 //! Cluster identity, target scope, and prerequisites that the plan itself creates.
 
-use countersign_core::document::effect::{PreviewState, TargetIdentity};
 use countersign_gate::observe::TargetError as _;
 use countersign_kubernetes::preview::observe;
+use countersign_manifest::document::effect::{PreviewState, TargetIdentity};
 use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! No secret value leaves the observation: not in a change, an error, or a `Debug`.
 
-use countersign_core::document::effect::PreviewState;
+use countersign_manifest::document::effect::PreviewState;
 use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Existing objects created by `kubectl apply` or whose kind the plan changes, and problems that a
 //! dry run cannot find.
 
-use countersign_core::document::effect::PreviewState;
+use countersign_manifest::document::effect::PreviewState;
 use serde_json::{Value, json};
 
 use super::{Stage, state};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use countersign_commands::workflow::request_check::check_request;
-use countersign_commands::workflow::{Context, Session};
+use countersign_commands::check::check_request;
+use countersign_commands::{Context, Session};
 use countersign_core::document::exit_code::Code;
 
 use super::Team;

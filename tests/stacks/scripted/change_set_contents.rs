@@ -1,7 +1,7 @@
 //! Change set contents that LocalStack never produces.
 
-use countersign_core::document::effect::{Certainty, Class};
 use countersign_core::error_chain;
+use countersign_manifest::document::effect::{Certainty, Class};
 use countersign_plan::Plan;
 use serde_json::{Value, json};
 

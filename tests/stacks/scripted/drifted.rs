@@ -5,8 +5,8 @@ use std::process::Command;
 use countersign_cloudformation::preview::{StackTarget, drift_notes};
 use countersign_gate::observe::{DriftInput, Preview as _};
 use countersign_ledger::applied::{AppliedPlan, Drift, DriftKind, Record};
+use countersign_manifest::template::partition;
 use countersign_plan::Plan;
-use countersign_plan::template::partition;
 use serde_json::{Value, json};
 
 use super::Script;

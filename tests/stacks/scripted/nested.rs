@@ -1,8 +1,8 @@
 //! Nested stacks: each gets a change set, and the plan lists their resources.
 
 use countersign_core::document::canonical;
-use countersign_core::document::effect::Class;
 use countersign_core::error_chain;
+use countersign_manifest::document::effect::Class;
 use countersign_plan::Plan;
 use countersign_project::secrets::stack::Secrets;
 use serde_json::{Value, json};

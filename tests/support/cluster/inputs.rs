@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use countersign_core::document::proposal::Proposal;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_project::config::Secret;
 use countersign_project::custody::masking::MaskingKey;
 use countersign_project::custody::vault::{SecretSourceContext, Vault, references};

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use countersign::cli;
-use countersign::cli::process::ProcessContext;
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
+use countersign_terminal::process::ProcessContext;
 
 /// A command's exit code and output.
 #[derive(Debug)]

@@ -1,15 +1,15 @@
 //! Makes one question of the readings that a step has in the files that it fits, and applies the
 //! reading that is chosen.
 
-use countersign_core::document::effect::FileChange;
+use countersign_manifest::document::effect::FileChange;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::Location;
+use countersign_snippets::edit::{Reading, Standing};
 
 use super::Resolver;
 use super::file_steps::NAME_THE_FILE;
 use super::paths::list_some;
 use super::question::Offer;
-use crate::intake::Location;
-use crate::intake::edit::{Reading, Standing};
 
 /// With more files than this, a question would not help.
 pub(super) const MAX_FILES: usize = 6;

@@ -1,8 +1,9 @@
 //! Applies `cp` and `mv`. The answer does not show the text that they bring into a plan.
 
-use countersign_commands::workflow::project_files::GIT_TIMEOUT;
-use countersign_commands::workflow::{checkout, target_reader};
-use countersign_plan::manifest::kustomization::{is_within, split};
+use countersign_commands::evidence::project_files::GIT_TIMEOUT;
+use countersign_commands::session::checkout;
+use countersign_commands::targets::reader;
+use countersign_manifest::kustomization::{is_within, split};
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -42,7 +43,7 @@ impl Resolver<'_, '_, '_> {
         };
         let is_new = self.files.edits().any(|file| file.path == source && file.before.is_none());
         if !is_new {
-            let targets = target_reader::selected(self.config, None, None);
+            let targets = reader::selected(self.config, None, None);
             let is_read = self.sources.contains(source)
                 || targets.iter().any(|one| self.files.sources(one.2).contains(source));
             if !is_read {

@@ -1,26 +1,26 @@
 //! Resolves the commands that deploy files: `kubectl apply -f` and `-k`, `helm upgrade`, `tofu apply`
 //! and `aws cloudformation deploy`.
 
-use countersign_change::intake::Source;
-use countersign_commands::workflow::plan::modules::NamedTarget;
-use countersign_commands::workflow::target_reader::display;
-use countersign_core::document::effect::Renderer;
+use countersign_change::proposal::Source;
+use countersign_commands::plan::modules::NamedTarget;
+use countersign_commands::targets::reader::display;
 use countersign_core::document::ids::{Label, Pointer};
-use countersign_plan::manifest::kustomization::{is_within, resolve, split};
-use countersign_plan::manifest::{Limits, emit, object, read};
+use countersign_manifest::document::effect::Renderer;
+use countersign_manifest::kustomization::{is_within, resolve, split};
+use countersign_manifest::{Limits, emit, object, read};
 use countersign_project::files;
 use countersign_project::secrets::{Detector, Field};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::command::{
+    ClusterChoice, HelmUpgrade, ManifestInput, ManifestVerb, ModuleCommand, StackCommand,
+};
+use countersign_snippets::edit::yaml;
 use countersign_target::editor;
 use serde_json::{Value, json};
 
 use super::Resolver;
 use super::file_steps::NAME_THE_FILE;
 use super::paths::{list_some, prefer};
-use crate::intake::command::{
-    ClusterChoice, HelmUpgrade, ManifestInput, ManifestVerb, ModuleCommand, StackCommand,
-};
-use crate::intake::edit::yaml;
 
 /// A target that a command deploys as a whole.
 pub(super) struct Deployment {

@@ -1,15 +1,15 @@
 //! Asks about an edit that an answer describes only in words, unless its blocks have made it.
 
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::DescribedEdit;
+use countersign_snippets::edit::diff::FileDiff;
+use countersign_snippets::edit::{Reading, Standing, yaml};
 use countersign_target::editor;
 use serde_json::Value;
 
 use super::Resolver;
 use super::candidates::Candidate;
 use super::snippets::Syntax;
-use crate::intake::DescribedEdit;
-use crate::intake::edit::diff::FileDiff;
-use crate::intake::edit::{Reading, Standing, yaml};
 
 impl Resolver<'_, '_, '_> {
     pub(super) fn add_described_edit(&mut self, edit: &DescribedEdit) -> Result<(), WorkflowError> {

@@ -1,16 +1,16 @@
 //! Applies the commands that edit or delete files without giving their text.
 
-use countersign_plan::manifest::kustomization::{is_within, resolve, split};
-use countersign_plan::manifest::{Limits, read};
+use countersign_manifest::kustomization::{is_within, resolve, split};
+use countersign_manifest::{Limits, read};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_snippets::command::{KustomizeEdit, SedEdit, YqExpression};
 use countersign_target::editor;
 use serde_json::Value;
 
 use super::Resolver;
 use super::file_steps::NAME_THE_FILE;
 use super::paths::list_some;
-use crate::intake::command::{KustomizeEdit, SedEdit, YqExpression};
 
 impl Resolver<'_, '_, '_> {
     pub(super) fn add_yq(
@@ -182,7 +182,8 @@ impl Resolver<'_, '_, '_> {
                 above.filter_map(|outer| self.files.kustomization_in(outer)).collect();
             for own in kustomizations {
                 let kustomization = self.files.read_yaml(&own);
-                let entries = countersign_core::document::json::list(&kustomization, "/resources");
+                let entries =
+                    countersign_manifest::document::json::list(&kustomization, "/resources");
                 let is_gone = |entry: &&str| {
                     resolve(split(&own).0, entry).is_some_and(|path| is_within(&path, &folder))
                 };

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::intake::ensure_complete;
-use countersign_commands::workflow::project_files::strings;
-use countersign_plan::manifest::kustomization::{resolve, split};
-use countersign_plan::manifest::{object, secret_values};
+use countersign_change::proposal::ensure_complete;
+use countersign_manifest::document::json::all_strings;
+use countersign_manifest::kustomization::{resolve, split};
+use countersign_manifest::{object, secret_values};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::edit::diff::FileDiff;
+use countersign_snippets::edit::{EditError, Reading, Standing, yaml};
 use countersign_target::editor::update_file_lists;
 use similar::{ChangeTag, TextDiff};
 
@@ -14,8 +16,6 @@ use super::candidates::{Candidate, MAX_FILES};
 use super::paths::{list_some, prefer};
 use super::snippets::Syntax;
 use super::{LooseFile, Origin, Resolver};
-use crate::intake::edit::diff::FileDiff;
-use crate::intake::edit::{EditError, Reading, Standing, yaml};
 
 const BY_HAND: &str = "a model edits only what targets are made from; make this edit by hand";
 pub(super) const NAME_THE_FILE: &str =
@@ -264,7 +264,7 @@ impl Resolver<'_, '_, '_> {
             self.files.edits().filter(|file| object::is_kustomization_name(split(&file.path).1))
         {
             let value = self.files.read_yaml(&file.path);
-            let entries = strings(&value)
+            let entries = all_strings(&value)
                 .into_iter()
                 .filter_map(|entry| resolve(split(&file.path).0, entry.rsplit('=').next()?));
             expected.extend(entries.filter(|path| !self.files.exists(path)));

@@ -1,28 +1,28 @@
 //! Plans what an answer was resolved to, checks that the plan does what the answer says, and
 //! writes it.
 
-use countersign_change::intake::{Source, patch_between};
-use countersign_commands::workflow::Session;
-use countersign_commands::workflow::plan::{
+use countersign_change::proposal::{Source, patch_between};
+use countersign_commands::Session;
+use countersign_commands::plan::{
     PlanOutcome, PlanRequest, PlanSource, PlanningContext, StackRequest, edits, input,
     plan_from_input, write,
 };
-use countersign_core::document::effect::{Change, FileChange};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::{Consent, Patch, ResourceRef};
-use countersign_core::document::proposal::{Intent, Proposal};
+use countersign_manifest::document::effect::{Change, FileChange};
+use countersign_manifest::document::operation::{Consent, Patch, ResourceRef};
+use countersign_manifest::document::proposal::{Intent, Proposal};
+use countersign_manifest::{object, subset};
 use countersign_plan::Plan;
-use countersign_plan::manifest::{object, subset};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::command::StackCommand;
+use countersign_snippets::edit::loss::Loss;
 use serde_json::{Map, Value, json};
 
 use super::deploy::{Deployment, DeploymentKind};
 use super::objects::PendingObject;
 use super::overlay::EDIT_SOURCES;
 use super::{Resolved, omissions, private_copy};
-use crate::intake::command::StackCommand;
-use crate::intake::edit::loss::Loss;
 
 pub(super) fn plan(
     resolved: Resolved,
@@ -234,7 +234,7 @@ fn deliver_edits(
         let name = &first.plan.document().proposal.name;
         session.warn(&format!("The work tree is unchanged. Before the plan is approved, run this in the project and commit the result: git apply plans/{name}/{}", write::EDITS_FILE));
         let masked = |file: &FileChange| {
-            countersign_plan::manifest::secret_values::mask_edit(
+            countersign_manifest::secret_values::mask_edit(
                 file.before.as_deref(),
                 file.after.as_deref(),
             )
@@ -259,7 +259,7 @@ fn stack_input(command: StackCommand, template: Option<String>) -> (PlanSource, 
     let Some(text) = template else {
         return (
             PlanSource::DeleteStack(name.clone()),
-            countersign_commands::workflow::plan::template::deletion_proposal(&name),
+            countersign_commands::plan::template::deletion_proposal(&name),
         );
     };
     let [parameters, tags] = [parameters, tags]

@@ -1,12 +1,12 @@
 //! Lets an agent edit a file of which it was shown placeholders. Its edit is made to the text that it
 //! saw. A placeholder is never a wildcard, with which a value could be guessed letter by letter.
 
-use countersign_commands::workflow::source_files::masked_source;
+use countersign_commands::evidence::source_files::masked_source;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::edit::diff::FileDiff;
 use similar::{DiffTag, TextDiff};
 
 use super::Resolver;
-use crate::intake::edit::diff::FileDiff;
 
 /// How the placeholders of a hidden value and of the data of a Secret begin.
 const PLACEHOLDERS: [&str; 2] = ["<hidden", "(secret "];

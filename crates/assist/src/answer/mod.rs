@@ -27,21 +27,19 @@ mod unread;
 
 use std::collections::BTreeSet;
 
-use countersign_change::intake::{IntakeError, MAX_PROBLEMS, Source};
-use countersign_commands::workflow::Session;
-use countersign_commands::workflow::plan::input::input_error;
-use countersign_commands::workflow::plan::modules::NamedTarget;
-use countersign_commands::workflow::plan::{
-    PlanOutcome, PlanRequest, PlanSource, PlanningContext, edits,
-};
-use countersign_commands::workflow::project_files::ProjectFiles;
-use countersign_commands::workflow::target_reader::{self, TargetReader};
-use countersign_core::document::effect::{FileChange, Renderer};
+use countersign_change::proposal::{IntakeError, MAX_PROBLEMS, Source};
+use countersign_commands::Session;
+use countersign_commands::evidence::project_files::ProjectFiles;
+use countersign_commands::plan::input::input_error;
+use countersign_commands::plan::modules::NamedTarget;
+use countersign_commands::plan::{PlanOutcome, PlanRequest, PlanSource, PlanningContext, edits};
+use countersign_commands::targets::reader::{self, TargetReader};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::operation::Action;
-use countersign_core::document::proposal::{Intent, Proposal};
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::document::effect::{FileChange, Renderer};
+use countersign_manifest::document::operation::Action;
+use countersign_manifest::document::proposal::{Intent, Proposal};
 use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -53,8 +51,9 @@ use self::question::{Choices, Question};
 use self::quotes::Quote;
 use self::resolved::Resolved;
 pub(super) use self::secrets::check_typed;
+use countersign_snippets::{Answer, Change, Ignored, Snippet, Step, ensure_one_change};
+
 use self::settle::Input;
-use crate::intake::{Answer, Change, Ignored, Snippet, Step, ensure_one_change};
 
 /// Reads the input as an answer; `None` if it is anything else.
 pub(super) fn read(
@@ -82,7 +81,7 @@ pub(super) fn read(
         let is_named =
             |path: &String| planning.project.join(path) == session.path(source.name.as_ref());
         if !is_answer
-            && target_reader::selected(&trusted.config, None, None)
+            && reader::selected(&trusted.config, None, None)
                 .iter()
                 .any(|one| files.sources(one.2).iter().any(is_named))
         {
@@ -240,8 +239,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
         session: &'s mut Session<'u>,
     ) -> Result<Self, WorkflowError> {
         let PlanningContext { args, trusted, project, .. } = planning;
-        let targets =
-            target_reader::selected(&trusted.config, args.env.as_ref(), args.target.as_ref());
+        let targets = reader::selected(&trusted.config, args.env.as_ref(), args.target.as_ref());
         if targets.is_empty() {
             return Err(WorkflowError::new(Code::Error, "countersign.toml has no such target")
                 .hint("`--env` and `--target` name one of its targets"));

@@ -1,24 +1,24 @@
 //! Resolves `kubectl` commands and manifests into changes of the objects of one target.
 
-use countersign_change::intake::{ensure_complete, steps_between};
-use countersign_change::schema;
-use countersign_commands::workflow::plan::modules::NamedTarget;
-use countersign_commands::workflow::target_reader::{display, has_objects, qualified_kind};
+use countersign_change::proposal::{ensure_complete, steps_between};
+use countersign_commands::plan::modules::NamedTarget;
+use countersign_commands::targets::reader::{display, has_objects, qualified_kind};
 use countersign_core::document::ids::Label;
-use countersign_core::document::json::text;
-use countersign_core::document::operation::{Action, Patch, ResourceRef};
-use countersign_plan::manifest::kustomization::split;
-use countersign_plan::manifest::{bookkeeping, object};
+use countersign_manifest::document::json::text;
+use countersign_manifest::document::operation::{Action, Patch, ResourceRef};
+use countersign_manifest::kustomization::split;
+use countersign_manifest::{bookkeeping, object};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::schema;
+use countersign_snippets::command::{
+    ClusterChoice, Kubectl, KubectlRequest, ManifestVerb, ObjectChange, Selection,
+};
+use countersign_snippets::edit::yaml;
 use countersign_target::evidence::{FoundObject, ObjectQuery};
 use serde_json::{Value, json};
 
 use super::Resolver;
 use super::paths::{list_some, prefer};
-use crate::intake::command::{
-    ClusterChoice, Kubectl, KubectlRequest, ManifestVerb, ObjectChange, Selection,
-};
-use crate::intake::edit::yaml;
 
 /// An object that the answer changes.
 #[derive(Clone)]

@@ -1,12 +1,15 @@
 //! Asks about the fields that the manifest in a block leaves out of an object which no file has.
 
-use countersign_change::schema;
-use countersign_commands::workflow::Session;
-use countersign_commands::workflow::plan::PlanRequest;
-use countersign_core::document::effect::{Change, FileChange};
+use countersign_commands::Session;
+use countersign_commands::plan::PlanRequest;
 use countersign_core::document::exit_code::Code;
-use countersign_plan::manifest::{emit, object};
+use countersign_manifest::document::effect::{Change, FileChange};
+use countersign_manifest::{emit, object};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::schema;
+use countersign_snippets::Wording;
+use countersign_snippets::edit::loss::Loss;
+use countersign_snippets::edit::{EditError, Standing, yaml};
 use serde_json::Value;
 
 use super::Resolver;
@@ -14,9 +17,6 @@ use super::candidates::{Candidate, summarize};
 use super::objects::PendingObject;
 use super::paths::list_some;
 use super::question::{self, Offer, Question};
-use crate::intake::Wording;
-use crate::intake::edit::loss::Loss;
-use crate::intake::edit::{EditError, Standing, yaml};
 
 const GIVE_A_PATCH: &str = "give the complete manifest, or `kubectl patch`";
 

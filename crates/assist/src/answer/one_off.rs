@@ -1,17 +1,17 @@
 //! Resolves the commands that make something happen once: a restart, or a run of a CronJob.
 
-use countersign_core::document::json::text;
+use countersign_manifest::document::json::text;
 use countersign_project::secrets::{Detector, Field};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::command::{
+    ClusterChoice, Kubectl, KubectlRequest, ManifestVerb, ObjectChange, Selection,
+};
+use countersign_snippets::edit::Standing;
 use countersign_target::evidence::ObjectQuery;
 use serde_json::{Value, json};
 
 use super::Resolver;
 use super::question::Offer;
-use crate::intake::command::{
-    ClusterChoice, Kubectl, KubectlRequest, ManifestVerb, ObjectChange, Selection,
-};
-use crate::intake::edit::Standing;
 
 /// How `kubectl` spells the kinds whose objects come and go without a file.
 const TRANSIENT_KINDS: [&str; 5] = ["job", "jobs", "po", "pod", "pods"];

@@ -3,23 +3,23 @@
 
 use std::collections::BTreeMap;
 
-use countersign_change::intake::{patch_between, steps_between};
-use countersign_core::document::effect::Renderer;
-use countersign_core::document::json::{list, text};
-use countersign_core::document::operation::{Patch, ResourceRef};
-use countersign_plan::manifest::image::Image;
-use countersign_plan::manifest::kustomization::resolve;
-use countersign_plan::manifest::{Limits, emit, object, read};
+use countersign_change::proposal::{patch_between, steps_between};
+use countersign_manifest::document::effect::Renderer;
+use countersign_manifest::document::json::{list, text};
+use countersign_manifest::document::operation::{Patch, ResourceRef};
+use countersign_manifest::image::Image;
+use countersign_manifest::kustomization::resolve;
+use countersign_manifest::{Limits, emit, object, read};
 use countersign_project::config::DirectoryTarget;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::command::ObjectChange;
+use countersign_snippets::edit::yaml;
 use countersign_target::editor::{self, Edit};
 use countersign_target::evidence::FoundObject;
 use serde_json::{Value, json};
 
 use super::Resolver;
 use super::objects::PendingObject;
-use crate::intake::command::ObjectChange;
-use crate::intake::edit::yaml;
 
 pub(super) const EDIT_SOURCES: &str = "give a diff of the files that it is built from";
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use countersign_plan::manifest::kustomization::{is_within, resolve, split};
+use countersign_manifest::kustomization::{is_within, resolve, split};
+use countersign_snippets::Location;
 
 use super::Resolver;
-use crate::intake::Location;
 
 impl Resolver<'_, '_, '_> {
     /// What a path means if it is complete: from the working folder, the project or the repository.

@@ -7,19 +7,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use countersign_change::request::ModuleChange;
-use countersign_commands::workflow::ledger::open::git_environment;
-use countersign_commands::workflow::plan::{
-    PlanRequest, PlanSource, PlanningContext, edits, write,
-};
-use countersign_commands::workflow::project_files::{GIT_TIMEOUT, ProjectFiles, unignored_files};
-use countersign_commands::workflow::{
-    Session, checkout, external_access, module_files, target_reader,
-};
-use countersign_core::document::effect::FileChange;
+use countersign_commands::Session;
+use countersign_commands::evidence::module_files;
+use countersign_commands::evidence::project_files::{GIT_TIMEOUT, ProjectFiles, unignored_files};
+use countersign_commands::ledger::open::git_environment;
+use countersign_commands::plan::{PlanRequest, PlanSource, PlanningContext, edits, write};
+use countersign_commands::session::{checkout, external_access};
+use countersign_commands::targets::reader;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::proposal::Proposal;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::kustomization::is_within;
 use countersign_plan::Plan;
-use countersign_plan::manifest::kustomization::is_within;
 use countersign_project::config::Config;
 use countersign_project::files::Scratch;
 use countersign_project::git::{ObjectId, Repository};
@@ -60,7 +59,7 @@ impl PrivateCopy {
         fs::create_dir_all(&info)
             .and_then(|()| fs::write(info.join("exclude"), "*\n"))
             .map_err(WorkflowError::general)?;
-        let targets = target_reader::selected(config, None, None);
+        let targets = reader::selected(config, None, None);
         // The record of a cluster is completed from the plans that its receipts name.
         if targets.iter().any(|one| one.2.as_cluster().is_some()) {
             copy(&files.top, &plans, &folder)?;
@@ -78,7 +77,7 @@ impl PrivateCopy {
             let configured = module.backend.get("path").cloned();
             let named = module.named_files().map(ToString::to_string).chain(
                 own.chain(configured).filter_map(|name| {
-                    countersign_plan::manifest::kustomization::resolve(&module.path.prefix(), &name)
+                    countersign_manifest::kustomization::resolve(&module.path.prefix(), &name)
                 }),
             );
             let is_new = |path: &String| !edits.iter().any(|file| file.path == *path);
@@ -142,7 +141,7 @@ pub(super) fn plan<'p>(
     planning: PlanningContext<'p>,
     session: &mut Session<'_>,
 ) -> Result<(PlanningContext<'p>, Plans), WorkflowError> {
-    let targets = target_reader::selected(&planning.trusted.config, None, None);
+    let targets = reader::selected(&planning.trusted.config, None, None);
     // In the copy, the configuration counts as trusted.
     if targets.iter().any(|one| one.2.as_directory().is_none_or(|folder| folder.render.is_some())) {
         external_access::ensure_confirmed(&planning.trusted.config, session)?;

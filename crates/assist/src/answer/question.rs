@@ -3,18 +3,18 @@
 
 use std::collections::BTreeMap;
 
-use countersign_commands::workflow::plan::PlanRequest;
-use countersign_commands::workflow::{Session, masker};
-use countersign_core::document::effect::FileChange;
+use countersign_commands::Session;
+use countersign_commands::plan::PlanRequest;
+use countersign_commands::session::masker;
 use countersign_core::document::exit_code::Code;
-use countersign_plan::manifest::secret_values;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::secret_values;
 use countersign_project::custody::masked::Masker;
 use countersign_project::secrets::Field;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::edit::{Standing, yaml};
 use serde_json::json;
 use similar::{ChangeTag, TextDiff};
-
-use crate::intake::edit::{Standing, yaml};
 
 /// How the error with questions begins.
 const MESSAGE: &str = "the answer can be read in several ways, and its author has to choose";

@@ -1,16 +1,16 @@
 //! Reads a block that only repeats lines of a file. It may show where a change goes, or what is to
 //! be deleted, or what the next block replaces.
 
-use countersign_change::intake::{ensure_complete, shortened_lines};
+use countersign_change::proposal::{ensure_complete, shortened_lines};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::Snippet;
+use countersign_snippets::edit::diff::FileDiff;
+use countersign_snippets::edit::{EditError, Fit, Reading, Standing, yaml};
 use serde_json::Value;
 
 use super::Resolver;
 use super::candidates::Candidate;
 use super::snippets::Syntax;
-use crate::intake::Snippet;
-use crate::intake::edit::diff::FileDiff;
-use crate::intake::edit::{EditError, Fit, Reading, Standing, yaml};
 
 /// A block whose lines are in a file as they are, in one place.
 pub(super) struct Quote {

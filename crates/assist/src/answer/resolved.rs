@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::proposal::Intent;
-use countersign_plan::manifest::object;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::proposal::Intent;
+use countersign_manifest::object;
 use serde_json::Value;
 
 use super::deploy::{Deployment, DeploymentKind};

@@ -1,15 +1,15 @@
 //! Decides which questions about an answer need its author. The answer is resolved with each
 //! reading. Those with the same result are one, and those without a result are dropped.
 
-use countersign_change::intake::Source;
+use countersign_change::proposal::Source;
 use countersign_core::document::exit_code::Code;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::edit::Standing;
+use countersign_snippets::{Answer, Change, Doubt, Hedge, Step};
 
 use super::question::{self, Choices, Offer, Question};
 use super::{Resolved, Resolver};
-use crate::intake::edit::Standing;
-use crate::intake::{Answer, Change, Doubt, Hedge, Step};
 
 /// How many readings a question offers.
 const MAX_OFFERS: usize = 8;

@@ -3,11 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::intake::{PATCH_FORMS, ensure_complete};
-use countersign_core::document::json::text;
-use countersign_plan::manifest::kustomization::split;
-use countersign_plan::manifest::object;
+use countersign_change::proposal::{PATCH_FORMS, ensure_complete};
+use countersign_manifest::document::json::text;
+use countersign_manifest::kustomization::split;
+use countersign_manifest::object;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_snippets::edit::{EditError, Fit, Reading, Standing, lines, struck_lines, yaml};
+use countersign_snippets::{Snippet, Wording};
 use serde_json::Value;
 
 use super::Resolver;
@@ -15,8 +17,6 @@ use super::candidates::{Candidate, MAX_FILES};
 use super::file_steps::NAME_THE_FILE;
 use super::paths::{list_some, prefer};
 use super::quotes::{is_quoted, without_outer_marks};
-use crate::intake::edit::{EditError, Fit, Reading, Standing, lines, struck_lines, yaml};
-use crate::intake::{Snippet, Wording};
 
 /// Fields that only a kustomization has at its top.
 const KUSTOMIZE_FIELDS: [&str; 10] = [
@@ -129,7 +129,7 @@ pub(super) fn read(snippet: &Snippet, path: &str, file: &str) -> Result<Fit, Edi
 fn read_text(text: &str, wording: &Wording, path: &str, file: &str) -> Result<Fit, EditError> {
     #[cfg(feature = "opentofu")]
     if Syntax::of(path) == Syntax::Hcl {
-        return crate::intake::edit::hcl::read(file, text, wording);
+        return countersign_snippets::edit::hcl::read(file, text, wording);
     }
     if is_plain_yaml(path, file) {
         yaml::read(path, file, text, wording)

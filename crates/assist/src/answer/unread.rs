@@ -3,16 +3,17 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::modules::is_code;
-use countersign_commands::workflow::plan::edits::EditsToPlan;
-use countersign_commands::workflow::plan::{PlanningContext, modules};
-use countersign_commands::workflow::{Session, connect};
-use countersign_core::document::effect::FileChange;
+use countersign_commands::Session;
+use countersign_commands::plan::edits::EditsToPlan;
+use countersign_commands::plan::{PlanningContext, modules};
+use countersign_commands::targets::connect;
 use countersign_core::document::exit_code::Code;
-use countersign_plan::manifest::kustomization::{is_within, split};
-use countersign_plan::manifest::object::{is_kustomization_name, is_manifest_name};
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::kustomization::{is_within, split};
+use countersign_manifest::object::{is_kustomization_name, is_manifest_name};
 use countersign_project::config::Target;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::modules::is_code;
 
 /// Whether the sources of a target are known exactly without building or reading it.
 pub(super) fn has_exact_sources(target: &Target) -> bool {

@@ -103,11 +103,11 @@ impl Conversation {
 
 #[cfg(test)]
 mod tests {
-    use countersign_change::intake::{self, Defaults, Source};
+    use countersign_change::proposal::{self, Defaults, Source};
     use countersign_core::document::ids::Label;
+    use countersign_snippets::requested_evidence_ids;
 
     use super::*;
-    use crate::intake::requested_evidence_ids;
 
     #[test]
     fn example_proposal_in_the_prompt_is_valid() {
@@ -132,7 +132,7 @@ mod tests {
             (include_str!("../../../targets/opentofu/src/preview/proposal_guide.txt"), 1),
         ] {
             let source = Source { name: "prompt".to_owned(), bytes: guide.as_bytes().to_vec() };
-            let read = intake::read(&[source], &defaults, &Default::default()).unwrap();
+            let read = proposal::read(&[source], &defaults, &Default::default()).unwrap();
             assert_eq!(read.proposal.operations.len(), operations);
         }
         assert!(requested_evidence_ids(RULES).is_some());

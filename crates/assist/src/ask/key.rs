@@ -1,6 +1,7 @@
 //! Reads a model's API key and other headers from their sources in the trusted configuration.
 
-use countersign_commands::workflow::{Session, secrets};
+use countersign_commands::Session;
+use countersign_commands::session::secrets;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_project::config::{HeaderValue, KeySource, ModelEntry, Secret};

@@ -3,25 +3,25 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use countersign_commands::workflow::Session;
-use countersign_commands::workflow::plan::modules::NamedTarget;
-use countersign_commands::workflow::target_reader::{TargetReader, has_objects, selected};
+use countersign_commands::Session;
+use countersign_commands::plan::modules::NamedTarget;
+use countersign_commands::targets::reader::{TargetReader, has_objects, selected};
 use countersign_core::document::ids::Label;
-use countersign_core::document::json::text;
-use countersign_plan::manifest::object;
+use countersign_manifest::document::json::text;
+use countersign_manifest::object;
 use countersign_project::config::Target;
 use countersign_project::files;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_target::evidence::{FoundObject, ObjectQuery};
-
-use super::WorkingFolder;
-use crate::intake::Change;
-use crate::intake::command::{
+use countersign_snippets::Change;
+use countersign_snippets::command::{
     ClusterChoice, Destination, Effect, Invocation, Kubectl, KubectlRequest, ManifestInput,
     TargetKind,
 };
-use crate::intake::edit::yaml;
+use countersign_snippets::edit::yaml;
+use countersign_target::evidence::{FoundObject, ObjectQuery};
+
+use super::WorkingFolder;
 
 /// Where to plan a command. Without a target, planning finds it or says why it cannot.
 #[derive(Debug, Default)]
@@ -264,7 +264,7 @@ impl Cluster {
         folder: &Path,
         session: &mut Session<'_>,
     ) -> Result<Self, WorkflowError> {
-        let mut config = countersign_commands::workflow::connect::cluster_access(
+        let mut config = countersign_commands::targets::connect::cluster_access(
             choice.context.as_deref().unwrap_or_default(),
             session,
         );
@@ -288,7 +288,7 @@ impl Cluster {
         session: &mut Session<'_>,
     ) -> bool {
         let Some(address) = &self.address else { return true };
-        let own = countersign_commands::workflow::connect::cluster_access(&target.context, session)
+        let own = countersign_commands::targets::connect::cluster_access(&target.context, session)
             .address()
             .ok()
             .flatten();

@@ -6,15 +6,16 @@ mod aim;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use countersign_commands::workflow::plan::{AgentRequest, PlanRequest, PlanSource};
-use countersign_commands::workflow::{Context, Event, Session, User, masker, unchanged_message};
+use countersign_commands::plan::{AgentRequest, PlanRequest, PlanSource};
+use countersign_commands::session::masker;
+use countersign_commands::{Context, Event, Session, User, unchanged_message};
 use countersign_core::document::exit_code::Code;
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Detail, Style};
+use countersign_snippets::command::read_script;
 
 use self::aim::{Aim, Finder};
-use crate::intake::command::read_script;
 use crate::plan;
 
 /// Agents cut longer messages off. The review is in the plan's folder.
@@ -98,7 +99,7 @@ pub fn decide(
         Ok(done) => {
             let places: Vec<PathBuf> =
                 done.plans.iter().map(|one| PathBuf::from(&one.place)).collect();
-            let found = countersign_commands::workflow::status(
+            let found = countersign_commands::status(
                 &places,
                 &mut Session::new(&Arc::new(context.with_empty_cache()), &mut collector),
             )

@@ -1,6 +1,6 @@
 //! Adapts an agent to the workflow `User` trait.
 
-use countersign_commands::workflow::{self, Event, User};
+use countersign_commands::{Event, User};
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_review::Style;
 
@@ -22,7 +22,9 @@ impl User for Agent<'_> {
             Event::Note(text) | Event::Warning(text) => masker.mask_rendered(
                 &countersign_review::message("", masker.mask_message(text).as_str(), None),
             ),
-            Event::Unchanged(target) => masker.mask_message(&workflow::unchanged_message(target)),
+            Event::Unchanged(target) => {
+                masker.mask_message(&countersign_commands::unchanged_message(target))
+            }
             Event::Progress(_) | Event::Sending { .. } | Event::Signed(_) | Event::Prompting => {
                 return;
             }

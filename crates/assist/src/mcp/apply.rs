@@ -8,8 +8,8 @@ use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use countersign_commands::workflow::Context;
-use countersign_commands::workflow::apply::process;
+use countersign_commands::Context;
+use countersign_commands::apply::process;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_project::workflow_error::WorkflowError;

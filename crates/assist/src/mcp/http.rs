@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign_commands::workflow::Context;
-use countersign_commands::workflow::keys::random_hex;
+use countersign_commands::Context;
+use countersign_commands::session::keys::random_hex;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_project::files::Mode;

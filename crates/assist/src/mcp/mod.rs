@@ -13,7 +13,8 @@ mod tools;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
-use countersign_commands::workflow::{Context, Session, keys};
+use countersign_commands::session::keys;
+use countersign_commands::{Context, Session};
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use rmcp::model::{
@@ -147,7 +148,7 @@ impl ServerHandler for Server {
         let questions = Arc::clone(&self.questions);
         let context = Arc::new(self.context.for_agent(may_run_modules));
         let done = tokio::task::spawn_blocking(move || {
-            let masker = countersign_commands::workflow::masker::for_context(&context);
+            let masker = countersign_commands::session::masker::for_context(&context);
             let done = tool.call(
                 call.arguments.unwrap_or_default(),
                 &ToolContext { context, masker, applies, may_run_modules, questions },

@@ -5,12 +5,12 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use countersign_commands::workflow::{
-    self, AgentRequest, PlanOutcome, PlanRequest, PlanSource, Session, StackRequest,
+use countersign_commands::{
+    AgentRequest, PlanOutcome, PlanRequest, PlanSource, Session, StackRequest,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_core::document::proposal::Intent;
+use countersign_manifest::document::proposal::Intent;
 use countersign_project::custody::masked::Masked;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
@@ -205,9 +205,11 @@ pub(super) fn propose(proposed: Proposed, with: &ToolContext) -> Result<Reply, W
     let done = count_questions(done, &with.questions)?;
     let mut text = agent.output;
     if done.from_edits && done.plans.is_empty() && done.unchanged.is_empty() {
-        text.push(masker.mask_message(&workflow::no_edits_message(request.base.as_deref())));
+        text.push(
+            masker.mask_message(&countersign_commands::no_edits_message(request.base.as_deref())),
+        );
     }
-    if let Some(strays) = workflow::stray_files_message(&done.strays) {
+    if let Some(strays) = countersign_commands::stray_files_message(&done.strays) {
         text.push(masker.mask_message(&format!("{strays}\n")));
     }
     if !done.sources.is_empty() {
@@ -251,7 +253,7 @@ fn count_questions(
 /// The plans in these folders, as structured content. The text of a reply does not depend on it.
 pub(super) fn summarize(places: &[PathBuf], with: &ToolContext) -> Plans {
     let context = Arc::new(with.context.with_empty_cache());
-    let found =
-        (!places.is_empty()).then(|| workflow::status(places, &mut Session::silent(&context)).ok());
+    let found = (!places.is_empty())
+        .then(|| countersign_commands::status(places, &mut Session::silent(&context)).ok());
     Plans::of(&found.flatten().unwrap_or_default())
 }

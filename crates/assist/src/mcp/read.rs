@@ -1,8 +1,8 @@
 //! The tools that read objects and source files.
 
-use countersign_commands::workflow::Session;
+use countersign_commands::Session;
 use countersign_core::document::ids::Label;
-use countersign_plan::manifest::emit;
+use countersign_manifest::emit;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::{TextKind, sanitize};
 use countersign_target::evidence::ObjectQuery;

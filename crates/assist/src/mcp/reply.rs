@@ -1,6 +1,6 @@
 //! The result of a tool: masked text, and the same as structured content.
 
-use countersign_commands::workflow::PlanStatus;
+use countersign_commands::PlanStatus;
 use countersign_core::document::ids::Digest;
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::workflow_error::WorkflowError;
@@ -106,7 +106,7 @@ impl Plans {
                 .flat_map(|own| &own.plan().document().effect.changes)
                 .filter(|change| !change.actions.is_empty());
             let changes = changes.take(MAX_ENTRIES / found.len()).map(|change| ChangeSummary {
-                object: countersign_plan::manifest::object::display_id(&change.id),
+                object: countersign_manifest::object::display_id(&change.id),
                 actions: json!(change.actions),
                 class: json!(change.class),
             });

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
-use countersign_change::intake::schema;
-use countersign_commands::workflow::evidence::DEFAULT_TOKENS;
-use countersign_commands::workflow::ledger::selection::LedgerSelection;
-use countersign_commands::workflow::log::log;
-use countersign_commands::workflow::view::PageData;
-use countersign_commands::workflow::{self, Context, EvidenceRequest, ReviewContent, Session};
+use countersign_change::proposal::schema;
+use countersign_commands::evidence::DEFAULT_TOKENS;
+use countersign_commands::ledger::selection::LedgerSelection;
+use countersign_commands::log::log;
+use countersign_commands::review::view::PageData;
+use countersign_commands::{Context, EvidenceRequest, ReviewContent, Session};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_project::custody::masked::{Masked, Masker};
@@ -285,7 +285,8 @@ fn parse_arguments<T: DeserializeOwned>(given: JsonObject) -> Result<T, Workflow
 
 fn review_plan(asked: &Review, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let ToolContext { context, masker, .. } = with;
-    let found = workflow::review(&[plan_folder(&asked.plan)], &mut Session::silent(context))?;
+    let found =
+        countersign_commands::review(&[plan_folder(&asked.plan)], &mut Session::silent(context))?;
     let detail = if asked.full { Detail::Full } else { Detail::Folded };
     let draw = |page: &Page<'_>| {
         countersign_review::masked_text(page, Style { detail, ..Style::default() }, masker)
@@ -304,7 +305,7 @@ fn review_plan(asked: &Review, with: &ToolContext) -> Result<Reply, WorkflowErro
 
 fn status(asked: &OfPlan, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let plans: Vec<_> = asked.plan.iter().map(plan_folder).collect();
-    let found = workflow::status(&plans, &mut Session::silent(&with.context))?;
+    let found = countersign_commands::status(&plans, &mut Session::silent(&with.context))?;
     if found.is_empty() {
         return Ok(Reply::new(
             Masked::from_static("No plan yet: plan_propose makes one.\n"),
@@ -360,7 +361,7 @@ fn evidence(asked: Asked, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let Asked { question, about, environment, target, ids } = asked;
     let question = Question { text: question, about, ..Question::default() };
     let request = EvidenceRequest { question, env: environment, target };
-    let found = workflow::evidence(&request, &mut Session::silent(context))?;
+    let found = countersign_commands::evidence(&request, &mut Session::silent(context))?;
     let found = match ids.is_empty() {
         true => found.within_budget(DEFAULT_TOKENS),
         false => found.select_by_id(&ids, DEFAULT_TOKENS),

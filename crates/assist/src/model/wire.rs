@@ -1,7 +1,7 @@
 //! The wire formats of OpenAI's Chat Completions and Responses (github.com/openai/openai-openapi),
 //! Anthropic's Messages (github.com/anthropics/anthropic-sdk-python, `types/`) and Ollama.
 
-use countersign_core::document::json::{list, text};
+use countersign_manifest::document::json::{list, text};
 use countersign_project::config::{ModelEntry, Wire};
 use countersign_project::custody::masked::Masked;
 use countersign_target::evidence::object::number;

@@ -1,12 +1,12 @@
 //! Annotations with which a manifest in a cluster's `source` sets the options of its operation.
 
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::{Action, Operation, ResourceRef, Wait};
+use countersign_manifest::document::operation::{Action, Operation, ResourceRef, Wait};
+use countersign_render::annotation;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::RequestError;
-use crate::render::annotation;
 
 /// The longest wait, as in a proposal.
 const MAX_WAIT_SECONDS: u32 = 86_400;

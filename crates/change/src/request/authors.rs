@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::Editors;
+use countersign_manifest::document::effect::TargetIdentity;
 use countersign_project::config::Config;
 use countersign_project::git::{AuthoredCommit, GitError, ObjectId, Repository};
 use countersign_project::trusted::Trusted;

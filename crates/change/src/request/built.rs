@@ -2,18 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{FileChange, SourceScope};
 use countersign_core::document::exit_code::Code;
-use countersign_plan::manifest::{Limits, read};
+use countersign_manifest::document::effect::{FileChange, SourceScope};
+use countersign_manifest::{Limits, read};
 use countersign_project::config::{Config, DownloadConsent};
 use countersign_project::git::Difference;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::{BuildDiff, BuildFailure, Builds, Reads, gitops};
 use serde_json::Value;
 
 use super::text_change::read_contents;
 use super::{ChangeSet, ChangedFile, RequestError, TargetName, TextChange, WorkTree};
-use crate::gitops;
-use crate::render::{BuildDiff, BuildFailure, Builds, Reads};
 
 /// How the manifests of a built target change.
 #[derive(Clone, Debug, Default)]

@@ -3,12 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::SourceScope;
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::effect::SourceScope;
 use countersign_project::config::Config;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::Builds;
 
 use super::built::BuiltChange;
 use super::error::RequestError;
@@ -17,7 +18,6 @@ use super::plain_files::{self, ChangedFile};
 use super::plan_records::split_plan_path;
 use super::sources::ChangedSource;
 use super::{TextChange, WorkTree, is_forge_paperwork};
-use crate::render::Builds;
 
 /// An environment and one of its targets.
 pub type TargetName = (Label, Label);

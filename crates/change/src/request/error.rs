@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use countersign_core::document::exit_code::Code;
-use countersign_plan::manifest::secret_values::SecretError;
+use countersign_manifest::secret_values::SecretError;
 use countersign_project::files::FileError;
 use countersign_project::git::GitError;
 use countersign_project::workflow_error::WorkflowError;

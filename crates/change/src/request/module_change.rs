@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::SourceScope;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::root_module::{self, RootModule};
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::SourceScope;
+use countersign_manifest::document::root_module::{self, RootModule};
+use countersign_manifest::kustomization::{resolve, split};
 use countersign_plan::check::source::file_digest;
-use countersign_plan::manifest::kustomization::{resolve, split};
 use countersign_project::config::{Config, Target, TargetPath};
 use countersign_project::git::{Difference, ObjectId};
+use countersign_render::modules::{self, ChangedInputs, is_code};
 use regex::bytes::Regex;
 
 use super::{ChangeSet, RequestError, TextChange, WorkTree};
-use crate::modules::{self, ChangedInputs, is_code};
 
 /// The changed inputs of a root module.
 #[derive(Clone, Debug, PartialEq)]

@@ -2,21 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::operation::{Action, Operation, ResourceRef};
-use countersign_core::document::proposal::Proposal;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::{Action, Operation, ResourceRef};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::{object, secret_values};
 use countersign_plan::check::directory::edited_objects;
-use countersign_plan::manifest::{object, secret_values};
 use countersign_project::config::Limits;
+use countersign_render::ascii_json;
 use serde_json::{Value, json};
 
 use super::annotations::apply_annotations;
 use super::error::RequestError;
 use super::proposal::ProposalMetadata;
-use crate::intake::{self, Defaults, Source};
-use crate::render::ascii_json;
+use crate::proposal::{self, Defaults, Source};
 
 /// Builds a cluster proposal from these edits. Objects without a namespace are in `namespace`, which
 /// is filled in when the cluster is read.
@@ -146,7 +146,7 @@ pub(super) fn operations_proposal(
         wait: None,
         namespace: None,
     };
-    let read = intake::read(&[source], &defaults, limits);
+    let read = proposal::read(&[source], &defaults, limits);
     read.map(|read| Proposal { sources, ..read.proposal })
         .map_err(|error| RequestError::Objects(error.to_string()))
 }

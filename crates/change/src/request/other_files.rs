@@ -3,14 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::{FileChange, SourceScope};
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::ResourceRef;
 use countersign_core::document::source_edit::SourceKind;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{FileChange, SourceScope};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::kustomization::first_document;
+use countersign_manifest::secret_values;
 use countersign_plan::check::directory::{EditedObject, edited_objects};
-use countersign_plan::manifest::kustomization::first_document;
-use countersign_plan::manifest::secret_values;
 use countersign_project::config::Config;
 
 use super::sources::ChangedSource;

@@ -1,8 +1,8 @@
 //! Finds the targets that a project file belongs to.
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::FileChange;
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::config::{Config, TargetPath};
 

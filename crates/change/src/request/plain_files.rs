@@ -1,11 +1,11 @@
 //! Reads the changed files of targets that are not built, and finds others that could be deployed
 //! with them.
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::FileChange;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::read::{self, Document};
+use countersign_manifest::{Limits, object, secret_values};
 use countersign_plan::check::directory::edited_objects;
-use countersign_plan::manifest::read::{self, Document};
-use countersign_plan::manifest::{Limits, object, secret_values};
 use countersign_project::config::{Config, TargetPath};
 use countersign_project::git::{Difference, Entry, EntryKind, ObjectId, Repository};
 

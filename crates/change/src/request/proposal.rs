@@ -1,10 +1,10 @@
 //! Turns edits into a proposal with one operation that lists the edited files and their digests.
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Digest, IdentError, Label};
-use countersign_core::document::operation::{Action, Consent, EditBody, Operation};
-use countersign_core::document::proposal::{Intent, Proposal};
 use countersign_core::document::source_edit::SourceEdit;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::{Action, Consent, EditBody, Operation};
+use countersign_manifest::document::proposal::{Intent, Proposal};
 
 /// The name, target and originators of a proposal made from edits.
 #[derive(Clone, Debug)]

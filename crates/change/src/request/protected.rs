@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_plan::manifest::text;
+use countersign_manifest::text;
 use countersign_project::config::Config;
 use countersign_project::git::{ObjectId, RefName};
 

@@ -4,18 +4,18 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::{Action, Consent, Operation, ResourceRef};
-use countersign_core::document::proposal::Proposal;
-use countersign_core::document::tracking::{Hook, HookPhase, Release, ReleaseAction};
-use countersign_plan::manifest::path::FieldPath;
-use countersign_plan::manifest::{bookkeeping, object};
+use countersign_manifest::document::operation::{Action, Consent, Operation, ResourceRef};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::tracking::{Hook, HookPhase, Release, ReleaseAction};
+use countersign_manifest::path::FieldPath;
+use countersign_manifest::{bookkeeping, object};
 use countersign_project::config::Limits;
+use countersign_render::{Chart, ChartHook};
 use serde_json::{Value, json};
 
 use super::annotations::apply_annotations;
 use super::objects::operations_proposal;
 use super::{ProposalMetadata, RequestError};
-use crate::render::{Chart, ChartHook};
 
 /// The name under which Helm's own command owns fields.
 pub const HELM_MANAGER: &str = "helm";

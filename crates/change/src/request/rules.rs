@@ -1,7 +1,7 @@
 //! Which files are rules, and whose approval a change of them needs.
 
-use countersign_core::document::effect::{Class, FileChange, SourceScope};
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::effect::{Class, FileChange, SourceScope};
 use countersign_project::config::{Config, TargetPath};
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;

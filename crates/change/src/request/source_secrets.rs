@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-use countersign_plan::manifest::{Limits, read, secret_values};
+use countersign_manifest::{Limits, read, secret_values};
 use countersign_project::config::Config;
 use countersign_project::secrets::{Detector, Field, Genre, text, values};
 use regex::Regex;

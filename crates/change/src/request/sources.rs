@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_core::document::ids::Label;
-use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::source_edit::{SourceEdit, SourceKind};
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::config::Config;
 use countersign_project::git::{Difference, Entry, EntryKind};
 use countersign_project::trusted::Trusted;
@@ -154,8 +154,8 @@ impl ChangeSet {
     }
 
     /// The paths that changed applications which cannot be built are bound to.
-    fn inputs_of_unknown_effects(&self) -> crate::render::Reads {
-        let mut inputs = crate::render::Reads::default();
+    fn inputs_of_unknown_effects(&self) -> countersign_render::Reads {
+        let mut inputs = countersign_render::Reads::default();
         for record in self.built.values().flat_map(|built| built.unknown_effects()) {
             let bound = record.get("sources").and_then(|sources| sources.as_object());
             let paths = bound.into_iter().flat_map(|bound| bound.keys());

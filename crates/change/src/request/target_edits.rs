@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::SourceEdit;
-use countersign_plan::manifest::object;
-use countersign_plan::manifest::parallel;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::{object, parallel};
 use countersign_project::config::{Config, Target};
 
 use super::owner::{owners, retain_in_scope};

@@ -3,22 +3,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::content::Content;
-use countersign_core::document::edited_file::{self, FileKind};
-use countersign_core::document::effect::{
+use countersign_core::document::ids::{Digest, Label, ResourceId};
+use countersign_core::document::source_edit::SourceEdit;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::edited_file::{self, FileKind};
+use countersign_manifest::document::effect::{
     Because, FileChange, Preview, PreviewState, SourceScope, TargetIdentity,
 };
-use countersign_core::document::ids::{Digest, Label, ResourceId};
-use countersign_core::document::operation::ResourceRef;
-use countersign_core::document::plan::PlanDocument;
-use countersign_core::document::proposal::Proposal;
-use countersign_core::document::source_edit::SourceEdit;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::{object, secret_values};
 use countersign_plan::check::directory::edited_objects;
 use countersign_plan::check::{FileTexts, Observed};
-use countersign_plan::manifest::{object, secret_values};
-use countersign_plan::objects::observed::{ObservedChange, RelatedObjects};
 use countersign_project::config::Config;
 use countersign_project::git::{Difference, Entry, EntryKind};
+use countersign_risk::objects::observed::{ObservedChange, RelatedObjects};
 use serde_json::{Value, json};
 
 use super::{RequestError, WorkTree};

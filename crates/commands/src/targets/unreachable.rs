@@ -1,10 +1,10 @@
 //! A stand-in for a target that cannot be connected to.
 
-use countersign_core::document::proposal::Proposal;
 use countersign_core::document::statement::ApprovalId;
 use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
 use countersign_gate::observe::{ObserveError, Preview, UnreachableError};
 use countersign_ledger::Ledger;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_plan::check::Observed;
 use countersign_target::Inspect;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::effect::Class;
+use super::class::Class;
 use super::ids::{Digest, Label};
 use super::statement::ApprovalId;
 use crate::instant::Instant;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::effect::Certainty;
+use super::class::Certainty;
 use super::ids::Label;
 
 /// The built-in rules about risk and size. The denials of all other rules are final.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use thiserror::Error;
 
-use crate::document::effect::Class;
+use crate::document::class::Class;
 use crate::document::ids::Label;
 use crate::document::statement::{Approval, ApprovalId, Decision};
 

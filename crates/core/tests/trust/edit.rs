@@ -1,6 +1,6 @@
 //! Editing a trust root gives a valid next version or an error.
 
-use countersign_core::document::effect::Class;
+use countersign_core::document::class::Class;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::trust::principal::PrincipalKind;
 use countersign_core::trust::quorum::RoleRequirement;

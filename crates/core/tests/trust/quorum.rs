@@ -1,6 +1,6 @@
 //! Counting people: who counts, where, and never twice.
 
-use countersign_core::document::effect::Class;
+use countersign_core::document::class::Class;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Approval, ApprovalId, Decision};
 use countersign_core::trust::quorum::{

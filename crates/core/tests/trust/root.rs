@@ -1,6 +1,6 @@
 //! Trust roots that must not load, each for its own reason, and edits that keep the rules.
 
-use countersign_core::document::effect::Class;
+use countersign_core::document::class::Class;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::trust::key::KeyError;

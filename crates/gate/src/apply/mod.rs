@@ -17,8 +17,8 @@ use countersign_core::trust::sign::Sign;
 use countersign_ledger::{AppliedUpdate, Holder, Ledger, LedgerError, Lock, Spent};
 use countersign_plan::{Plan, check};
 
-use crate::gate::{Authorized, AuthorizedParts};
 use crate::observe::{Preview, RiskMonitor};
+use crate::{Authorized, AuthorizedParts};
 use receipt::{ReceiptDetails, sign_receipt};
 
 pub use context::ExecuteContext;
@@ -247,7 +247,7 @@ impl AbandonRequest<'_> {
         let (principal, host) = (self.applier.clone(), self.host.to_owned());
         let holder = Holder { principal, host, pid: self.process, since: now };
         let (_, lock_id) = &self.ids;
-        ledger.lock(&crate::gate::target_key(plan), plan.digest(), lock_id.clone(), holder, true)
+        ledger.lock(&crate::target_key(plan), plan.digest(), lock_id.clone(), holder, true)
     }
 
     /// What the receipt says. `approvals` are those that the abandoned attempt has spent.

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::operation::ResourceRef;
 use countersign_core::error_chain;
 use countersign_ledger::applied::{Record, RecordError};
+use countersign_manifest::document::operation::ResourceRef;
 use countersign_project::custody::masking::PlanMask;
 use serde_json::Value;
 

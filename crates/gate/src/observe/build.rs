@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use countersign_core::document::proposal::Proposal;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use countersign_plan::{MakeError, Plan};
 use thiserror::Error;

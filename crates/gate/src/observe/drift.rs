@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::{Change, Effect, Forced, PreviewState};
-use countersign_core::document::plan::PlanDocument;
-use countersign_plan::check;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{Change, Effect, Forced, PreviewState};
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::object;
 use countersign_plan::diff::{self, FieldChange};
-use countersign_plan::manifest::object;
-use countersign_plan::{Risk, adopt, first_difference, shorten};
+use countersign_plan::{Risk, adopt, check, first_difference, shorten};
 use serde_json::Value;
 
 /// Describes why `now` is not what was approved as `planned`: it would run something else, or its

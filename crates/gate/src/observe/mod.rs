@@ -11,16 +11,16 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use countersign_core::document::effect::{Effect, FileChange};
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::proposal::Proposal;
 use countersign_ledger::applied::Drift;
+use countersign_manifest::document::effect::{Effect, FileChange};
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
-use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
+use countersign_risk::objects::observed::{RelatedObjects, ResourceList};
 
 pub use applied::{Capabilities, DriftInput, LiveObjects, reference_to};
 pub use build::{PlanError, plan, plan_from_observed};
-pub use countersign_change::modules::StateLinks;
+pub use countersign_render::modules::StateLinks;
 pub use drift::{differences, newly_unreadable};
 pub use error::{ObserveError, TargetError, UnreachableError, ok_or_combine};
 pub use recheck::{RiskIncrease, RiskMonitor, risk_increase_for};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use countersign_policy::builtin;
 use countersign_policy::bundle::{Bundle, FileRole};
 use countersign_policy::input::PolicyInput;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use countersign_core::document::canonical;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::operation::StackBody;
-use countersign_core::document::root_module::RootModule;
 use countersign_core::instant::Instant;
-use countersign_plan::mask;
+use countersign_manifest::document::operation::StackBody;
+use countersign_manifest::document::root_module::RootModule;
+use countersign_manifest::mask;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

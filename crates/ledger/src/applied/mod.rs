@@ -14,7 +14,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use thiserror::Error;
 
-pub use countersign_plan::manifest::path::{FieldPath, differences};
+pub use countersign_manifest::path::{FieldPath, differences};
 pub use drift::{Drift, DriftKind, DriftedField, DriftedItem};
 pub use entry::{AppliedModule, AppliedStack, Entry, MODULE_KEY, State};
 pub use object::{AppliedObject, Group, SET_LABEL, WrittenObject};
@@ -55,7 +55,7 @@ impl Record {
 
     /// Whether comparing it with a target needs the masking key.
     pub fn has_masks(&self) -> bool {
-        self.entries.values().any(|text| text.contains(countersign_plan::mask::PREFIX))
+        self.entries.values().any(|text| text.contains(countersign_manifest::mask::PREFIX))
     }
 
     /// The entry for a resource id or path.

@@ -2,11 +2,12 @@
 
 use std::fmt;
 
-use countersign_core::document::effect::{Change, PreviewState, Step};
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{Action, Patch, ResourceRef, SECRET_REF_KEY};
-use countersign_core::document::tracking::Tracking;
-use countersign_plan::{live_text, mask};
+use countersign_manifest::document::effect::{Change, PreviewState, Step};
+use countersign_manifest::document::operation::{Action, Patch, ResourceRef, SECRET_REF_KEY};
+use countersign_manifest::document::tracking::Tracking;
+use countersign_manifest::mask;
+use countersign_plan::live_text;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Change, TargetIdentity};
 use countersign_core::document::ids::{Digest, Label, ResourceId};
-use countersign_core::document::operation::{Action, Operation};
-use countersign_core::document::plan::PlanDocument;
 use countersign_core::document::statement::{Fate, Outcome, Receipt, ReceiptItem};
 use countersign_core::instant::Instant;
-use countersign_plan::manifest::{Limits, read, secret_values};
-use countersign_plan::mask;
-use countersign_plan::template::diff::stack_ref;
-use countersign_plan::template::nested;
+use countersign_manifest::document::effect::{Change, TargetIdentity};
+use countersign_manifest::document::operation::{Action, Operation};
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::template::diff::stack_ref;
+use countersign_manifest::template::nested;
+use countersign_manifest::{Limits, mask, read, secret_values};
 use countersign_project::config::Target;
 use countersign_project::custody::masked::Masker;
 use countersign_project::files::line_endings::crlf_to_lf;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Label, ResourceId};
+use countersign_manifest::document::effect::FileChange;
+use countersign_risk::objects::assessment::ChangeView;
 
 use crate::check::directory::files::FilesError;
-use crate::objects::assessment::ChangeView;
 
 /// Applies changes to the old contents of files. It also gets the paths of new objects that do not
 /// use the default path, and the default namespace.

@@ -9,15 +9,14 @@ pub mod source;
 
 use std::fmt;
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::{Effect, Facts, TargetIdentity};
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::proposal::Proposal;
-
-use crate::objects::assessment::{Assessment, ChangeView};
-use crate::objects::observed::{ObservedChange, RelatedObjects, UnparsedObjects};
-use crate::objects::validate::{DeriveError, ValidatedChange};
-use crate::objects::{class, waves};
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{Effect, Facts, TargetIdentity};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_risk::objects::assessment::{Assessment, ChangeView};
+use countersign_risk::objects::observed::{ObservedChange, RelatedObjects, UnparsedObjects};
+use countersign_risk::objects::validate::{DeriveError, ValidatedChange};
+use countersign_risk::objects::{class, waves};
 
 pub use file_texts::{FileEditor, FileTexts, WrittenFile};
 

@@ -2,8 +2,8 @@
 //! cannot be forged.
 
 use countersign_core::document::canonical;
-use countersign_core::document::effect::Class;
 use countersign_core::document::ids::Digest;
+use countersign_manifest::document::effect::Class;
 use countersign_plan::{OpenError, Plan};
 use serde_json::{Value, json};
 

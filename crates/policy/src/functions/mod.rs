@@ -12,7 +12,7 @@ mod regex;
 mod sprintf;
 mod strings;
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use regorus::{Engine, Value};
 use thiserror::Error;
 

@@ -1,6 +1,6 @@
 //! Rejects data and rules at the same path, where the engine would silently prefer the data.
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use serde_json::Value;
 
 use super::symbols::SymbolTable;

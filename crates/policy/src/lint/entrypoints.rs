@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::risk::pattern::glob;
+use countersign_manifest::diagnostic::Problem;
+use countersign_risk::rules::pattern::glob;
 use regorus::unstable::{Expr, Rule, RuleHead};
 
 use super::recursion::RuleDependencies;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::plan::PlanDocument;
 use serde_json::Value;
 
 /// The schema of `input`.

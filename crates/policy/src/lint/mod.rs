@@ -17,7 +17,7 @@ mod scope;
 mod syntax;
 mod resolve;
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use regorus::Engine;
 use serde_json::Value;
 

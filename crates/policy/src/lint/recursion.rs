@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 
 use super::symbols::{Path, SymbolTable};
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 use regorus::unstable::{AssignOp, Expr, Literal, Query, Ref, Rule, RuleBody, RuleHead, Span};
 
 use super::super::data::closest_name;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use countersign_plan::manifest::diagnostic::Problem;
+use countersign_manifest::diagnostic::Problem;
 
 use super::entrypoints::EntrypointKind;
 use super::symbols::{Path, SymbolTable};

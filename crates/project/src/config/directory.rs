@@ -1,7 +1,7 @@
 //! Configuration of a directory target: its path, exclusions and scope.
 
-use countersign_core::document::effect::Renderer;
 use countersign_core::document::ids::{Label, ResourceId};
+use countersign_manifest::document::effect::Renderer;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::Renderer;
+use countersign_manifest::document::effect::Renderer;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

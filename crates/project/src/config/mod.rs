@@ -23,9 +23,9 @@ mod target;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::denial::AcceptableRule;
-use countersign_core::document::effect::Renderer;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_core::instant::Instant;
+use countersign_manifest::document::effect::Renderer;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::{Label, Pointer};
-use countersign_core::document::operation::{Action, ModuleBody};
+use countersign_manifest::document::operation::{Action, ModuleBody};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

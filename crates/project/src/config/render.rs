@@ -1,7 +1,7 @@
 //! Targets whose manifests are built by Kustomize or Helm.
 
-use countersign_core::document::effect::Renderer;
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::effect::Renderer;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,9 +1,9 @@
 //! Queries on any kind of target that need only the trusted configuration.
 
-use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::operation::Action;
-use countersign_core::document::root_module::MODULE_GROUP;
+use countersign_manifest::document::effect::TargetIdentity;
+use countersign_manifest::document::operation::Action;
+use countersign_manifest::document::root_module::MODULE_GROUP;
 
 use super::{DirectoryTarget, Ledger, Target, TargetPath};
 

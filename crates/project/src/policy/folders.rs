@@ -1,7 +1,7 @@
 //! Reads policy folders, once.
 
-use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::text;
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::text;
 use countersign_policy::bundle::{
     Bundle, BundleFile, BundleSettings, ContentError, FileRole, RESERVED_NAMES, role,
 };

@@ -3,9 +3,9 @@
 
 use std::borrow::Cow;
 
-use countersign_core::document::effect::FileChange;
-use countersign_plan::manifest::secret_values::{self, SecretError};
-use countersign_plan::manifest::{Limits, read, text};
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::secret_values::{self, SecretError};
+use countersign_manifest::{Limits, read, text};
 
 use crate::files::line_endings::{length_with_crlf, matches_checkout};
 

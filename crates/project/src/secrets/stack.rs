@@ -7,10 +7,10 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{ResourceRef, SECRET_REF_KEY};
-use countersign_plan::template::references::{as_intrinsic, references};
-use countersign_plan::template::resolve::is_mask;
-use countersign_plan::template::secrets::{
+use countersign_manifest::document::operation::{ResourceRef, SECRET_REF_KEY};
+use countersign_manifest::template::references::{as_intrinsic, references};
+use countersign_manifest::template::resolve::is_mask;
+use countersign_manifest::template::secrets::{
     SecretInputs, could_be_secret, no_echo_parameters, outermost,
 };
 use serde_json::{Map, Value};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use countersign_plan::mask;
+use countersign_manifest::mask;
 
 use super::escapes::Unescaped;
 use super::{assignments, shapes};

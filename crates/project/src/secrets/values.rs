@@ -1,6 +1,6 @@
 //! Tells literal secrets from placeholders, references and ordinary words.
 
-use countersign_plan::mask;
+use countersign_manifest::mask;
 
 use super::names::{self, Sensitivity};
 use super::rules::RULES;

@@ -1,6 +1,6 @@
 //! Builds the request for one object, without I/O.
 
-use countersign_core::document::operation::Propagation;
+use countersign_manifest::document::operation::Propagation;
 use http::Method;
 use serde::Serialize as _;
 use serde_json::ser::PrettyFormatter;

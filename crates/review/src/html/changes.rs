@@ -3,19 +3,18 @@
 use std::cell::Cell;
 
 use askama::Template;
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::Effect;
 
 use super::super::blocks::{self, Block, Extent, Heading};
 use super::super::change::ChangeItem;
-use super::super::entries;
 use super::super::excerpt::Excerpt;
 use super::super::plan_texts::PlanTexts;
 use super::super::span::{Span, list_objects};
 use super::super::text_diff::FileDiff;
 use super::super::view_model::{FindingView, PageContent};
-use super::super::{Detail, Style, labels};
+use super::super::{Detail, Style, entries, labels};
 use super::rule_source::{self, SourceLine};
 use super::text::{self, Html};
 use super::versions::{self, Step};

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::{Change, Class, Flag};
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::effect::{Change, Class, Flag};
+use countersign_manifest::span::Node;
+use countersign_manifest::{Limits, emit, read};
 use countersign_plan::diff::Side;
-use countersign_plan::manifest::span::Node;
-use countersign_plan::manifest::{Limits, emit, read};
-use countersign_plan::objects::class::dangerous_parts;
+use countersign_risk::objects::class::dangerous_parts;
 
 use super::super::change::ChangeItem;
 use super::super::sanitize::{TextKind, sanitize};

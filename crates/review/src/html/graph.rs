@@ -6,15 +6,14 @@ mod layout;
 use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
-use countersign_core::document::effect::{Class, Effect};
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::root_module;
+use countersign_manifest::document::effect::{Class, Effect};
+use countersign_manifest::document::root_module;
 
 use self::layout::Drawing;
 use super::super::change::ChangeItem;
-use super::super::dependency_paths;
-use super::super::labels;
 use super::super::untrusted::Untrusted;
+use super::super::{dependency_paths, labels};
 use super::text::Html;
 
 /// How many nodes can still be read at a glance.

@@ -2,13 +2,12 @@
 
 use askama::Template;
 use countersign_core::document::statement::{Fate, ReceiptItem};
-use countersign_plan::manifest::object;
+use countersign_manifest::object;
 
-use super::super::approvals;
-use super::super::labels;
 use super::super::log::{ChainLink, Entry};
+use super::super::span::Span;
 use super::super::untrusted::Untrusted;
-use super::super::{Detail, span::Span, ways_on};
+use super::super::{Detail, approvals, labels, ways_on};
 use super::text::{self, Html};
 
 #[derive(Template)]

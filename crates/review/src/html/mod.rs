@@ -16,8 +16,8 @@ mod versions;
 use std::sync::Arc;
 
 use askama::Template;
-use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::Effect;
 
 use self::changes::Printer;
 use super::blocks::{Block, Heading, Review};

@@ -1,6 +1,6 @@
 //! The sentence that a review begins with.
 
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_review::{Detail, Page, Style};
 use pulldown_cmark::{Event, Options, Parser, Tag};
 use serde_json::{Value, json};

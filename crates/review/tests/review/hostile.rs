@@ -1,7 +1,7 @@
 //! A plan with an injection attempt in every string.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_review::{Detail, Page, Style};
 use insta::assert_snapshot;
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::plan::PlanDocument;
-use countersign_plan::manifest::{Limits, read};
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::{Limits, read};
 use countersign_review::html::{self, ChangeFilter, ChangeList, Html, HtmlOptions, PolicySources};
 use countersign_review::{Detail, Page};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Plans that are too large to be read whole: what is folded, and what never is.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_policy::verdict::Verdict;
 use countersign_review::{ApprovalsView, Detail, Page, Style};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Lines that are too long to be read: certificates, minified dashboards, sealed secrets.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_review::{Detail, Page, Style, TerminalPage};
 use serde_json::{Value, json};
 

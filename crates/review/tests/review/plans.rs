@@ -1,14 +1,14 @@
 //! Literal plans, verdicts and approval states for the tests.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::plan::PlanDocument;
 use countersign_core::trust::quorum::{
     CountedApproval, MissingApprovals, QuorumStatus, RoleRequirement,
 };
-use countersign_plan::manifest::{Limits, read};
-use countersign_plan::objects::assessment::Assessment;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::{Limits, read};
 use countersign_policy::verdict::Verdict;
 use countersign_review::Page;
+use countersign_risk::objects::assessment::Assessment;
 use serde_json::{Value, json};
 
 /// A label.
@@ -171,7 +171,7 @@ pub(super) fn judgements(plan: &PlanDocument, says: &[&str]) -> Vec<Assessment> 
             class: change.class,
             certainty: change.certainty,
             flags: change.flags.clone(),
-            reasons: vec![countersign_plan::objects::assessment::Reason {
+            reasons: vec![countersign_risk::objects::assessment::Reason {
                 rule: "a.rule".to_owned(),
                 class: change.class,
                 certainty: change.certainty,

@@ -1,6 +1,6 @@
 //! What many changes share stands once, and never at the cost of a flagged change.
 
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_review::html::{self, Html, HtmlOptions, PolicySources};
 use countersign_review::{Detail, Style};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Rendering of stack plans.
 
-use countersign_core::document::stack::Export;
+use countersign_manifest::document::stack::Export;
 use countersign_review::{Detail, Page, Style};
 use insta::assert_snapshot;
 use serde_json::{Value, json};

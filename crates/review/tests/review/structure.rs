@@ -1,6 +1,6 @@
 //! Changes are shown by structure, and what a structure cannot tell is shown as text.
 
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_review::{Detail, Style};
 use serde_json::{Value, json};
 

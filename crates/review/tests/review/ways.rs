@@ -1,7 +1,7 @@
 //! Describes dependency paths, from the farthest dependent to the change.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::plan::PlanDocument;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_review::{Detail, Page, Style};
 use insta::assert_snapshot;
 use serde_json::{Value, json};

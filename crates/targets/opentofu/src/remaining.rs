@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Change, Effect};
 use countersign_core::document::ids::{Pointer, ResourceId};
-use countersign_core::document::root_module::{
+use countersign_manifest::document::effect::{Change, Effect};
+use countersign_manifest::document::root_module::{
     OUTPUT, PlannedChange, RootModule, address_of, resource,
 };
-use countersign_plan::manifest::object;
+use countersign_manifest::object;
 use serde_json::Value;
 
 /// The progress of one approved change.

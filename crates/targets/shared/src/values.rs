@@ -2,9 +2,9 @@
 
 use countersign_core::document::canonical;
 use countersign_core::document::ids::{Digest, Pointer};
-pub use countersign_core::document::json::to_text;
-use countersign_plan::mask::PREFIX;
-use countersign_plan::objects::observed::ObservedChange;
+pub use countersign_manifest::document::json::to_text;
+use countersign_manifest::mask::PREFIX;
+use countersign_risk::objects::observed::ObservedChange;
 use serde::Serialize;
 use serde_json::{Value, json};
 

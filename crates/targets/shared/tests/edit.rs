@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::manifest::{Limits, object, read};
+use countersign_manifest::{Limits, object, read};
 use countersign_target::editor::{Edit, EditError, edit_documents, edit_values};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -160,7 +160,7 @@ proptest! {
     #[test]
     fn any_change_reads_back_and_leaves_the_neighbours(old in small(), new in small()) {
         let whole = |data: &Value| json!({"apiVersion": "v1", "data": data, "kind": "ConfigMap", "metadata": {"name": "m", "namespace": "s"}});
-        let middle = countersign_plan::manifest::emit::document(&whole(&old));
+        let middle = countersign_manifest::emit::document(&whole(&old));
         let text = format!("{FILE}---\n{middle}---\n{}", FILE.replace("name: a", "name: b").replace("name: web", "name: web2"));
         let (after, _) = put(&text, 2, |v| *v = whole(&new));
         prop_assert!(after.starts_with(FILE));
@@ -173,10 +173,8 @@ fn edit(
     edits: &BTreeMap<ResourceId, Edit<'_>>,
     json: bool,
 ) -> Result<Option<String>, EditError> {
-    let documents = countersign_plan::manifest::read::documents(
-        text,
-        &countersign_plan::manifest::Limits::default(),
-    )
-    .map_err(EditError::Read)?;
+    let documents =
+        countersign_manifest::read::documents(text, &countersign_manifest::Limits::default())
+            .map_err(EditError::Read)?;
     edit_documents(text, &documents, edits, json)
 }

@@ -3,7 +3,7 @@
 mod rewritten;
 mod sweeps;
 
-use countersign_plan::manifest::{Limits, emit, read};
+use countersign_manifest::{Limits, emit, read};
 use countersign_target::editor::edit_values;
 use serde_json::{Value, json};
 

@@ -1,11 +1,11 @@
 //! Source text takes effect by being merged. Its apply only spends the approvals, for a receipt.
 
-use countersign_core::document::edited_file;
-use countersign_core::document::proposal::Proposal;
 use countersign_core::document::statement::ApprovalId;
 use countersign_gate::apply::{Execute, ExecuteContext, Report};
 use countersign_gate::observe::{ObserveError, Preview, UnreachableError};
 use countersign_ledger::Ledger;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_plan::check::Observed;
 use countersign_target::Inspect;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use thiserror::Error;
 
-use crate::document::effect::Class;
+use crate::document::class::Class;
 use crate::document::ids::Label;
 use crate::document::statement::ApprovalId;
 use crate::instant::Instant;

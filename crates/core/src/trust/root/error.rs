@@ -3,7 +3,7 @@
 use thiserror::Error;
 
 use crate::document::canonical::CanonicalError;
-use crate::document::effect::Class;
+use crate::document::class::Class;
 use crate::document::ids::Label;
 
 use super::super::fingerprint::Fingerprint;

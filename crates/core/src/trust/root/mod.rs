@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::document::canonical;
-use crate::document::effect::Class;
+use crate::document::class::Class;
 use crate::document::ids::{Digest, Label};
 use crate::document::statement::ApprovalId;
 use crate::instant::Instant;

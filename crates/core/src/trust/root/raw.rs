@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::document::canonical::CanonicalError;
-use crate::document::effect::Class;
+use crate::document::class::Class;
 use crate::document::ids::Label;
 use crate::document::statement::ApprovalId;
 use crate::instant::Instant;

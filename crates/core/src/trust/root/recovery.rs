@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::document::effect::Class;
+use crate::document::class::Class;
 use crate::document::ids::Label;
 
 use super::super::matching::RoleMatching;

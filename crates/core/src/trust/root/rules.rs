@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::document::canonical::MAX_INTEGER;
-use crate::document::effect::Class;
+use crate::document::class::Class;
 use crate::document::ids::Label;
 
 use super::super::matching::RoleMatching;

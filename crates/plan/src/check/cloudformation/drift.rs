@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::{Effect, TargetIdentity};
-use countersign_core::document::stack::{Deployed, Stack};
+use countersign_manifest::document::effect::{Effect, TargetIdentity};
+use countersign_manifest::document::stack::{Deployed, Stack};
 use serde_json::Value;
 
 /// Adds the differences in the stack itself and in its list of changes. Ignores other targets.

@@ -3,16 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::Edge;
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::stack::Stack;
+use countersign_manifest::document::effect::Edge;
+use countersign_manifest::document::stack::Stack;
+use countersign_manifest::template::references::references;
+use countersign_manifest::template::{TemplateResolver, diff};
+use countersign_risk::objects::facts::edge_types::edge_label;
+use countersign_risk::objects::object_fields::text;
 use serde_json::Value;
-
-use crate::objects::facts::edge_types::edge_label;
-use crate::objects::object_fields::text;
-use crate::template::TemplateResolver;
-use crate::template::diff;
-use crate::template::references::references;
 
 /// The edge type for an importing stack, followed by a colon and the export name.
 const IMPORT: &str = "import";

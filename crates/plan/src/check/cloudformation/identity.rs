@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Flag, Step};
+use countersign_manifest::document::effect::{Flag, Step};
+use countersign_manifest::template::unpinned::{
+    dynamic_references, strings_in, unversioned_references,
+};
+use countersign_risk::objects::class::rule_context::Findings;
 use serde_json::Value;
 
 use super::StackRuleContext;
-use crate::objects::class::rule_context::Findings;
-use crate::template::unpinned::{dynamic_references, strings_in, unversioned_references};
 
 /// Properties that set the role something runs as, or who may assume it.
 const ROLE_PROPERTIES: [&str; 8] = [

@@ -4,24 +4,21 @@
 //! Sources: AWS CloudFormation Template Reference, `DeletionPolicy` and `UpdateReplacePolicy` with
 //! their defaults; API Reference, `ResourceChange`.
 
-use countersign_core::document::effect::{Flag, Step};
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::stack::{Export, Said};
+use countersign_manifest::document::effect::{Certainty, Class, Flag, Step};
+use countersign_manifest::document::stack::{Export, Said};
+use countersign_manifest::template::diff::STACK_TYPE;
+use countersign_risk::objects::class::rule_context::Findings;
+use countersign_risk::objects::object_fields::text;
+use countersign_risk::rules::Evaluation;
+use countersign_risk::rules::stack_types::{
+    DataRetention, can_snapshot, is_deleted_only_if_unused, is_deletion_protected,
+    is_emptied_on_delete, is_revision,
+};
 use serde_json::Value;
 
 use super::graph::may_define_export;
 use super::{Replacement, StackRuleContext};
-use crate::objects::class::aliases::{
-    ADDITIVE, CERTAIN, DATA_LOSS, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
-};
-use crate::objects::class::rule_context::Findings;
-use crate::objects::object_fields::text;
-use crate::risk::Evaluation;
-use crate::risk::stack_types::{
-    DataRetention, can_snapshot, is_deleted_only_if_unused, is_deletion_protected,
-    is_emptied_on_delete, is_revision,
-};
-use crate::template::diff::STACK_TYPE;
 
 /// What remains after a resource is removed or replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,19 +51,19 @@ pub(super) fn check(context: &StackRuleContext<'_>, declared: &Evaluation<'_>, o
     let action = context.reported.map_or("", |said| said.action.as_str());
     if is_nested(context) && context.stack.nested.contains_key(&context.case.resource.name) {
         // Its resources are listed as separate changes.
-        let class = if context.creates() { ADDITIVE } else { MUTATING };
-        return out.add(class, CERTAIN, "stack.nested", "has its changes listed");
+        let class = if context.creates() { Class::Additive } else { Class::Mutating };
+        return out.add(class, Certainty::Certain, "stack.nested", "has its changes listed");
     }
     if action == "Dynamic" {
         let says = "what it changes is known only while it is applied";
-        out.add(DATA_LOSS, UNKNOWN, "stack.dynamic", says);
+        out.add(Class::DataLoss, Certainty::Unknown, "stack.dynamic", says);
     }
     if context.creates() {
         let sure = match context.categories().contains(&DataRetention::Custom) {
-            true => UNKNOWN,
-            false => CERTAIN,
+            true => Certainty::Unknown,
+            false => Certainty::Certain,
         };
-        out.add(ADDITIVE, sure, "stack.create", "");
+        out.add(Class::Additive, sure, "stack.create", "");
     } else if context.deletes() {
         check_removal(context, out);
     } else if replaces != Replacement::No {
@@ -85,7 +82,7 @@ fn check_retention_policies(context: &StackRuleContext<'_>, out: &mut Findings) 
         if !context.deletes() && keeps(context.before()) && !keeps(context.after()) {
             let says = "loses the policy that keeps what it stores";
             out.flags(&[Flag::GuardRemoved]);
-            out.add_at(&at, MUTATING, CERTAIN, "stack.guard", says);
+            out.add_at(&at, Class::Mutating, Certainty::Certain, "stack.guard", says);
         }
     }
 }
@@ -93,16 +90,16 @@ fn check_retention_policies(context: &StackRuleContext<'_>, out: &mut Findings) 
 /// Classifies a change to the stack itself.
 fn check_stack(context: &StackRuleContext<'_>, out: &mut Findings) {
     let (class, rule, says) = match (context.creates(), context.deletes()) {
-        (true, _) => (ADDITIVE, "stack.made", ""),
-        (_, true) => (MUTATING, "stack.deleted", "goes with everything that it lists"),
-        _ => (MUTATING, "stack.settings", ""),
+        (true, _) => (Class::Additive, "stack.made", ""),
+        (_, true) => (Class::Mutating, "stack.deleted", "goes with everything that it lists"),
+        _ => (Class::Mutating, "stack.settings", ""),
     };
-    out.add(class, CERTAIN, rule, says);
+    out.add(class, Certainty::Certain, rule, says);
     let (before, after) = (context.before(), context.after());
     if !lost_exports(before, after, &context.case.resource.name, &context.stack.exports).is_empty()
     {
         let says = "takes an export away that other stacks import";
-        out.add(OUTAGE, POSSIBLE, "stack.export", says);
+        out.add(Class::Outage, Certainty::Possible, "stack.export", says);
     }
 }
 
@@ -163,101 +160,152 @@ fn remnant_for_policy(policy: &str, kind: &str) -> Remnant {
 
 fn check_removal(context: &StackRuleContext<'_>, out: &mut Findings) {
     if is_deletion_protected(context.before()) {
-        return out.add(MUTATING, CERTAIN, "stack.held", "is protected from deletion, and stays");
+        return out.add(
+            Class::Mutating,
+            Certainty::Certain,
+            "stack.held",
+            "is protected from deletion, and stays",
+        );
     }
     match remnant_on_removal(context) {
         Remnant::All => {
             let says = "leaves the stack and stays, in nobody's care";
-            out.add(MUTATING, CERTAIN, "stack.retained", says);
+            out.add(Class::Mutating, Certainty::Certain, "stack.retained", says);
             return out.flags(&[Flag::Irreversible]);
         }
         Remnant::Snapshot => {
-            return out.add(OUTAGE, CERTAIN, "stack.snapshot", "goes, and leaves a snapshot");
+            return out.add(
+                Class::Outage,
+                Certainty::Certain,
+                "stack.snapshot",
+                "goes, and leaves a snapshot",
+            );
         }
         Remnant::Nothing => {}
     }
     let (kind, before, id) = (context.kind(), context.before(), &context.case.id);
     for sort in context.categories() {
         let (class, certainty, rule, says) = match sort {
-            DataRetention::Data => (DATA_LOSS, CERTAIN, "stack.data", "loses what it stores"),
+            DataRetention::Data => {
+                (Class::DataLoss, Certainty::Certain, "stack.data", "loses what it stores")
+            }
             DataRetention::Guarded
                 if is_emptied_on_delete(kind, before)
                     || context.graph.is_used_by_custom_resource(id) =>
             {
-                (DATA_LOSS, CERTAIN, "stack.emptied", "is emptied, and goes with all it held")
+                (
+                    Class::DataLoss,
+                    Certainty::Certain,
+                    "stack.emptied",
+                    "is emptied, and goes with all it held",
+                )
             }
             DataRetention::Guarded => {
                 let says = "loses what it stores, unless the service refuses because it holds some";
-                (DATA_LOSS, POSSIBLE, "stack.guarded", says)
+                (Class::DataLoss, Certainty::Possible, "stack.guarded", says)
             }
-            DataRetention::AttachedStorage => {
-                (DATA_LOSS, POSSIBLE, "stack.storage", "loses the storage that is attached to it")
-            }
+            DataRetention::AttachedStorage => (
+                Class::DataLoss,
+                Certainty::Possible,
+                "stack.storage",
+                "loses the storage that is attached to it",
+            ),
             DataRetention::Endpoint
                 if is_deleted_only_if_unused(context.case.rules, kind, before) =>
             {
-                (MUTATING, CERTAIN, "stack.removed", "is deleted only if nothing uses it")
+                (
+                    Class::Mutating,
+                    Certainty::Certain,
+                    "stack.removed",
+                    "is deleted only if nothing uses it",
+                )
             }
-            DataRetention::Endpoint => {
-                (OUTAGE, CERTAIN, "stack.endpoint", "others cannot reach it any more")
-            }
-            DataRetention::Needed => {
-                (OUTAGE, CERTAIN, "stack.needed", "what depends on it stops working")
-            }
-            DataRetention::Stateless => (MUTATING, CERTAIN, "stack.removed", ""),
-            DataRetention::Custom => {
-                (DATA_LOSS, UNKNOWN, "stack.custom", "its own code decides what goes with it")
-            }
+            DataRetention::Endpoint => (
+                Class::Outage,
+                Certainty::Certain,
+                "stack.endpoint",
+                "others cannot reach it any more",
+            ),
+            DataRetention::Needed => (
+                Class::Outage,
+                Certainty::Certain,
+                "stack.needed",
+                "what depends on it stops working",
+            ),
+            DataRetention::Stateless => (Class::Mutating, Certainty::Certain, "stack.removed", ""),
+            DataRetention::Custom => (
+                Class::DataLoss,
+                Certainty::Unknown,
+                "stack.custom",
+                "its own code decides what goes with it",
+            ),
             DataRetention::Unknown => {
-                (DATA_LOSS, UNKNOWN, "stack.unknown", "its type is not known")
+                (Class::DataLoss, Certainty::Unknown, "stack.unknown", "its type is not known")
             }
         };
         out.add(class, certainty, rule, says);
         if sort == DataRetention::Stateless && context.graph.is_imported(id) {
-            out.add(OUTAGE, POSSIBLE, "stack.imported", "other stacks import what it is");
+            out.add(
+                Class::Outage,
+                Certainty::Possible,
+                "stack.imported",
+                "other stacks import what it is",
+            );
         }
     }
 }
 
 fn check_replacement(context: &StackRuleContext<'_>, replaces: Replacement, out: &mut Findings) {
     let sure = match (replaces, context.reported) {
-        (Replacement::Yes, Some(said)) if is_replacement_certain(said) => CERTAIN,
-        _ => POSSIBLE,
+        (Replacement::Yes, Some(said)) if is_replacement_certain(said) => Certainty::Certain,
+        _ => Certainty::Possible,
     };
     let is_lost = is_lost_on_replacement(context);
     for sort in context.categories() {
         let (class, certainty, rule, says) = match sort {
-            DataRetention::Data if is_lost => {
-                (DATA_LOSS, sure, "stack.data", "is recreated, and empty; the old one is deleted")
-            }
+            DataRetention::Data if is_lost => (
+                Class::DataLoss,
+                sure,
+                "stack.data",
+                "is recreated, and empty; the old one is deleted",
+            ),
             DataRetention::Guarded | DataRetention::AttachedStorage if is_lost => {
                 let says = "is recreated; what the old one stores can be lost";
-                (DATA_LOSS, POSSIBLE, "stack.guarded", says)
+                (Class::DataLoss, Certainty::Possible, "stack.guarded", says)
             }
-            DataRetention::Data | DataRetention::Guarded | DataRetention::AttachedStorage => {
-                (OUTAGE, sure, "stack.empty", "is recreated, and empty; what it stored stays aside")
-            }
-            DataRetention::Endpoint => {
-                (OUTAGE, POSSIBLE, "stack.endpoint", "is recreated, under another name or address")
-            }
+            DataRetention::Data | DataRetention::Guarded | DataRetention::AttachedStorage => (
+                Class::Outage,
+                sure,
+                "stack.empty",
+                "is recreated, and empty; what it stored stays aside",
+            ),
+            DataRetention::Endpoint => (
+                Class::Outage,
+                Certainty::Possible,
+                "stack.endpoint",
+                "is recreated, under another name or address",
+            ),
             DataRetention::Needed | DataRetention::Stateless => match replaces {
                 _ if is_revision(context.kind()) => {
-                    (MUTATING, sure, "stack.revision", "gets a new revision")
+                    (Class::Mutating, sure, "stack.revision", "gets a new revision")
                 }
-                Replacement::Yes => (DISRUPTIVE, sure, "stack.replaced", "is recreated"),
+                Replacement::Yes => (Class::Disruptive, sure, "stack.replaced", "is recreated"),
                 Replacement::Maybe | Replacement::No => {
-                    (MUTATING, POSSIBLE, "stack.replaced", "is recreated")
+                    (Class::Mutating, Certainty::Possible, "stack.replaced", "is recreated")
                 }
             },
             DataRetention::Custom => (
-                DATA_LOSS,
-                UNKNOWN,
+                Class::DataLoss,
+                Certainty::Unknown,
                 "stack.custom",
                 "its own code decides what goes with the old one",
             ),
-            DataRetention::Unknown => {
-                (DATA_LOSS, UNKNOWN, "stack.unknown", "is recreated; its type is not known")
-            }
+            DataRetention::Unknown => (
+                Class::DataLoss,
+                Certainty::Unknown,
+                "stack.unknown",
+                "is recreated; its type is not known",
+            ),
         };
         out.add(class, certainty, rule, says);
     }

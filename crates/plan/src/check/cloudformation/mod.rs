@@ -15,28 +15,27 @@ pub use lifecycle::lost_exports;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{
+use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_manifest::document::effect::{
     Because, Certainty, Class, Effect, Facts, PreviewState, Step, TargetIdentity,
 };
-use countersign_core::document::ids::{Pointer, ResourceId};
-use countersign_core::document::operation::ResourceRef;
-use countersign_core::document::stack::{Said, Stack};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::document::stack::{Said, Stack};
+use countersign_manifest::template::TemplateResolver;
+use countersign_manifest::template::diff::STACK_TYPE;
+use countersign_manifest::template::nested::{self, StackNode};
+use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
+use countersign_risk::objects::blast_radius;
+use countersign_risk::objects::class::field_diff::ChangedField;
+use countersign_risk::objects::class::rule_context::Findings;
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{DeriveError, ValidatedChange};
+use countersign_risk::rules::cloud::NetEffect;
+use countersign_risk::rules::stack_types::{DataRetention, categories};
 use serde_json::Value;
 
 use self::graph::Graph;
 use crate::check::{CheckInput, DescriptionPart, Undo};
-use crate::objects::assessment::{Assessment, ChangeView, Reason};
-use crate::objects::blast_radius;
-use crate::objects::class::field_diff::ChangedField;
-use crate::objects::class::rule_context::Findings;
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange};
-use crate::risk::cloud::NetEffect;
-use crate::risk::stack_types::{DataRetention, categories};
-use crate::template::TemplateResolver;
-use crate::template::diff::STACK_TYPE;
-use crate::template::nested;
-use crate::template::nested::StackNode;
 
 /// The check for CloudFormation stacks.
 #[derive(Debug)]
@@ -127,7 +126,9 @@ pub(crate) fn replacement(said: &Said, after: &Value) -> Replacement {
     match (said.action.as_str(), said.replacement.as_str()) {
         ("Add" | "Remove", _) | (_, "False" | "") => Replacement::No,
         (_, "True") => Replacement::Yes,
-        ("Modify", "Conditional") if crate::risk::stack_types::is_updated_in_place(said, after) => {
+        ("Modify", "Conditional")
+            if countersign_risk::rules::stack_types::is_updated_in_place(said, after) =>
+        {
             Replacement::No
         }
         _ => Replacement::Maybe,
@@ -279,7 +280,7 @@ fn assess_changes(
     let edges: BTreeSet<_> = homes.values().flat_map(|home| &home.graph.edges).cloned().collect();
     let starts = blast_radius::starting_points(cases, &judgements, Class::Disruptive);
     let ids: BTreeSet<&ResourceId> = cases.iter().map(|case| &case.id).collect();
-    let reached = crate::objects::stack_walk::walk(&starts, &ids, &edges).edges;
+    let reached = countersign_risk::objects::stack_walk::walk(&starts, &ids, &edges).edges;
     let between = edges.iter().filter(|edge| ids.contains(&edge.from) && ids.contains(&edge.to));
     let edges: BTreeSet<_> = between.cloned().chain(reached).collect();
     (Facts { edges: edges.into_iter().collect(), ..Facts::default() }, judgements)

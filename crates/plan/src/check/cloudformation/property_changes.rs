@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Certainty, Class, Step};
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::effect::{Certainty, Class, Step};
+use countersign_risk::objects::class::rule_context::Findings;
+use countersign_risk::objects::object_fields::is_on;
+use countersign_risk::rules::Evaluation;
+use countersign_risk::rules::stack_types::DataRetention;
+use countersign_risk::rules::stack_types::tables::{PROPERTIES, ReplacementRule};
 
 use super::{Replacement, StackRuleContext, lifecycle, rule_files};
-use crate::objects::class::rule_context::Findings;
-use crate::objects::object_fields::is_on;
-use crate::risk::Evaluation;
-use crate::risk::stack_types::DataRetention;
-use crate::risk::stack_types::tables::{PROPERTIES, ReplacementRule};
 
 pub(super) fn check(context: &StackRuleContext<'_>, declared: &Evaluation<'_>, out: &mut Findings) {
     if context.case.actions != [Step::Update] || context.case.resource.namespace.is_empty() {

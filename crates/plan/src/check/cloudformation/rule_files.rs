@@ -2,15 +2,15 @@
 
 use std::borrow::Cow;
 
-use countersign_core::document::effect::Step;
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::effect::Step;
+use countersign_manifest::template::diff::STACK_TYPE;
+use countersign_risk::objects::assessment::ChangeView;
+use countersign_risk::rules::cloud::{self, NetEffect};
+use countersign_risk::rules::{Evaluation, Subject};
 use serde_json::{Value, json};
 
 use super::StackRuleContext;
-use crate::objects::assessment::ChangeView;
-use crate::risk::cloud::NetEffect;
-use crate::risk::{Evaluation, Subject, cloud};
-use crate::template::diff::STACK_TYPE;
 
 /// What the changed resources allow together.
 pub(super) fn net_effect(cases: &[ChangeView<'_>]) -> NetEffect {

@@ -1,8 +1,7 @@
 //! Detects startup scripts that download and run code, which can change after approval.
 
+use countersign_manifest::template::unpinned::strings_in;
 use serde_json::Value;
-
-use crate::template::unpinned::strings_in;
 
 /// Programs and functions that download.
 const DOWNLOAD_COMMANDS: [&str; 13] = [

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Flag, Step};
+use countersign_manifest::document::effect::{Flag, Step};
+use countersign_manifest::template::as_intrinsic;
+use countersign_risk::objects::class::rule_context::Findings;
 use serde_json::Value;
 
 use super::{StackRuleContext, script};
-use crate::objects::class::rule_context::Findings;
-use crate::template::as_intrinsic;
 
 /// Properties that name an image.
 const IMAGES: [&str; 3] = ["Image", "ImageUri", "ImageIdentifier"];

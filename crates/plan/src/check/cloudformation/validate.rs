@@ -3,25 +3,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Because, Preview, PreviewState, Step, TargetIdentity};
 use countersign_core::document::ids::{Pointer, ResourceId};
-use countersign_core::document::operation::{Action, Consent, Operation, StackBody};
-use countersign_core::document::proposal::Proposal;
-use countersign_core::document::stack::{Said, Stack};
+use countersign_manifest::document::effect::{
+    Because, Preview, PreviewState, Step, TargetIdentity,
+};
+use countersign_manifest::document::operation::{Action, Consent, Operation, StackBody};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::stack::{Said, Stack};
+use countersign_manifest::mask;
+use countersign_manifest::template::diff::{self, STACK_TYPE, TemplateChange};
+use countersign_manifest::template::nested::{self, StackNode};
+use countersign_manifest::template::secrets::SecretInputs;
+use countersign_manifest::template::unpinned::{self, Unpinned};
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{
+    DeriveError, ValidatedChange, derive_steps, mismatch_error,
+};
+use countersign_risk::rules::stack_types;
 use serde_json::Value;
 
 use super::{Replacement, replacement};
-use crate::mask;
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, derive_steps, mismatch_error};
-use crate::risk::stack_types;
-use crate::template::diff;
-use crate::template::diff::{STACK_TYPE, TemplateChange};
-use crate::template::nested;
-use crate::template::nested::StackNode;
-use crate::template::secrets::SecretInputs;
-use crate::template::unpinned;
-use crate::template::unpinned::Unpinned;
 
 /// Validates a stack's changes against its single operation and computes the derived fields.
 pub(super) fn validate_changes<'s>(

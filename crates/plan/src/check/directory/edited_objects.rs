@@ -3,18 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::edited_file::{self, FileKind};
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Digest, ResourceId};
-use countersign_core::document::operation::ResourceRef;
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::document::edited_file::{self, FileKind};
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::kustomization::{self, split};
+use countersign_manifest::object::{self, ObjectError};
+use countersign_manifest::read::{self, Document};
+use countersign_manifest::{Limits, parallel};
 use serde_json::{Value, json};
 
 use super::is_manifest_or_kustomization;
-use crate::manifest::diagnostic::Problem;
-use crate::manifest::kustomization::{self, split};
-use crate::manifest::object::{self, ObjectError};
-use crate::manifest::read::{self, Document};
-use crate::manifest::{Limits, parallel};
 
 /// An object, or a file's non-object content, before and after all edits.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,17 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Digest, Label, ResourceId};
-use countersign_core::document::operation::{EditBody, Operation, ResourceRef};
-use countersign_core::document::proposal::Proposal;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::{EditBody, Operation, ResourceRef};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::{object, parallel};
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
 
-use super::validate as directory;
-use super::{EditedObject, edited_objects};
+use super::{EditedObject, edited_objects, validate as directory};
 use crate::check::WrittenFile;
-use crate::manifest::{object, parallel};
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
 
 /// Checks the contents against the operation, and the changes against the contents.
 ///

@@ -1,12 +1,11 @@
 //! Which files and objects a folder's plan can have.
 
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::operation::ResourceRef;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::object::{self, ObjectError};
+use countersign_manifest::secret_values::SecretError;
 use serde_json::Value;
 use thiserror::Error;
-
-use crate::manifest::object::{self, ObjectError};
-use crate::manifest::secret_values::SecretError;
 
 /// Why a file's new contents cannot be derived.
 #[derive(Debug, Error)]

@@ -2,11 +2,10 @@
 //! signed. Each operation is first checked against the nesting limit, and against a per-plan budget
 //! for bytes copied, moved and shifted.
 
+use countersign_manifest::limits::{MAX_BODY_DEPTH, depth, estimate_size};
 use json_patch::jsonptr::Pointer;
 use json_patch::{PatchOperation, patch_unsafe};
 use serde_json::Value;
-
-use crate::manifest::limits::{MAX_BODY_DEPTH, depth, estimate_size};
 
 /// The bytes that the patches of one plan may still copy, move and shift in memory.
 #[derive(Debug)]

@@ -8,15 +8,15 @@ mod result;
 mod signed_files;
 mod validate;
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::TargetIdentity;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::TargetIdentity;
+use countersign_manifest::object;
+use countersign_risk::objects::assessment::ChangeView;
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
+use countersign_risk::rules::RuleSet;
 
 use crate::check::{CheckInput, DescriptionPart, FileTexts, Undo, WrittenFile};
-use crate::manifest::object;
-use crate::objects::assessment::ChangeView;
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
-use crate::risk::RuleSet;
 
 pub use edited_objects::{EditedObject, edited_objects};
 pub use json_patch::PatchBudget;

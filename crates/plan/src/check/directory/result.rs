@@ -2,13 +2,13 @@
 //! use this function.
 
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::{Action, Patch, Propagation, ResourceRef};
+use countersign_manifest::document::operation::{Action, Patch, Propagation, ResourceRef};
+use countersign_manifest::limits::{MAX_BODY_DEPTH, depth};
+use countersign_manifest::mask::{self, SECRET_DATA_FIELDS};
+use countersign_manifest::object::{self, ObjectError};
 use serde_json::Value;
 
 use super::json_patch::{self, PatchBudget};
-use crate::manifest::limits::{MAX_BODY_DEPTH, depth};
-use crate::manifest::object::{self, ObjectError};
-use crate::mask::{self, SECRET_DATA_FIELDS};
 
 /// Returns the object after an operation, given its value before (null if absent). `default` is the
 /// default namespace. All operations of one plan share a budget.

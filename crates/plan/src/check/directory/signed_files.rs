@@ -4,18 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::canonical;
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::operation::ResourceRef;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::read::{self, Document};
+use countersign_manifest::{Limits, kustomization, object, parallel, secret_values};
+use countersign_risk::objects::assessment::ChangeView;
 use serde_json::Value;
 
 use super::files::{
     FilesError, collect_objects, is_kustomization_path, is_manifest_path, is_plain,
 };
 use crate::check::WrittenFile;
-use crate::manifest::read::{self, Document};
-use crate::manifest::{Limits, kustomization, object, parallel, secret_values};
-use crate::objects::assessment::ChangeView;
 
 /// What the files are compared with.
 struct Expected<'a, 'v> {

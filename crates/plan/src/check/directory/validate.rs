@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use countersign_core::document::effect::{Because, Preview, PreviewState};
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::{Action, Consent, Operation};
+use countersign_manifest::document::effect::{Because, Preview, PreviewState};
+use countersign_manifest::document::operation::{Action, Consent, Operation};
+use countersign_risk::objects::class::{self, ObjectDiff};
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{
+    DeriveError, ValidatedChange, derive_steps, mismatch_error,
+};
 
 use super::{FILE_GUARD, PatchBudget, evaluate_action};
-use crate::objects::class;
-use crate::objects::class::ObjectDiff;
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, derive_steps, mismatch_error};
 
 pub(super) fn validate_change<'s>(
     operation: &Operation,

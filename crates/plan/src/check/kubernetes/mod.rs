@@ -6,14 +6,14 @@ mod validate;
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::{Effect, TargetIdentity};
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::Operation;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{Effect, TargetIdentity};
+use countersign_manifest::document::operation::Operation;
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
 
 use crate::check::{CheckInput, DescriptionPart, Undo};
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, validate_pairs};
 
 pub use omitted_fields::find_omitted_field;
 

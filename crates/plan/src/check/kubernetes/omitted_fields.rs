@@ -1,10 +1,9 @@
 //! Operations may not set fields that plans omit, because reviewers would not see the write.
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{Action, Patch};
+use countersign_manifest::bookkeeping::is_bookkeeping;
+use countersign_manifest::document::operation::{Action, Patch};
 use serde_json::Value;
-
-use crate::manifest::bookkeeping::is_bookkeeping;
 
 /// The first field that an operation writes and that plans omit, if any. Checked both when
 /// observing and when opening a plan, because a body may have bypassed intake.
@@ -62,10 +61,10 @@ fn find_in_patch_operation(operation: &Value) -> Option<Pointer> {
 
 #[cfg(test)]
 mod tests {
+    use countersign_manifest::document::operation::{PatchBody, ResourceRef};
     use serde_json::json;
 
     use super::*;
-    use countersign_core::document::operation::{PatchBody, ResourceRef};
 
     fn patch(patch: Patch) -> Action {
         let text = |text: &str| text.to_owned();

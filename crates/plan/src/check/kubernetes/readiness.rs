@@ -1,6 +1,6 @@
 //! Describes what an apply waits for.
 
-use crate::manifest::object::is_builtin;
+use countersign_manifest::object::is_builtin;
 
 /// Describes when objects of a kind are ready; `None` if the kind reports no readiness. Mirrors
 /// the rules of `execute::readiness`.

@@ -5,17 +5,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use countersign_core::document::effect::{Because, Preview, PreviewState, Step};
 use countersign_core::document::ids::{Label, Pointer};
-use countersign_core::document::operation::{Action, Consent, Operation, Propagation};
+use countersign_manifest::document::effect::{Because, Preview, PreviewState, Step};
+use countersign_manifest::document::operation::{Action, Consent, Operation, Propagation};
+use countersign_manifest::{mask, subset};
+use countersign_risk::objects::class::{self, ObjectDiff};
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{
+    DeriveError, ValidatedChange, derive_steps, mismatch_error,
+};
 use serde_json::Value;
 
 use super::{find_omitted_field, yields_to};
-use crate::manifest::subset;
-use crate::mask;
-use crate::objects::class::{self, ObjectDiff};
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, derive_steps, mismatch_error};
 
 pub(super) fn validate_change<'s>(
     operation: &Operation,

@@ -1,13 +1,12 @@
 //! Adds what a reviewer cannot see in a change's values: where an object comes from, when it is
 //! read, and that the plan is partial.
 
-use countersign_core::document::effect::{Certainty, Class, Flag};
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::Action;
-use countersign_core::document::proposal::Proposal;
-use countersign_core::document::root_module::{EXTERNAL, RootModule};
-
-use crate::objects::assessment::{Assessment, ChangeView, Reason};
+use countersign_manifest::document::effect::{Certainty, Class, Flag};
+use countersign_manifest::document::operation::Action;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::root_module::{EXTERNAL, RootModule};
+use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
 
 pub(super) fn annotate(
     proposal: &Proposal,

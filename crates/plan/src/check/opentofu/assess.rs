@@ -2,21 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Certainty, Class, Edge, Facts, Flag, PreviewState, Step};
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::json::text;
-use countersign_core::document::root_module::{
+use countersign_manifest::document::effect::{
+    Certainty, Class, Edge, Facts, Flag, PreviewState, Step,
+};
+use countersign_manifest::document::json::text;
+use countersign_manifest::document::root_module::{
     CHECK, EXTERNAL, OUTPUT, PlannedChange, RootModule, address_of,
 };
+use countersign_risk::objects::assessment::{Assessment, ChangeView};
+use countersign_risk::objects::class::rule_context::Findings;
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::rules::cloud::{self, NetEffect};
+use countersign_risk::rules::format::Category;
+use countersign_risk::rules::{Evaluation, RuleSet, Subject};
 use serde_json::Value;
 
 use super::files;
-use crate::objects::assessment::{Assessment, ChangeView};
-use crate::objects::class::rule_context::Findings;
-use crate::objects::observed::ObservedChange;
-use crate::risk::cloud::NetEffect;
-use crate::risk::format::Category;
-use crate::risk::{Evaluation, RuleSet, Subject, cloud};
 
 /// Attributes that identify an object outside the state.
 pub(super) const IDENTIFYING_ATTRIBUTES: [&str; 7] =

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-use countersign_core::document::effect::{Effect, TargetIdentity};
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::root_module::RootModule;
-
-use crate::manifest::object;
+use countersign_manifest::document::effect::{Effect, TargetIdentity};
+use countersign_manifest::document::root_module::RootModule;
+use countersign_manifest::object;
 
 /// Lists the differences in the module, its state and its list of changes.
 pub(super) fn differences(planned: &Effect, now: &Effect) -> Vec<String> {

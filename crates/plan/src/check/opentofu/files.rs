@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::root_module::{ModuleSource, RootModule};
+use countersign_manifest::document::root_module::{ModuleSource, RootModule};
 
 /// The names of the modules in an address, outermost first. For
 /// `module.web["a"].module.db.aws_instance.x` they are the root module, whose name is empty, `web`

@@ -8,13 +8,13 @@ mod files;
 mod relevance;
 mod validate;
 
-use countersign_core::document::effect::{Effect, Facts, TargetIdentity};
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::{Effect, Facts, TargetIdentity};
+use countersign_risk::objects::assessment::{Assessment, ChangeView};
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{DeriveError, ValidatedChange};
 
 use crate::check::{CheckInput, DescriptionPart};
-use crate::objects::assessment::{Assessment, ChangeView};
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange};
 
 pub use assess::may_interrupt;
 pub use drift::changed_code;

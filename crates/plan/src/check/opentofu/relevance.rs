@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::{Change, Effect, Step};
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{Change, Effect, Step};
 use serde_json::Value;
 
 use super::assess::IDENTIFYING_ATTRIBUTES;

@@ -2,15 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::Step;
 use countersign_core::document::ids::{Pointer, ResourceId};
-use countersign_core::document::operation::{Action, Operation};
-use countersign_core::document::proposal::Proposal;
-use countersign_core::document::root_module::{PlannedChange, RootModule};
-
-use crate::mask;
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
+use countersign_manifest::document::effect::Step;
+use countersign_manifest::document::operation::{Action, Operation};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::root_module::{PlannedChange, RootModule};
+use countersign_manifest::mask;
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
 
 /// Validates each change against its entry in the program's plan.
 pub(super) fn validate_changes<'s>(

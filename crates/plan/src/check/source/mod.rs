@@ -6,22 +6,22 @@ mod rule_changes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use countersign_core::document::content::Content;
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::{
+use countersign_core::document::ids::{Digest, Pointer};
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{
     Certainty, Class, Facts, FileChange, Flag, SourceScope, TargetIdentity,
 };
-use countersign_core::document::ids::{Digest, Pointer};
-use countersign_core::document::root_module::MODULE_GROUP;
+use countersign_manifest::document::root_module::MODULE_GROUP;
+use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
+use countersign_risk::objects::class;
+use countersign_risk::objects::observed::ObservedChange;
+use countersign_risk::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
+use countersign_risk::rules::module_types::{StoredContent, stored_content};
 use serde_json::Value;
 
 use crate::check::directory::from_difference;
 use crate::check::{CheckInput, DescriptionPart, FileTexts, WrittenFile};
-use crate::objects::assessment::{Assessment, ChangeView, Reason};
-use crate::objects::class;
-use crate::objects::observed::ObservedChange;
-use crate::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
-use crate::risk::module_types::{StoredContent, stored_content};
 
 /// The check for plans of source text.
 #[derive(Debug)]

@@ -3,12 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Class, FileChange};
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{Requirement, TrustRoot};
+use countersign_manifest::document::effect::{Class, FileChange};
+use countersign_manifest::kustomization::{first_document, split};
 use serde_json::Value;
-
-use crate::manifest::kustomization::{first_document, split};
 
 /// At least one sentence about the file at `path`. `file` has its texts, if they can be shown.
 pub(super) fn describe(path: &str, file: Option<&FileChange>) -> Vec<String> {

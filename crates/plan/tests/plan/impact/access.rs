@@ -1,6 +1,6 @@
 //! Cases 60 to 83 of the impact reference: definitions, admission, access, bounds, nodes.
 
-use countersign_core::document::effect::{OwnerFact, OwnerState};
+use countersign_manifest::document::effect::{OwnerFact, OwnerState};
 use serde_json::{Value, json};
 
 use super::harness::{Table, Trial, id, shown};

@@ -3,18 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{
+use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_manifest::document::effect::{
     Because, Certainty, Class, Facts, Flag, Impact, Preview, PreviewState, Step,
 };
-use countersign_core::document::ids::{Pointer, ResourceId};
-use countersign_core::document::operation::{Propagation, ResourceRef};
-use countersign_plan::manifest::{Limits, read};
-use countersign_plan::objects::assessment::{Assessment, ChangeView};
-use countersign_plan::objects::blast_radius::{RadiusStats, impact, radius_stats};
-use countersign_plan::objects::class::{ObjectDiff, classify};
-use countersign_plan::objects::facts::{Coverage, extract, extract_all, fetch_related};
-use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
-use countersign_plan::risk::RuleSet;
+use countersign_manifest::document::operation::{Propagation, ResourceRef};
+use countersign_manifest::{Limits, read};
+use countersign_risk::objects::assessment::{Assessment, ChangeView};
+use countersign_risk::objects::blast_radius::{RadiusStats, impact, radius_stats};
+use countersign_risk::objects::class::{ObjectDiff, classify};
+use countersign_risk::objects::facts::{Coverage, extract, extract_all, fetch_related};
+use countersign_risk::objects::observed::{RelatedObjects, ResourceList};
+use countersign_risk::rules::RuleSet;
 use serde_json::{Value, json};
 
 /// One change as a target would show it.

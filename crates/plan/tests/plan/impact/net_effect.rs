@@ -30,7 +30,7 @@ fn bound() -> Trial {
 /// Expects that no change is worse than a change of configuration, or has a flag.
 fn expect_quiet(table: &mut Table, case: &str, trial: &Trial) {
     for (id, judged) in trial.run().judged {
-        let is_quiet = judged.class <= countersign_core::document::effect::Class::Mutating
+        let is_quiet = judged.class <= countersign_manifest::document::effect::Class::Mutating
             && judged.flags.is_empty();
         table.check(case, is_quiet, &format!("{id}: {judged:?}"));
     }

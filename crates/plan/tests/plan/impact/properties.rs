@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Certainty, Class, Facts, Flag, PreviewState};
-use countersign_plan::objects::blast_radius::impact;
-use countersign_plan::objects::class::{classify, sensitive_paths};
-use countersign_plan::objects::facts::{Coverage, extract};
-use countersign_plan::objects::observed::RelatedObjects;
+use countersign_manifest::document::effect::{Certainty, Class, Facts, Flag, PreviewState};
+use countersign_risk::objects::blast_radius::impact;
+use countersign_risk::objects::class::{classify, sensitive_paths};
+use countersign_risk::objects::facts::{Coverage, extract};
+use countersign_risk::objects::observed::RelatedObjects;
 use serde_json::{Value, json};
 
 use super::harness::{Edit, Trial, id, shown};

@@ -28,7 +28,8 @@ pub(crate) fn object(version: &str, kind: &str, namespace: &str, rest: Value) ->
 }
 
 fn trial(live: &Value, what: Do) -> Trial {
-    let resource = countersign_core::document::operation::ResourceRef::from_object(live).unwrap();
+    let resource =
+        countersign_manifest::document::operation::ResourceRef::from_object(live).unwrap();
     let name = resource.id().to_string();
     let shop = Trial::shop();
     match what {

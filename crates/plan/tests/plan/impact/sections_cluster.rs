@@ -1,6 +1,6 @@
 //! Sections B6 to B9: machinery, cluster, immutable paths, selectors.
 
-use countersign_plan::objects::class::ObjectDiff;
+use countersign_risk::objects::class::ObjectDiff;
 use serde_json::{Value, json};
 
 use super::harness::{Table, Trial, shown};

@@ -1,6 +1,6 @@
 //! When many Services select many workloads, the facts grow linearly and keep their meaning.
 
-use countersign_core::document::effect::{Edge, Facts};
+use countersign_manifest::document::effect::{Edge, Facts};
 use serde_json::{Value, json};
 
 use super::harness::{Trial, shown};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{PreviewState, Step};
-use countersign_core::document::stack::Export;
+use countersign_manifest::document::effect::{PreviewState, Step};
+use countersign_manifest::document::stack::Export;
 use serde_json::{Value, json};
 
 use super::harness::{NAME, Trial, shown};

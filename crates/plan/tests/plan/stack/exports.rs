@@ -1,6 +1,6 @@
 //! Exports that other stacks import, and that an update takes away.
 
-use countersign_core::document::stack::Export;
+use countersign_manifest::document::stack::Export;
 use serde_json::{Value, json};
 
 use super::harness::{NAME, Trial, shown};

@@ -1,12 +1,12 @@
 //! Protection and exposure flags beyond the reference cases.
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::Because;
-use countersign_core::document::operation::Action;
-use countersign_core::document::stack::Stack;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::Because;
+use countersign_manifest::document::operation::Action;
+use countersign_manifest::document::stack::Stack;
+use countersign_manifest::template::diff;
 use countersign_plan::Plan;
 use countersign_plan::check::Observed;
-use countersign_plan::template::diff;
 use serde_json::{Value, json};
 
 use super::harness::{NAME, Trial, shown};

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::{Preview, PreviewState, TargetIdentity};
-use countersign_core::document::proposal::Proposal;
-use countersign_core::document::stack::{Deployed, Detail, Export, Said, Stack};
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{Preview, PreviewState, TargetIdentity};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::stack::{Deployed, Detail, Export, Said, Stack};
+use countersign_manifest::template::{TemplateResolver, diff};
 use countersign_plan::check::Observed;
-use countersign_plan::objects::observed::{ObservedChange, RelatedObjects};
-use countersign_plan::template::TemplateResolver;
-use countersign_plan::template::diff;
 use countersign_plan::{MakeError, Plan};
+use countersign_risk::objects::observed::{ObservedChange, RelatedObjects};
 use serde_json::{Value, json};
 
 pub(crate) const NAME: &str = "shop-edge";

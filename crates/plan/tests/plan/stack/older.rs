@@ -1,7 +1,7 @@
 //! Stack plans made with older resource type data still open, and the worse class applies.
 
 use countersign_core::document::canonical;
-use countersign_core::document::effect::{Class, PreviewState};
+use countersign_manifest::document::effect::{Class, PreviewState};
 use countersign_plan::Plan;
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! Documented behaviour of common AWS resource types: dependents, data loss and refused operations.
 
-use countersign_core::document::effect::PreviewState;
+use countersign_manifest::document::effect::PreviewState;
 use serde_json::{Value, json};
 
 use super::cases::{changes, one, property, removed, replaced};

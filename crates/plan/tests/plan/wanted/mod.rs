@@ -5,12 +5,12 @@ mod random_clusters;
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Facts, Known, OwnerState};
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::objects::class::classify;
-use countersign_plan::objects::facts::fetch_related;
-use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
+use countersign_manifest::document::effect::{Facts, Known, OwnerState};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_risk::objects::class::classify;
+use countersign_risk::objects::facts::fetch_related;
+use countersign_risk::objects::observed::{RelatedObjects, ResourceList};
 use serde_json::{Value, json};
 
 use crate::plan::impact::harness::{Table, Trial, holds, shown, spelled};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::operation::ResourceRef;
+use countersign_manifest::document::operation::ResourceRef;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

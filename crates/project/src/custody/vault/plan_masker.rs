@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use countersign_core::document::canonical;
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::mask;
+use countersign_manifest::mask;
 use serde_json::Value;
 
 use super::{Vault, VaultError};

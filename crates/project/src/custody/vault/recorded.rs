@@ -7,11 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{BuildHasher, RandomState};
 
-use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::stack::Stack;
-use countersign_plan::mask;
-use countersign_plan::mask::is_masked;
+use countersign_manifest::document::effect::Effect;
+use countersign_manifest::document::stack::Stack;
+use countersign_manifest::mask::{self, is_masked};
 use serde_json::Value;
 
 /// An index of the values in a plan.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::{IdParts, Label, Pointer, ResourceId};
-use countersign_core::document::operation::{Action, Operation, Patch, PatchBody};
-use countersign_core::document::proposal::Proposal;
-use countersign_core::document::root_module::{self, MODULE_GROUP};
-use countersign_plan::mask::{SECRET_DATA_FIELDS, reference};
-use countersign_plan::template::diff;
+use countersign_manifest::document::operation::{Action, Operation, Patch, PatchBody};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::root_module::{self, MODULE_GROUP};
+use countersign_manifest::mask::{SECRET_DATA_FIELDS, reference};
+use countersign_manifest::template::diff;
 use serde_json::Value;
 
 use super::VaultError;

@@ -7,8 +7,8 @@ use std::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
-use countersign_core::document::operation::{ResourceRef, SECRET_REF_KEY};
-use countersign_plan::mask::{SECRET_DATA_FIELDS, reference};
+use countersign_manifest::document::operation::{ResourceRef, SECRET_REF_KEY};
+use countersign_manifest::mask::{SECRET_DATA_FIELDS, reference};
 use serde_json::{Map, Value, json};
 use zeroize::{Zeroize as _, Zeroizing};
 

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
-use countersign_core::document::operation::{Operation, ResourceRef};
 use countersign_core::error_chain;
+use countersign_manifest::document::operation::{Operation, ResourceRef};
 use countersign_project::config::Secret;
 use countersign_project::custody::masking::MaskingKey;
 use countersign_project::custody::vault::{

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use countersign_core::document::operation::ResourceRef;
+use countersign_manifest::document::operation::ResourceRef;
 use countersign_project::custody::vault::{
     HIDDEN, SecretSourceContext, Vault, VaultError, WITHHELD,
 };

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign_plan::template::partition::domain_of_region;
+use countersign_manifest::template::partition::domain_of_region;
 use countersign_project::files;
 use countersign_project::runtime::RequestRuntime;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3, Checksum, S3ConditionalPut};

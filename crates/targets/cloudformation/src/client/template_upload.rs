@@ -3,7 +3,7 @@
 use aws_sdk_cloudformation::config::ProvideCredentials as _;
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
-use countersign_plan::template::partition::domain_of_region;
+use countersign_manifest::template::partition::domain_of_region;
 use countersign_remote::aws_json::AwsEndpoint;
 use object_store::aws::AmazonS3Builder;
 use object_store::path::Path;

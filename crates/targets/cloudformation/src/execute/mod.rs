@@ -15,12 +15,12 @@ mod outcome;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
 use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
 use countersign_gate::observe::{self, PlanError};
 use countersign_ledger::{JournalLine, Ledger};
+use countersign_manifest::document::effect::TargetIdentity;
 use countersign_plan::Plan;
 
 use super::client::{AwsError, AwsErrorKind, Writer};

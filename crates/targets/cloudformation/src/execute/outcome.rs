@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::Change;
-use countersign_core::document::operation::ResourceRef;
 use countersign_gate::apply::Report;
+use countersign_manifest::document::effect::Change;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::template::nested;
 use countersign_plan::Plan;
-use countersign_plan::template::nested;
 use countersign_project::custody::vault::{HIDDEN, Vault};
 use countersign_project::secrets::names;
 use countersign_project::secrets::stack::Secrets;

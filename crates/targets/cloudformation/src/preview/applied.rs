@@ -9,16 +9,15 @@ use countersign_core::error_chain;
 use countersign_ledger::applied::{
     AppliedStack, Drift, DriftKind, DriftedField, DriftedItem, Entry, FieldPath, Record, State,
 };
-use countersign_plan::mask;
-use countersign_plan::template::diff::{STACK_TYPE, resource_ref};
+use countersign_manifest::mask;
+use countersign_manifest::template::diff::{STACK_TYPE, resource_ref};
 use countersign_project::secrets::stack::Secrets;
 use countersign_target::values::overlaps;
 use serde_json::{Value, json};
 
 use super::deployed::parse_template;
 use super::drift::CONCURRENCY;
-use super::lost_text;
-use super::{ObserveError, StackTarget, is_busy, join_thread};
+use super::{ObserveError, StackTarget, is_busy, join_thread, lost_text};
 use crate::client::{self, AwsClient, LiveStack};
 
 pub(super) fn compare(

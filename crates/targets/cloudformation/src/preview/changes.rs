@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::{Because, Preview, PreviewState, TargetIdentity};
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::ResourceRef;
-use countersign_core::document::stack::{Detail, Said, Stack};
-use countersign_plan::objects::observed::ObservedChange;
-use countersign_plan::template::{TemplateResolver, diff};
+use countersign_manifest::document::effect::{Because, Preview, PreviewState, TargetIdentity};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::document::stack::{Detail, Said, Stack};
+use countersign_manifest::template::{TemplateResolver, diff};
+use countersign_risk::objects::observed::ObservedChange;
 use serde_json::{Map, Value};
 
 use super::create::ChangeSetPreview;

@@ -4,18 +4,17 @@ use std::time::{Duration, Instant};
 
 use countersign_core::document::canonical;
 use countersign_core::error_chain;
-use countersign_plan::template::nested;
+use countersign_manifest::template::nested;
 use countersign_project::custody::random;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::StackObserver;
 use super::change_set::ChangeSetGuard;
 use super::connection::AwsConnector;
 use super::deployed::parse_template;
 use super::desired::DesiredStack;
 use super::error::ObserveError;
-use super::lost_text;
+use super::{StackObserver, lost_text};
 use crate::client::{
     AwsClient, AwsError, AwsErrorKind, ChangeSet, ChangeSetSummary, DESCRIPTION, LiveStack,
     NewChangeSet,

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::stack::{Deployed, Export, Stack};
-use countersign_plan::manifest::cloudformation_tags::Dialect;
-use countersign_plan::manifest::{Limits, read};
-use countersign_plan::objects::observed::ObservedChange;
-use countersign_plan::template::unpinned;
+use countersign_manifest::cloudformation_tags::Dialect;
+use countersign_manifest::document::stack::{Deployed, Export, Stack};
+use countersign_manifest::template::unpinned;
+use countersign_manifest::{Limits, read};
 use countersign_project::secrets::stack::Secrets;
+use countersign_risk::objects::observed::ObservedChange;
 use serde_json::Value;
 
 use super::connection::{AccountConnection, AwsConnector};

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::operation::{Operation, StackBody};
-use countersign_core::document::stack::{Deployed, Export, Stack};
 use countersign_core::error_chain;
-use countersign_plan::template::diff;
+use countersign_manifest::document::operation::{Operation, StackBody};
+use countersign_manifest::document::stack::{Deployed, Export, Stack};
+use countersign_manifest::template::diff;
 use countersign_project::config::{CloudformationTarget, DeploymentMode, OnFailure};
 use countersign_project::custody::vault::{self, Vault};
 use countersign_project::secrets::stack::Secrets;
@@ -122,7 +122,7 @@ impl DesiredStack {
             let before = now.and_then(|now| now.parameters.get(name));
             let secret = secrets.parameters().contains(name);
             let value = match (asked, before) {
-                (Some(value), _) => match countersign_plan::mask::reference(value) {
+                (Some(value), _) => match countersign_manifest::mask::reference(value) {
                     Some(Ok(entry)) => {
                         let value = vault.value(&entry, &id, &vault::parameter_pointer(name));
                         let value = match value {
@@ -258,7 +258,7 @@ impl DesiredStack {
             };
             let at = vault::parameter_pointer(name);
             let exposed = mask.hides_content(stack, name, value);
-            let entry = given.and_then(countersign_plan::mask::reference).and_then(Result::ok);
+            let entry = given.and_then(countersign_manifest::mask::reference).and_then(Result::ok);
             let plain = || given.cloned().unwrap_or_else(|| Value::from(value.as_str()));
             let value = match (entry, mask.secrets.parameters().contains(name)) {
                 (Some(entry), _) => {

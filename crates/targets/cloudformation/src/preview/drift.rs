@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::thread;
 
-use countersign_core::document::effect::{Change, Effect, TargetIdentity};
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::effect::{Change, Effect, TargetIdentity};
 use countersign_project::config::CloudformationTarget;
 use countersign_project::secrets::stack::Secrets;
 use countersign_target::values::overlaps;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::Operation;
 use countersign_core::error_chain;
 use countersign_gate::observe::TargetError;
+use countersign_manifest::document::operation::Operation;
 use thiserror::Error;
 
 use crate::client::{AwsError, AwsErrorKind, ConnectError};

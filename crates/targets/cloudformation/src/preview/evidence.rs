@@ -1,6 +1,6 @@
 //! Gathers evidence about a target's stacks: status, failures, templates, alarms and cost.
 
-use countersign_plan::manifest::emit;
+use countersign_manifest::emit;
 use countersign_project::config::CloudformationTarget;
 use countersign_project::secrets::stack::Secrets;
 use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};

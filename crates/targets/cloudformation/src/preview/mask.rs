@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::{Pointer, ResourceId};
-use countersign_core::document::operation::{Operation, ResourceRef};
-use countersign_core::document::stack::Stack;
 use countersign_core::error_chain;
+use countersign_manifest::document::operation::{Operation, ResourceRef};
+use countersign_manifest::document::stack::Stack;
 use countersign_project::custody::vault::{self, PlanMasker, Vault};
 use countersign_project::secrets::stack::Secrets;
 use countersign_project::secrets::{Field, values};

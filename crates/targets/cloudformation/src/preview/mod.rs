@@ -22,17 +22,17 @@ mod desired;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::{Because, Preview, PreviewState, TargetIdentity};
-use countersign_core::document::operation::{Action, Operation, StackBody};
-use countersign_core::document::proposal::Proposal;
-use countersign_core::document::stack::Stack;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{Because, Preview, PreviewState, TargetIdentity};
+use countersign_manifest::document::operation::{Action, Operation, StackBody};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::stack::Stack;
+use countersign_manifest::template::diff::{TemplateChange, unreported_changes};
+use countersign_manifest::template::unpinned;
 use countersign_plan::check::Observed;
-use countersign_plan::objects::observed::{ObservedChange, RelatedObjects};
-use countersign_plan::template::diff::{TemplateChange, unreported_changes};
-use countersign_plan::template::unpinned;
 use countersign_project::config::CloudformationTarget;
 use countersign_project::secrets::stack::Secrets;
+use countersign_risk::objects::observed::{ObservedChange, RelatedObjects};
 use countersign_target::values::has_masks;
 
 use super::client::LiveStack;
@@ -218,7 +218,7 @@ impl StackObserver<'_> {
             vault: self.connector.vault(),
             operation: self.operation,
         };
-        let stack_id = countersign_plan::template::diff::stack_ref(&self.body.name).id();
+        let stack_id = countersign_manifest::template::diff::stack_ref(&self.body.name).id();
         let parameters = desired.masked_parameters(&mask, &stack_id)?;
         let said = answer.as_ref().and_then(Option::as_ref).map(|said| &said.parameters);
         let said = said.or(self.live.map(|now| &now.parameters));

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::operation::ResourceRef;
-use countersign_core::document::stack::{Deployed, Stack};
-use countersign_plan::template::diff::{self, STACK_TYPE};
-use countersign_plan::template::nested;
-use countersign_plan::template::references::references;
+use countersign_manifest::document::effect::TargetIdentity;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::document::stack::{Deployed, Stack};
+use countersign_manifest::template::diff::{self, STACK_TYPE};
+use countersign_manifest::template::nested;
+use countersign_manifest::template::references::references;
 use countersign_project::secrets::stack::Secrets;
 use countersign_target::values::entries;
 use serde_json::{Value, json};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::{Change, Effect};
-use countersign_core::document::stack::Stack;
+use countersign_manifest::document::effect::{Change, Effect};
+use countersign_manifest::document::stack::Stack;
+use countersign_manifest::template::nested::StackNode;
 use countersign_plan::check::cloudformation::lost_exports;
-use countersign_plan::template::nested::StackNode;
 use countersign_project::config::CloudformationTarget;
 use countersign_project::secrets::stack::Secrets;
 use countersign_target::values::entries;

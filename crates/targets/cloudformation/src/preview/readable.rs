@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::stack::Stack;
-use countersign_plan::template::TemplateResolver;
-use countersign_plan::template::pointers::{enclosing_expression, locate_in_object};
-use countersign_plan::template::references::{as_intrinsic, references};
+use countersign_manifest::document::stack::Stack;
+use countersign_manifest::template::TemplateResolver;
+use countersign_manifest::template::pointers::{enclosing_expression, locate_in_object};
+use countersign_manifest::template::references::{as_intrinsic, references};
 use serde_json::{Map, Value, json};
 
 use super::changes::KNOWN_AFTER_APPLY;
@@ -126,7 +126,7 @@ fn decode_text(encoded: &str) -> Option<String> {
 /// The mask of a supplied secret parameter.
 fn parameter_mask(value: &Value) -> Option<Value> {
     let mask = value.pointer("/$secret/value").unwrap_or(value);
-    countersign_plan::mask::is_masked(mask).then(|| mask.clone())
+    countersign_manifest::mask::is_masked(mask).then(|| mask.clone())
 }
 
 /// Adds masks as the variables of an `Fn::Sub`.

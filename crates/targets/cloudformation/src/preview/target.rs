@@ -1,9 +1,9 @@
 //! Implements `Preview` for CloudFormation.
 
-use countersign_core::document::effect::Effect;
-use countersign_core::document::proposal::Proposal;
 use countersign_gate::observe::{DriftInput, ObserveError, Preview};
 use countersign_ledger::applied::Drift;
+use countersign_manifest::document::effect::Effect;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use countersign_project::config::CloudformationTarget;
 use countersign_target::Inspect;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 pub use self::error::CommitError;
-use countersign_core::document::effect::FileChange;
 use countersign_gate::apply::commit::CommitBase;
+use countersign_manifest::document::effect::FileChange;
 use countersign_plan::Plan;
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::git::{

@@ -1,10 +1,10 @@
 //! Rendered manifests are deployed by merging their sources. An apply only records that they render
 //! as approved.
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::statement::ApprovalId;
 use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
 use countersign_ledger::Ledger;
+use countersign_manifest::document::effect::FileChange;
 use countersign_plan::Plan;
 
 use super::super::preview::RenderedDirectory;

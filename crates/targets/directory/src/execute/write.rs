@@ -1,11 +1,11 @@
 //! Reads the state of one file and performs its recorded write.
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
 use countersign_gate::apply::StopReason;
 use countersign_ledger::{Recorded, Written};
-use countersign_plan::manifest::kustomization::split;
-use countersign_plan::manifest::secret_values::SecretError;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::kustomization::split;
+use countersign_manifest::secret_values::SecretError;
 use countersign_project::files::{FileError, Folder, Mode};
 use countersign_project::secrets::manifest_files::{self, max_file_size};
 use thiserror::Error;

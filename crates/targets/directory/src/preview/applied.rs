@@ -1,14 +1,14 @@
 //! Compares the files of a folder with the record of what plans wrote there.
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
 use countersign_gate::observe::ObserveError;
 use countersign_ledger::applied::{Drift, DriftKind, DriftedField, DriftedItem, Record, State};
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::object::display_id;
+use countersign_manifest::secret_values::SecretError;
 use countersign_plan::check::directory::edited_objects;
-use countersign_plan::manifest::object::display_id;
-use countersign_plan::manifest::secret_values::SecretError;
 use countersign_project::config::DirectoryTarget;
 use countersign_project::custody::masked::Masker;
 use countersign_project::files::line_endings::crlf_to_lf;

@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 use std::path::Path;
 
-use countersign_core::document::effect::FileChange;
-use countersign_core::document::proposal::Proposal;
 use countersign_gate::observe::{DriftInput, ObserveError, PendingObservation, Preview};
 use countersign_ledger::applied::Drift;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_target::Inspect;

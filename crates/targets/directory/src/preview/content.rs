@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::object::{self, ObjectError};
-use countersign_plan::manifest::secret_locations::has_generator_literals;
-use countersign_plan::manifest::secret_values::{self, SecretError};
-use countersign_plan::manifest::{self, read, text};
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::object::{self, ObjectError};
+use countersign_manifest::secret_locations::has_generator_literals;
+use countersign_manifest::secret_values::{self, SecretError};
+use countersign_manifest::{read, text};
 use countersign_project::secrets::manifest_files;
 use serde_json::Value;
 
@@ -83,7 +83,7 @@ impl ParsedManifest {
             Ok(text) => text,
             Err(problem) => return unreadable(problem),
         };
-        let limits = manifest::Limits { max_bytes: limit, max_depth };
+        let limits = countersign_manifest::Limits { max_bytes: limit, max_depth };
         let documents = match read::documents(text, &limits) {
             Ok(documents) => documents,
             Err(problems) => {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use countersign_core::document::effect::FileChange;
+use countersign_manifest::document::effect::FileChange;
 use countersign_project::config::DirectoryTarget;
 use countersign_project::files::{self, FileError};
 use countersign_project::secrets::manifest_files;

@@ -4,16 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::operation::ResourceRef;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::secret_values::{self, SecretError};
+use countersign_manifest::{Limits, object, parallel, read};
 use countersign_plan::check::WrittenFile;
 use countersign_plan::check::directory::files::{
     FilesError, collect_objects, is_kustomization_path, is_manifest_path, is_plain,
 };
-use countersign_plan::manifest::secret_values::{self, SecretError};
-use countersign_plan::manifest::{Limits, object, parallel, read};
-use countersign_plan::objects::assessment::ChangeView;
+use countersign_risk::objects::assessment::ChangeView;
 use countersign_target::editor::{Edit, EditError, edit_documents, update_file_lists};
 
 /// The edits to one file, keyed by object id as written in the file.

@@ -3,9 +3,9 @@
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::error_chain;
 use countersign_gate::observe::TargetError;
-use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::object;
-use countersign_plan::manifest::secret_values::SecretError;
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::object;
+use countersign_manifest::secret_values::SecretError;
 use countersign_project::files::FileError;
 use thiserror::Error;
 

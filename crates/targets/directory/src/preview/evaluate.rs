@@ -1,12 +1,12 @@
 //! The change that an operation makes to the tree.
 
-use countersign_core::document::effect::{Because, Preview, PreviewState};
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::operation::{Action, Operation, ResourceRef};
+use countersign_manifest::document::effect::{Because, Preview, PreviewState};
+use countersign_manifest::document::operation::{Action, Operation, ResourceRef};
+use countersign_manifest::object::{self, ObjectError};
 use countersign_plan::check::directory::{PatchBudget, evaluate_action};
-use countersign_plan::manifest::object::{self, ObjectError};
-use countersign_plan::objects::observed::ObservedChange;
 use countersign_project::config::DirectoryTarget;
+use countersign_risk::objects::observed::ObservedChange;
 
 use super::error::format_locations;
 use super::locator::{self, ObjectLocator};

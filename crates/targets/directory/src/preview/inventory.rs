@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::kustomization;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::kustomization;
 use countersign_project::config::{DirectoryTarget, Limits, TargetPath};
 
 use super::ObserveError;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::object::{self, is_cluster_scoped};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::object::{self, is_cluster_scoped};
 use serde_json::Value;
 
 /// Group and kind.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::kustomization::{self, split};
-use countersign_plan::manifest::{builtin_kinds, object};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::kustomization::{self, split};
+use countersign_manifest::{builtin_kinds, object};
 use countersign_target::values::join_path;
 
 use super::tree::Tree;

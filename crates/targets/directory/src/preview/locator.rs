@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::object;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::object;
 
 use super::content::ManifestObject;
 use super::tree::{ManifestFile, ObjectLocation, Tree};

@@ -1,19 +1,20 @@
 //! Observes edited files in the context of the rest of their folder.
 
-use countersign_core::document::edited_file;
-use countersign_core::document::effect::{Because, FileChange, Preview, PreviewState};
 use countersign_core::document::ids::Label;
-use countersign_core::document::operation::ResourceRef;
-use countersign_core::document::proposal::Proposal;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{Because, FileChange, Preview, PreviewState};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::FileTexts;
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::config::DirectoryTarget;
+use countersign_risk::objects::observed::ObservedChange;
 
 use super::tree::{Tree, kind_of};
 use super::word_search::WordMatcher;
 use super::{
-    ChangeWithPath, LazyObjects, OWNER_REFERENCES, ObserveError, Observed, ObservedChange,
-    check_scopes, observation, ok_or_combine, unread,
+    ChangeWithPath, LazyObjects, OWNER_REFERENCES, ObserveError, Observed, check_scopes,
+    observation, ok_or_combine, unread,
 };
 
 /// Observes what `edits` change in a tree that was read without them. The proposal has one

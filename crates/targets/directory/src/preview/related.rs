@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::objects::observed::{ResourceList, UnparsedObjects};
+use countersign_risk::objects::observed::{ResourceList, UnparsedObjects};
 use serde_json::Value;
 
 use super::content::ManifestObject;

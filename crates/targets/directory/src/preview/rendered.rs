@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
-use countersign_change::render::{BUILD_INPUTS_FILE, Manifests};
-use countersign_core::document::effect::{FileChange, Renderer};
-use countersign_core::document::proposal::Proposal;
 use countersign_core::error_chain;
 use countersign_gate::observe::{DriftInput, ObserveError, Preview, TargetError};
 use countersign_ledger::applied::Drift;
+use countersign_manifest::document::effect::{FileChange, Renderer};
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::secrets::manifest_files;
+use countersign_render::{BUILD_INPUTS_FILE, Manifests};
 use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question};
 use countersign_target::{Inspect, PROPOSAL_GUIDE};
 use thiserror::Error;

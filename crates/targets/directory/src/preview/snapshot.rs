@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::error_chain;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::{object, parallel};
 use countersign_plan::check::directory::is_manifest_or_kustomization;
-use countersign_plan::manifest::{object, parallel};
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::files::{self, FileError, Folder, RawEntryKind};
 use countersign_project::secrets::manifest_files;

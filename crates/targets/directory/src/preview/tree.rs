@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use countersign_core::document::effect::FileChange;
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::{self, kustomization, object, parallel};
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::{kustomization, object, parallel};
 use countersign_project::config::{DirectoryTarget, Limits};
 use serde_json::Value;
 
@@ -159,7 +159,7 @@ impl Tree {
         let Some(file) = self.files.get_mut(at) else { return };
         let expands = || file.bytes.contains(&b'*') && file.bytes.contains(&b'&');
         if content.objects.is_empty() && !content.others.is_empty() && expands() {
-            let most = manifest::Limits::default().max_bytes.min(self.alias_budget);
+            let most = countersign_manifest::Limits::default().max_bytes.min(self.alias_budget);
             content =
                 ParsedManifest::parse(&file.bytes, file.bytes.len().max(most), self.max_depth);
         }

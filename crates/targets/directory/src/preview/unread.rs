@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::UnreadFile;
 use countersign_core::document::ids::{ResourceId, at};
-use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::{kustomization, text};
-use countersign_plan::objects::observed::ObservedChange;
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::document::effect::UnreadFile;
+use countersign_manifest::{kustomization, text};
+use countersign_risk::objects::observed::ObservedChange;
 use serde_json::Value;
 
 use super::tree::Tree;

@@ -2,9 +2,9 @@
 //! plan time (its namespace or kind was missing, or its name was taken), the plan has only the
 //! requested fields. The rest are checked before the write and listed in the receipt.
 
-use countersign_core::document::effect::{Change, Class};
 use countersign_core::document::ids::Pointer;
 use countersign_gate::observe::risk_increase_for;
+use countersign_manifest::document::effect::{Change, Class};
 use countersign_plan::diff;
 use serde_json::Value;
 

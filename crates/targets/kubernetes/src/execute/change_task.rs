@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use countersign_core::document::effect::{Change, Facts, PreviewState, Step};
 use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
-use countersign_core::document::operation::{Action, Operation};
 use countersign_ledger::Recorded;
+use countersign_manifest::document::effect::{Change, Facts, PreviewState, Step};
+use countersign_manifest::document::operation::{Action, Operation};
+use countersign_manifest::{object, subset};
 use countersign_plan::Plan;
-use countersign_plan::manifest::{object, subset};
 use countersign_remote::kubernetes::{FIELD_MANAGER, ObjectRef, ServedKinds};
 use countersign_target::values::digest;
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! Normalizes and masks live objects exactly as planning did.
 
-use countersign_core::document::effect::Change;
+use countersign_manifest::document::effect::Change;
 use countersign_plan::live_text;
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{ApiError, Cluster};

@@ -1,8 +1,8 @@
 //! Classifies a live object as being in a change's `before` state, its `after` state, or neither.
 //! Only the first permits a write.
 
-use countersign_core::document::effect::Change;
 use countersign_core::document::ids::{Digest, Pointer};
+use countersign_manifest::document::effect::Change;
 use countersign_target::values::digest;
 use serde_json::Value;
 

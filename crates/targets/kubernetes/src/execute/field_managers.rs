@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::Forced;
+use countersign_manifest::document::effect::Forced;
 
 /// Describes how the current conflicts differ from the planned ones.
 pub(super) fn describe_difference(planned: &[Forced], held: &[Forced]) -> Option<String> {

@@ -3,10 +3,10 @@
 
 use std::time::Instant as Monotonic;
 
-use countersign_core::document::operation::Propagation;
-use countersign_core::document::tracking::{Hook, HookPhase};
 use countersign_core::error_chain;
 use countersign_gate::apply::{ExecuteContext, Report, StopReason};
+use countersign_manifest::document::operation::Propagation;
+use countersign_manifest::document::tracking::{Hook, HookPhase};
 use countersign_remote::kubernetes::{ApiError, ObjectRequest, StatusReason};
 
 use super::PlanExecution;

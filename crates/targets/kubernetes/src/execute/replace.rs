@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant as Monotonic};
 
-use countersign_core::document::json::strings;
 use countersign_ledger::Recorded;
+use countersign_manifest::document::json::strings;
 use countersign_remote::kubernetes::ApiError;
 use serde_json::Value;
 

@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use countersign_core::document::json::{is_true_at, list, number, text};
-use countersign_plan::manifest::object::is_builtin;
+use countersign_manifest::document::json::{is_true_at, list, number, text};
+use countersign_manifest::object::is_builtin;
 use serde_json::Value;
 
 /// A pod that still cannot start after this long has failed.

@@ -1,9 +1,9 @@
 //! Validates custom resources against CRDs in the same plan, which the cluster does not have yet.
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::json::list;
-use countersign_core::document::operation::Action;
-use countersign_plan::manifest::subset;
+use countersign_manifest::document::json::list;
+use countersign_manifest::document::operation::Action;
+use countersign_manifest::subset;
 use serde_json::Value;
 
 use super::error::ObserveError;

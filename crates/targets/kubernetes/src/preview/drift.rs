@@ -6,16 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::{Pointer, ResourceId};
-use countersign_core::document::operation::{Action, ResourceRef};
 use countersign_core::instant::Instant;
 use countersign_gate::observe::{DriftInput, ObserveError, reference_to};
 use countersign_ledger::applied::{
     AppliedObject, Drift, DriftKind, DriftedField, DriftedItem, Entry, State, differences,
 };
+use countersign_manifest::document::operation::{Action, ResourceRef};
+use countersign_manifest::object::display_id;
+use countersign_manifest::{mask, subset};
 use countersign_plan::check::kubernetes::is_kubectl;
-use countersign_plan::manifest::object::display_id;
-use countersign_plan::manifest::subset;
-use countersign_plan::{live_text, mask};
+use countersign_plan::live_text;
 use countersign_project::config::KubernetesTarget;
 use countersign_project::custody::vault::{Recorded, Vault};
 use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use countersign_core::document::effect::{Because, Preview, PreviewState};
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{Action, Consent, Propagation};
 use countersign_gate::observe::TargetError as _;
-use countersign_plan::objects::observed::ObservedChange;
+use countersign_manifest::document::effect::{Because, Preview, PreviewState};
+use countersign_manifest::document::operation::{Action, Consent, Propagation};
 use countersign_remote::kubernetes::{ObjectRef, ObjectRequest};
+use countersign_risk::objects::observed::ObservedChange;
 use serde_json::Value;
 
 use super::dry_run_result::{self, DryRunResult};

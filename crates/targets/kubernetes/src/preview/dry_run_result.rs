@@ -1,7 +1,7 @@
 //! Interprets the response to a dry run.
 
 use countersign_core::document::ids::{Pointer, ResourceId};
-use countersign_core::document::operation::{Action, Patch};
+use countersign_manifest::document::operation::{Action, Patch};
 use countersign_remote::kubernetes::{
     ApiError, ApiResponse, ManagedFields, ObjectRef, StatusCause, StatusError, StatusReason,
 };

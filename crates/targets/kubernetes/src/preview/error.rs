@@ -4,7 +4,7 @@
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::error_chain;
 use countersign_gate::observe::TargetError;
-use countersign_plan::manifest::object;
+use countersign_manifest::object;
 use countersign_remote::kubernetes::{ApiError, ConnectError, Permission};
 use countersign_target::values::list_some;
 use thiserror::Error;

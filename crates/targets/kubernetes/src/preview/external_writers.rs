@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::IdParts;
-use countersign_core::document::json::text;
-use countersign_plan::manifest::object::display_id;
+use countersign_manifest::document::json::text;
+use countersign_manifest::object::display_id;
 use countersign_remote::kubernetes::{
     CompactObject, Kind, ObjectRef, Permission, ServedKinds, StatusReason,
 };

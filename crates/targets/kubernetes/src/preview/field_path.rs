@@ -2,7 +2,7 @@
 //! otherwise by its index.
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{Action, Patch};
+use countersign_manifest::document::operation::{Action, Patch};
 use serde_json::Value;
 
 /// One step of a path.

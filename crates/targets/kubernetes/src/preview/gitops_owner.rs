@@ -1,6 +1,6 @@
 //! Detects objects that Argo CD or Flux manages. They would revert or fight a direct change.
 
-use countersign_core::document::operation::{Consent, Operation};
+use countersign_manifest::document::operation::{Consent, Operation};
 use serde_json::Value;
 
 const ARGO: &str = "Argo CD";

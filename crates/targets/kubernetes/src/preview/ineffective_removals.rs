@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::json::list;
-use countersign_core::document::operation::Action;
+use countersign_manifest::document::json::list;
+use countersign_manifest::document::operation::Action;
 use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
 use countersign_target::values::str_field;
 use serde_json::Value;

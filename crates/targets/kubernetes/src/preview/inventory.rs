@@ -1,9 +1,9 @@
 //! Looks up objects in the namespaces of a target.
 
-use countersign_change::schema::kind_names;
-use countersign_core::document::operation::ResourceRef;
+use countersign_manifest::document::operation::ResourceRef;
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{ApiError, Cluster, Kind, ObjectRef};
+use countersign_render::schema::kind_names;
 use countersign_target::evidence::{FoundObject, Inventory, ObjectQuery, ReadFailure};
 use serde_json::json;
 

@@ -9,9 +9,9 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{Action, Consent, Operation};
+use countersign_manifest::bookkeeping::is_bookkeeping;
+use countersign_manifest::document::operation::{Action, Consent, Operation};
 use countersign_plan::check::kubernetes::yields_to;
-use countersign_plan::manifest::bookkeeping::is_bookkeeping;
 use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedFields, extract_fields};
 use countersign_target::values::str_field;
 use serde_json::{Map, Value, json};

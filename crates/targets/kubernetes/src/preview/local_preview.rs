@@ -2,14 +2,13 @@
 //! the fields that we alone owned and no longer set. This keeps server defaults from looking like
 //! removals.
 
-use countersign_core::document::operation::{Action, Patch};
+use countersign_manifest::document::operation::{Action, Patch};
+use countersign_manifest::subset;
 use countersign_plan::check::directory::{PatchBudget, evaluate_action};
-use countersign_plan::manifest::subset;
 use serde_json::Value;
 
-use super::field_path;
-use super::ineffective_removals;
 use super::normalize::Normalizer;
+use super::{field_path, ineffective_removals};
 
 /// The best local estimate of an operation's result; null for a deletion.
 pub(super) fn estimate_result(

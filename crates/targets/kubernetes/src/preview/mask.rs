@@ -8,9 +8,9 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{Action, ResourceRef};
 use countersign_core::error_chain;
-use countersign_plan::mask;
+use countersign_manifest::document::operation::{Action, ResourceRef};
+use countersign_manifest::mask;
 use countersign_project::custody::known::KnownSecrets;
 use countersign_project::custody::vault::{PlanMasker, Vault, VaultError};
 use countersign_project::secrets::{Detector, Field, values};

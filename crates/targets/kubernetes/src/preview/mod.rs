@@ -37,18 +37,18 @@ mod resolve;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::{Because, TargetIdentity};
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::json::text;
-use countersign_core::document::operation::Operation;
-use countersign_core::document::proposal::Proposal;
 use countersign_gate::observe::{TargetError as _, ok_or_combine};
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{Because, TargetIdentity};
+use countersign_manifest::document::json::text;
+use countersign_manifest::document::operation::Operation;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::mask::occurs_in;
 use countersign_plan::check::Observed;
-use countersign_plan::mask::occurs_in;
-use countersign_plan::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{CompactObject, ObjectRef, ServedKinds};
+use countersign_risk::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
 
 pub use connection::ClusterConnection;
 pub use error::{ClusterMismatch, MissingPermissions, ObserveError};

@@ -2,8 +2,8 @@
 //! bookkeeping. Both sides of a change use the same normalizer, so equal states look equal.
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{Action, ResourceRef};
-use countersign_plan::manifest::bookkeeping::{METADATA, is_annotation};
+use countersign_manifest::bookkeeping::{METADATA, is_annotation};
+use countersign_manifest::document::operation::{Action, ResourceRef};
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{CompactObject, ManagedFields};
 use serde_json::Value;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::operation::{Action, ResourceRef};
 use countersign_core::error_chain;
 use countersign_gate::observe::{self, Capabilities, LiveObjects};
+use countersign_manifest::document::operation::{Action, ResourceRef};
 use countersign_remote::kubernetes::{CompactObject, Kind, ObjectRef, StatusReason};
 use serde_json::{Value, json};
 

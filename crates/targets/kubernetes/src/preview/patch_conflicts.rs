@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::Forced;
-use countersign_core::document::operation::Action;
+use countersign_manifest::document::effect::Forced;
+use countersign_manifest::document::operation::Action;
 use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields};
 use serde_json::Value;
 

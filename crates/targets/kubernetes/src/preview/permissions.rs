@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::operation::Action;
+use countersign_manifest::document::operation::Action;
 use countersign_remote::kubernetes::{Kind, ObjectRef, Permission};
 
 use super::error::{MissingPermissions, ObserveError};

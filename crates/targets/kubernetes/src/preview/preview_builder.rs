@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign_core::document::effect::{Because, Forced, Preview, PreviewState};
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{Action, Consent};
+use countersign_manifest::document::effect::{Because, Forced, Preview, PreviewState};
+use countersign_manifest::document::operation::{Action, Consent};
 use countersign_plan::check::kubernetes::yields_to;
-use countersign_plan::objects::observed::ObservedChange;
 use countersign_remote::kubernetes::{ManagedFields, ObjectRef};
+use countersign_risk::objects::observed::ObservedChange;
 use countersign_target::values::list_some;
 use serde_json::Value;
 

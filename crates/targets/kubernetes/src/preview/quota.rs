@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::Change;
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::subset::quantity_in_nanos;
+use countersign_manifest::document::effect::Change;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::subset::quantity_in_nanos;
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{ServedKinds, StatusReason};
 use countersign_target::evidence::object::namespace_and_name;

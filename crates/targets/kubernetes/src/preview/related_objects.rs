@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::operation::{ResourceRef, is_secret_kind};
-use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
+use countersign_manifest::document::operation::{ResourceRef, is_secret_kind};
 use countersign_remote::kubernetes::{ApiError, Kind, ServedKinds, StatusReason};
+use countersign_risk::objects::observed::{RelatedObjects, ResourceList};
 use serde_json::{Value, json};
 
 use super::error::{ObserveError, qualified_plural};

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::effect::Preview;
 use countersign_core::document::ids::Digest;
-use countersign_plan::objects::observed::ObservedChange;
+use countersign_manifest::document::effect::Preview;
 use countersign_remote::kubernetes::{ApiError, ApiResponse, Mutation, ObjectRequest};
+use countersign_risk::objects::observed::ObservedChange;
 use serde_json::{Map, Value};
 
 use super::error::ObserveError;

@@ -1,7 +1,7 @@
 //! Builds an operation's request, conditional on the object that was read. The dry run and the
 //! write use the same request.
 
-use countersign_core::document::operation::{Action, Patch, Propagation, ResourceRef};
+use countersign_manifest::document::operation::{Action, Patch, Propagation, ResourceRef};
 use countersign_project::custody::vault::Vault;
 use countersign_remote::kubernetes::{Mutation, ObjectRef, ObjectRequest};
 use serde_json::{Map, Value, json};

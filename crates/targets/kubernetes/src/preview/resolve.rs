@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use countersign_core::document::effect::Because;
 use countersign_core::document::ids::{Label, ResourceId};
-use countersign_core::document::json::list;
-use countersign_core::document::operation::{Action, Operation, ResourceRef};
 use countersign_gate::observe::ok_or_combine;
+use countersign_manifest::document::effect::Because;
+use countersign_manifest::document::json::list;
+use countersign_manifest::document::operation::{Action, Operation, ResourceRef};
+use countersign_manifest::object;
 use countersign_plan::check::kubernetes::find_omitted_field;
-use countersign_plan::manifest::object;
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{Kind, ObjectRef, ServedKinds};
 use serde_json::Value;

@@ -1,8 +1,8 @@
 //! Uses the vault to fill secret values into requests. Vault errors are operation errors.
 
-use countersign_core::document::operation::{Action, Patch, ResourceRef};
 use countersign_core::error_chain;
-use countersign_plan::mask;
+use countersign_manifest::document::operation::{Action, Patch, ResourceRef};
+use countersign_manifest::mask;
 use countersign_project::custody::vault::Vault;
 use serde_json::Value;
 

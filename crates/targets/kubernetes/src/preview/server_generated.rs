@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::operation::{Action, ResourceRef};
+use countersign_manifest::document::operation::{Action, ResourceRef};
 use serde_json::Value;
 
 use super::field_path;

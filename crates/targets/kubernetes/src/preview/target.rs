@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::proposal::Proposal;
 use countersign_gate::observe::{DriftInput, LiveObjects, ObserveError, Preview};
 use countersign_ledger::applied::Drift;
+use countersign_manifest::document::effect::Effect;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
-use countersign_plan::objects::observed::{RelatedObjects, ResourceList};
 use countersign_project::config::KubernetesTarget;
+use countersign_risk::objects::observed::{RelatedObjects, ResourceList};
 use countersign_target::Inspect;
 use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question};
 

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::root_module::address_of;
 use countersign_core::document::statement::{ApprovalId, Fate, Outcome};
 use countersign_core::error_chain;
 use countersign_gate::apply::{Report, StopReason};
 use countersign_gate::observe;
 use countersign_ledger::{JournalLine, Ledger};
+use countersign_manifest::document::root_module::address_of;
+use countersign_manifest::object;
 use countersign_plan::Plan;
 use countersign_plan::check::opentofu::changed_code;
-use countersign_plan::manifest::object;
 use countersign_target::values::digest;
 
 use super::error::ModuleError;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
-use countersign_core::document::effect::{Change, Step};
-use countersign_core::document::root_module::{address_of, resource};
+use countersign_manifest::document::effect::{Change, Step};
+use countersign_manifest::document::root_module::{address_of, resource};
 
 use super::{ModuleExecutor, PreparedModule};
 use crate::client::Event;

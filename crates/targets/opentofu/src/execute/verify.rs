@@ -1,9 +1,9 @@
 //! Checks the state against the approved plan after an apply, instead of trusting the exit status.
 
-use countersign_core::document::effect::Change;
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::root_module::PlannedChange;
 use countersign_gate::apply::{Report, StopReason};
+use countersign_manifest::document::effect::Change;
+use countersign_manifest::document::root_module::PlannedChange;
 
 use super::{ModuleError, ModuleExecutor, PreparedModule, is_state_only, module_error};
 use crate::preview;

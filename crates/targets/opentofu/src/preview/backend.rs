@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use countersign_core::document::root_module::Backend;
+use countersign_manifest::document::root_module::Backend;
 use countersign_project::files;
 use serde_json::{Map, Value};
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use countersign_change::modules::{self, Checkout, LOCK_FILE, SourceError, Storage, is_tool_data};
-use countersign_core::document::operation::Action;
+use countersign_manifest::document::operation::Action;
 use countersign_project::files::{self, ResolvedFile, join_path};
 use countersign_project::git::{GitEnvironment, GitError, Repository, WorkTreeLocation};
+use countersign_render::modules::{self, Checkout, LOCK_FILE, SourceError, Storage, is_tool_data};
 use ignore::WalkBuilder;
 
 use super::error::ObserveError;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::modules::code::{commands, is_configuration};
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::root_module::{EXTERNAL, PlannedChange, address_of};
+use countersign_manifest::document::root_module::{EXTERNAL, PlannedChange, address_of};
 use countersign_plan::check::opentofu::strip_instance_keys;
 use countersign_project::custody::vault;
 use countersign_project::files;
+use countersign_render::modules::code::{commands, is_configuration};
 use countersign_target::values::to_text;
 use serde_json::Value;
 

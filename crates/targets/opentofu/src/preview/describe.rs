@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use countersign_change::modules::{LOCK_FILE, Storage as _};
 use countersign_core::document::canonical;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::root_module::{ModuleSource, RootModule};
-use countersign_plan::risk::module_types::{self, StoredContent};
+use countersign_manifest::document::root_module::{ModuleSource, RootModule};
 use countersign_project::custody::vault;
+use countersign_render::modules::{LOCK_FILE, Storage as _};
+use countersign_risk::rules::module_types::{self, StoredContent};
 use countersign_target::values::{entries, join_path, member, str_field, to_text};
 use serde_json::Value;
 
@@ -57,7 +57,7 @@ impl ModuleObserver<'_> {
         if let Some(source) = &sources.code.remote_source {
             let code: Vec<_> = inputs
                 .iter()
-                .filter(|(path, _)| countersign_change::modules::code::is_configuration(path))
+                .filter(|(path, _)| countersign_render::modules::code::is_configuration(path))
                 .collect();
             let digest = Digest::of(&canonical::to_jcs(&code).unwrap_or_default());
             let source = modules::redact_source(source);
@@ -127,7 +127,7 @@ impl ModuleObserver<'_> {
     fn hides_variable(&self, name: &str, value: &Value, configuration: &Configuration) -> bool {
         let is_shown = self.module_target.vault.recorded().shows_input("", name);
         let is_reference =
-            self.body.variables.get(name).and_then(countersign_plan::mask::reference).is_some();
+            self.body.variables.get(name).and_then(countersign_manifest::mask::reference).is_some();
         // The user's own runner may have given any variable any value.
         let is_outside_git = match self.is_saved() {
             true => !self.body.variables.contains_key(name) && !self.is_spelled_in_git(value),

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::root_module::{OUTPUT, resource};
+use countersign_manifest::document::root_module::{OUTPUT, resource};
 use countersign_project::custody::vault;
 use countersign_target::values::{entries, items, member, str_field};
 use serde_json::{Map, Value, json};

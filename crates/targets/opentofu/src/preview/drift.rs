@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::effect::Step;
-use countersign_core::document::root_module::{CHECK, EXTERNAL, OUTPUT, address_of};
 use countersign_gate::observe::ObserveError;
 use countersign_ledger::applied::{
     AppliedModule, Drift, DriftKind, DriftedField, DriftedItem, FieldPath, MODULE_KEY, Record,
     State, differences,
 };
+use countersign_manifest::document::effect::Step;
+use countersign_manifest::document::root_module::{CHECK, EXTERNAL, OUTPUT, address_of};
 use countersign_target::values::{items, member, overlaps, str_field};
 
 use super::projection::without_ignored;

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::modules::code::{self, is_configuration};
-use countersign_core::document::root_module::{Backend, PlannedChange, address_of};
-use countersign_plan::manifest::{Limits, read};
+use countersign_manifest::document::root_module::{Backend, PlannedChange, address_of};
+use countersign_manifest::{Limits, read};
 use countersign_project::custody::vault;
 use countersign_project::secrets::Field;
 use countersign_project::secrets::values::is_distinctive;
+use countersign_render::modules::code::{self, is_configuration};
 use countersign_target::values::to_text;
 use serde_json::Value;
 

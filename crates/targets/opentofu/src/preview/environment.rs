@@ -93,7 +93,7 @@ impl ModuleObserver<'_> {
         name: &str,
         value: &Value,
     ) -> Result<Option<String>, Error> {
-        let entry = match countersign_plan::mask::reference(value) {
+        let entry = match countersign_manifest::mask::reference(value) {
             None => return Ok(None),
             Some(Ok(entry)) => entry,
             Some(Err(error)) => {

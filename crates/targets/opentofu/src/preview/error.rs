@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use countersign_change::modules::SourceError;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Label, Pointer};
 use countersign_core::error_chain;
@@ -10,6 +9,7 @@ use countersign_gate::observe::TargetError;
 use countersign_project::custody::vault::VaultError;
 use countersign_project::files::FileError;
 use countersign_project::git::GitError;
+use countersign_render::modules::SourceError;
 use thiserror::Error;
 
 use super::saved::SavedPlanError;

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use countersign_change::modules::code::{is_configuration, is_output_attribute, is_path_attribute};
-use countersign_change::modules::{LOCK_FILE, is_documentation, is_script, is_state, is_tool_data};
 use countersign_core::document::ids::{Digest, Pointer};
 use countersign_project::custody::vault;
 use countersign_project::files::{self, FileError};
+use countersign_render::modules::code::{is_configuration, is_output_attribute, is_path_attribute};
+use countersign_render::modules::{LOCK_FILE, is_documentation, is_script, is_state, is_tool_data};
 use countersign_target::values::{items, join_path, member, str_field};
 use serde_json::Value;
 

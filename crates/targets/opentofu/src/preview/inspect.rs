@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::modules::LOCK_FILE;
-use countersign_core::document::operation::ModuleBody;
+use countersign_manifest::document::operation::ModuleBody;
+use countersign_render::modules::LOCK_FILE;
 use countersign_target::values::{join_path, str_field};
 use serde_json::Value;
 
@@ -60,7 +60,7 @@ pub fn survey(module: &ModuleTarget<'_>) -> Result<ModuleSurvey, ObserveError> {
 /// Secret variables are left out, because no secrets have been read.
 fn observer<'m>(module: &'m ModuleTarget<'m>) -> Result<ModuleObserver<'m>, ObserveError> {
     let mut variables = module.target.variables.clone();
-    variables.retain(|_, value| countersign_plan::mask::reference(value).is_none());
+    variables.retain(|_, value| countersign_manifest::mask::reference(value).is_none());
     let operation = "module".parse().map_err(|_| ObserveError::NoOperation)?;
     ModuleObserver::new(module, operation, ModuleBody { variables, ..ModuleBody::default() })
 }

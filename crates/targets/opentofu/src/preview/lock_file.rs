@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::modules::code::{LockedProvider, locked_providers};
-use countersign_core::document::root_module::Provider;
+use countersign_manifest::document::root_module::Provider;
+use countersign_render::modules::code::{LockedProvider, locked_providers};
 
 /// The entries of a lock file, by the provider's address.
 #[derive(Debug, Default, PartialEq, Eq)]

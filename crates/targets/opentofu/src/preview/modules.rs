@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 
 use countersign_core::document::canonical;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::root_module::ModuleSource;
+use countersign_manifest::document::root_module::ModuleSource;
 use countersign_project::files::{self, Folder, RawEntryKind};
 use countersign_project::git::redact_urls;
 use serde::Deserialize;

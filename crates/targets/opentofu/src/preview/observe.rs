@@ -4,23 +4,23 @@ use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use countersign_core::document::content::Content;
+use countersign_manifest::document::content::Content;
 use serde_json::Value;
 
 use super::checkout::{Sources, find_sources};
 use super::configuration::Configuration;
 use super::error::ModuleRefusal;
 pub(super) use super::error::ObserveError as Error;
-use countersign_change::modules::LOCK_FILE;
-use countersign_change::modules::code::without_attribute;
-use countersign_core::document::effect::TargetIdentity;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::operation::{Action, ModuleBody, Operation};
-use countersign_core::document::proposal::Proposal;
+use countersign_manifest::document::effect::TargetIdentity;
+use countersign_manifest::document::operation::{Action, ModuleBody, Operation};
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
-use countersign_plan::objects::observed::RelatedObjects;
 use countersign_project::config::OpentofuTarget;
 use countersign_project::files;
+use countersign_render::modules::LOCK_FILE;
+use countersign_render::modules::code::without_attribute;
+use countersign_risk::objects::observed::RelatedObjects;
 use countersign_target::values::{has_masks, join_path, str_field};
 
 use super::encrypted::EncryptedValues;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::root_module::{OUTPUT, PlannedChange, TARGET, resource};
 use countersign_gate::observe::StateLinks;
+use countersign_manifest::document::root_module::{OUTPUT, PlannedChange, TARGET, resource};
 use countersign_project::config::OpentofuTarget;
 use regex::bytes::Regex;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::objects::observed::ObservedChange;
+use countersign_risk::objects::observed::ObservedChange;
 use countersign_target::values::{entries, is_blank, items, member, str_field};
 use serde_json::Value;
 

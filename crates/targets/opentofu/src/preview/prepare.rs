@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use countersign_change::modules::{LOCK_FILE, is_tool_data};
-use countersign_project::files::join_path;
-use countersign_project::{config, files};
+use countersign_project::config;
+use countersign_project::files::{self, join_path};
+use countersign_render::modules::{LOCK_FILE, is_tool_data};
 use serde_json::Value;
 
 use super::backend::{self, BackendConfig};
@@ -128,7 +128,7 @@ impl ModuleObserver<'_> {
         let mut variable_files: Vec<PathBuf> =
             target.variable_files.iter().map(|path| self.copied_path(path, work_dir)).collect();
         let mut plain = self.body.variables.clone();
-        plain.retain(|_, value| countersign_plan::mask::reference(value).is_none());
+        plain.retain(|_, value| countersign_manifest::mask::reference(value).is_none());
         if !plain.is_empty() {
             let text = serde_json::to_string(&plain).unwrap_or_default();
             variable_files.push(work_dir.write_support_file("variables.tfvars.json", &text)?);

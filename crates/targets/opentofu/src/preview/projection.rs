@@ -4,15 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use countersign_core::document::effect::{Because, Change, Preview, PreviewState};
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
-use countersign_core::document::operation::ResourceRef;
-use countersign_core::document::root_module::{
+use countersign_manifest::document::effect::{Because, Change, Preview, PreviewState};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::document::root_module::{
     CHECK, EXTERNAL, OUTPUT, PlannedChange, address_of, resource,
 };
 use countersign_plan::check::opentofu::{may_interrupt, strip_instance_keys};
-use countersign_plan::objects::observed::ObservedChange;
 use countersign_project::config::OpentofuTarget;
+use countersign_risk::objects::observed::ObservedChange;
 use countersign_target::values::{entries, items, member, str_field};
 use serde_json::{Value, json};
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use countersign_change::modules::LOCK_FILE;
 use countersign_core::document::ids::Digest;
-use countersign_plan::manifest::kustomization::is_within;
+use countersign_manifest::kustomization::is_within;
 use countersign_project::files::FileError;
+use countersign_render::modules::LOCK_FILE;
 
 use super::checkout::Sources;
 use super::tree_copy::{Snapshot, TreeCopy};

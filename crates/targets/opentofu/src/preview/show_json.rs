@@ -4,15 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use countersign_core::document::content::Content;
-use countersign_core::document::effect::TargetIdentity;
-use countersign_core::document::operation::{Action, Operation};
-use countersign_core::document::proposal::Proposal;
-use countersign_core::document::root_module::{Backend, RootModule};
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::TargetIdentity;
+use countersign_manifest::document::operation::{Action, Operation};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::root_module::{Backend, RootModule};
 use countersign_plan::check::Observed;
-use countersign_plan::objects::observed::RelatedObjects;
 use countersign_project::config::OpentofuTarget;
 use countersign_project::custody::vault::{self, Vault};
+use countersign_risk::objects::observed::RelatedObjects;
 use countersign_target::values::{entries, has_masks, member, str_field};
 use serde_json::Value;
 

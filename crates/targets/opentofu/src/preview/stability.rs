@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
-use countersign_plan::objects::observed::ObservedChange;
+use countersign_risk::objects::observed::ObservedChange;
 use serde_json::Value;
 
 use super::checkout::Sources;
@@ -28,7 +28,7 @@ pub(super) fn ensure_equal(
     let unstable = |what: String, path: Pointer| ModuleRefusal::Unstable { what, path }.into();
     for (a, b) in first.iter().zip(second) {
         let id = a.resource.id();
-        let what = countersign_plan::manifest::object::display_id(&id);
+        let what = countersign_manifest::object::display_id(&id);
         if id != b.resource.id() {
             return Err(unstable(what, Pointer::default()));
         }

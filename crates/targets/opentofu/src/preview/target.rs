@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use countersign_core::document::effect::Effect;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::proposal::Proposal;
 use countersign_gate::observe::{DriftInput, Preview, StateLinks};
 use countersign_ledger::applied::Drift;
+use countersign_manifest::document::effect::Effect;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use countersign_project::config::OpentofuTarget;
 use countersign_project::custody::vault::Vault;

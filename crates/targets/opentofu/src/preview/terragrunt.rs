@@ -1,6 +1,6 @@
 //! Keeps Terragrunt from planning something other than it would apply.
 
-use countersign_change::modules::code::without_attribute;
+use countersign_render::modules::code::without_attribute;
 
 use super::checkout::Sources;
 use super::error::{ModuleRefusal, ObserveError};

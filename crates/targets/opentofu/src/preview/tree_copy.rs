@@ -8,9 +8,9 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use countersign_change::modules::{is_state, is_tool_data};
-use countersign_plan::manifest::kustomization::{is_within, resolve, split};
+use countersign_manifest::kustomization::{is_within, resolve, split};
 use countersign_project::files::{self, FileError};
+use countersign_render::modules::{is_state, is_tool_data};
 use countersign_target::values::join_path;
 
 use super::checkout::Sources;

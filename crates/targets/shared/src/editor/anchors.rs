@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use countersign_plan::manifest::span::{Node, NodeKind};
+use countersign_manifest::span::{Node, NodeKind};
 use serde_json::{Map, Value};
 
 /// The original and current value of each anchor in a document.

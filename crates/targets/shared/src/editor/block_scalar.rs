@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use countersign_plan::manifest::emit;
+use countersign_manifest::emit;
 use similar::{Algorithm, DiffOp, capture_diff_slices};
 
 use super::folding::{self, FoldStyle, Margin};

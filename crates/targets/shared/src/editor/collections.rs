@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use countersign_core::document::ids::Pointer;
-use countersign_plan::manifest::emit;
-use countersign_plan::manifest::span::{Node, NodeKind};
+use countersign_manifest::emit;
+use countersign_manifest::span::{Node, NodeKind};
 use serde_json::{Map, Value};
 
 use super::align::align;

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use countersign_core::document::ids::Pointer;
-use countersign_plan::manifest::emit::Indent;
-use countersign_plan::manifest::read::Document;
-use countersign_plan::manifest::span::{Node, NodeKind};
+use countersign_manifest::emit::Indent;
+use countersign_manifest::read::Document;
+use countersign_manifest::span::{Node, NodeKind};
 use granit_parser::ScalarStyle;
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use countersign_plan::manifest::kustomization::{split, with_updated_lists};
-use countersign_plan::manifest::{Limits, read};
+use countersign_manifest::kustomization::{split, with_updated_lists};
+use countersign_manifest::{Limits, read};
 use serde_json::Value;
 
 use super::{EditError, edit_values};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use countersign_plan::manifest::emit::Indent;
-use countersign_plan::manifest::read::Document;
-use countersign_plan::manifest::span::{Node, NodeKind};
+use countersign_manifest::emit::Indent;
+use countersign_manifest::read::Document;
+use countersign_manifest::span::{Node, NodeKind};
 
 use super::scan;
 

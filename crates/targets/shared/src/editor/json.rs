@@ -1,6 +1,6 @@
 //! Formats JSON to match the rest of a file: compact or multi-line, with the same indentation.
 
-use countersign_plan::manifest::span::{Node, NodeKind};
+use countersign_manifest::span::{Node, NodeKind};
 use serde_json::Value;
 
 use super::scan;

@@ -26,10 +26,10 @@ use thiserror::Error;
 
 pub use self::file_lists::update_file_lists;
 use countersign_core::document::ids::{Pointer, ResourceId};
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::diagnostic::Problem;
-use countersign_plan::manifest::read::{self, Document};
-use countersign_plan::manifest::{Limits, emit, object};
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::read::{self, Document};
+use countersign_manifest::{Limits, emit, object};
 
 /// The file being edited.
 #[derive(Clone, Copy, Debug)]

@@ -1,6 +1,6 @@
 //! Edits a double-quoted string, preserving the escapes in its unchanged prefix and suffix.
 
-use countersign_plan::manifest::emit;
+use countersign_manifest::emit;
 
 /// Edits `source`, given without its quotes, from the value `old` to `new`.
 pub(super) fn edit(source: &str, old: &str, new: &str) -> String {

@@ -1,6 +1,6 @@
 //! Writes a new scalar in the style of the old one: same quotes, escapes and number format.
 
-use countersign_plan::manifest::emit;
+use countersign_manifest::emit;
 use granit_parser::ScalarStyle;
 use serde_json::{Number, Value};
 

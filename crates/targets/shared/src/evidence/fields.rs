@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::manifest::object::is_builtin;
+use countersign_manifest::object::is_builtin;
 use countersign_project::secrets::names::{self, Sensitivity};
 use serde_json::Value;
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::schema::kind_names;
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::manifest::kustomization::is_within;
-use countersign_plan::manifest::secret_values;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::kustomization::is_within;
+use countersign_manifest::secret_values;
+use countersign_render::schema::kind_names;
 use serde_json::Value;
 
 use super::ReadFailure;

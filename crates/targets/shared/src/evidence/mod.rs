@@ -32,7 +32,7 @@ impl Question {
     /// Whether it is about an object of this kind, namespace and name.
     pub fn is_about(&self, kind: &str, namespace: &str, name: &str) -> bool {
         let is_kind = |word: &str| {
-            countersign_change::schema::kind_names::matches(
+            countersign_render::schema::kind_names::matches(
                 word.split('.').next().unwrap_or(word),
                 "",
                 kind,

@@ -1,8 +1,8 @@
 //! Describes Kubernetes objects using only fields that hold no secrets.
 
-pub use countersign_core::document::json::{list, text};
-use countersign_core::document::json::{members, to_text};
-use countersign_plan::manifest::subset::quantity_in_nanos;
+pub use countersign_manifest::document::json::{list, text};
+use countersign_manifest::document::json::{members, to_text};
+use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::{Value, json};
 
 /// Removes annotations and managed fields. Annotations can hold anything, and kubectl stores a

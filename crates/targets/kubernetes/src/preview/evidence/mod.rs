@@ -14,7 +14,7 @@ mod workloads;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::manifest::object::{is_builtin, is_cluster_scoped};
+use countersign_manifest::object::{is_builtin, is_cluster_scoped};
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{Cluster, Kind};
 use countersign_target::evidence::{FactSet, Question, object};

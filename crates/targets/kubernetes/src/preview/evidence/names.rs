@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::{IdParts, ResourceId};
-use countersign_core::document::operation::ResourceRef;
-use countersign_plan::objects::facts::topology::requirements;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_risk::objects::facts::topology::requirements;
 use countersign_target::evidence::FactSet;
 use countersign_target::evidence::object::text;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::operation::ResourceRef;
+use countersign_manifest::document::operation::ResourceRef;
 use countersign_target::evidence::findings::{self, Coverage, fact_id};
 use countersign_target::evidence::object::{describe_containers, list, safe_fields, summarize};
 use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};

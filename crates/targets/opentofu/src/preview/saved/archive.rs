@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use countersign_change::modules::LOCK_FILE;
 use countersign_project::files;
+use countersign_render::modules::LOCK_FILE;
 use serde::Deserialize;
 
 use super::error::SavedPlanError;

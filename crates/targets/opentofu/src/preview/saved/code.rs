@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use countersign_change::modules::LOCK_FILE;
-use countersign_change::modules::code::is_configuration;
 use countersign_project::config::Program;
 use countersign_project::files;
+use countersign_render::modules::LOCK_FILE;
+use countersign_render::modules::code::is_configuration;
 
 use super::archive::PlanArchive;
 use super::error::SavedPlanError;

@@ -1,7 +1,7 @@
 //! Reads what the entry `tfplan` says about the run that made it. It is a message of Protocol Buffers;
 //! the numbers are those of `planfile.proto`, and the same for OpenTofu and Terraform.
 
-use countersign_core::document::operation::ModuleBody;
+use countersign_manifest::document::operation::ModuleBody;
 use serde_json::{Map, Value};
 
 /// The only version of the format that both programs have used since Terraform 0.12.

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use countersign_change::modules::code::DeclaredBackend;
 use countersign_project::config::OpentofuTarget;
+use countersign_render::modules::code::DeclaredBackend;
 
 use super::archive::PlanArchive;
 use super::header::Header;

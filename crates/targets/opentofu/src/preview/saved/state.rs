@@ -1,6 +1,6 @@
 //! Checks that a saved plan is for the target's backend, workspace and state.
 
-use countersign_change::modules::code::DeclaredBackend;
+use countersign_render::modules::code::DeclaredBackend;
 use countersign_target::values::{is_blank, member, to_text};
 use serde::Deserialize as _;
 use serde_json::{Map, Value};

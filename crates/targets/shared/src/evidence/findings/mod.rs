@@ -8,9 +8,9 @@ mod states;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::manifest::object::display_id;
-use countersign_plan::objects::facts::topology::{Topology, pod_template, selects};
-use countersign_plan::objects::observed::RelatedObjects;
+use countersign_manifest::object::display_id;
+use countersign_risk::objects::facts::topology::{Topology, pod_template, selects};
+use countersign_risk::objects::observed::RelatedObjects;
 use serde_json::{Value, json};
 
 use super::object::list;

@@ -1,8 +1,8 @@
 //! Why traffic to a Service would not arrive: its selector, its ports, or a network policy.
 
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::manifest::object::display_id;
-use countersign_plan::objects::facts::topology::{pod_template, selects};
+use countersign_manifest::object::display_id;
+use countersign_risk::objects::facts::topology::{pod_template, selects};
 use serde_json::{Value, json};
 
 use super::references::{check_port, ports};

@@ -1,8 +1,8 @@
 //! References by name, selector or port that lead nowhere.
 
 use countersign_core::document::ids::{IdParts, ResourceId};
-use countersign_plan::manifest::object::display_id;
-use countersign_plan::objects::facts::topology::{pod_template, requirements};
+use countersign_manifest::object::display_id;
+use countersign_risk::objects::facts::topology::{pod_template, requirements};
 use serde_json::Value;
 
 use super::{Coverage, Finding, Objects};

@@ -1,7 +1,7 @@
 //! Objects that are suspended, stuck or in the way, and the conditions of custom resources.
 
 use countersign_core::document::ids::ResourceId;
-use countersign_plan::manifest::object::is_cluster_scoped;
+use countersign_manifest::object::is_cluster_scoped;
 use serde_json::Value;
 
 use super::{Coverage, Finding};

@@ -1,0 +1,33 @@
+//! The part of `apply --saved-plan` that comes before the gate.
+
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Label;
+use countersign_gate::Submission;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use crate::plan_files::folder::PlanFolder;
+use crate::pull_requests::own_runner::RunnerCheckout;
+
+/// How the plan comes before the gate; `None` if it belongs to no request.
+pub(super) fn submission(
+    runner: &RunnerCheckout,
+    folder: &PlanFolder,
+    trusted: &Trusted,
+) -> Result<Option<Submission>, WorkflowError> {
+    let plan = folder.plan()?;
+    if plan.document().effect.module().is_none() {
+        let message = format!("{} is not the plan of a root module", folder.display_path);
+        return Err(WorkflowError::new(Code::Usage, message).hint(
+            "name the plan that `countersign plan --saved-plan` wrote, or leave --saved-plan out",
+        ));
+    }
+    runner.submission(&plan, trusted)
+}
+
+/// The usual way on for a stale plan is `plan --again`, which cannot make the runner's plan file.
+pub(super) fn stale_error(stale: &WorkflowError, name: &Label) -> WorkflowError {
+    WorkflowError::new(stale.code(), stale.message()).because_all(stale.causes()).hint(format!(
+        "save a new plan file, run `countersign plan --saved-plan FILE --name {name}`, and ask for new approvals"
+    ))
+}

@@ -1,0 +1,343 @@
+//! Judges one change of the branch as the required check would have.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use countersign_change::request::{
+    Authors, ChangeSet, TextChange, editors, is_plan_record, split_plan_path, split_standing_path,
+};
+use countersign_core::document::ids::Label;
+use countersign_gate::Submission;
+use countersign_gate::request::{Occasion, PathState, judge};
+use countersign_gate::standing::TERMS_FILE;
+use countersign_manifest::document::effect::SourceScope;
+use countersign_project::git::{AuthoredCommit, Difference};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::branch::{self, Step};
+use super::builds::Built;
+use super::plans::{self, Examined, Examiner};
+use super::row::{Kind, Row};
+use super::walk::Walk;
+use crate::Session;
+use crate::rules::rule_history::{decides, is_plan_of, needs_approval};
+
+/// How many causes an uncovered row names.
+const MAX_CAUSES: usize = 5;
+
+/// The verdict on consecutive commits. Nothing is recorded until the walk accepts it.
+pub(super) struct Judged {
+    pub(super) range: RangeInclusive<usize>,
+    pub(super) differences: Vec<Difference>,
+    pub(super) rows: Vec<Row>,
+    /// The plans that cover a part of the change.
+    pub(super) covering: Vec<Examined>,
+    /// The other plans that it brings, with the paths that they would change.
+    pub(super) waiting: BTreeMap<String, BTreeSet<String>>,
+    /// Whether the rules afterwards are approved; `None` if the change is not about them.
+    pub(super) rules_approved: Option<bool>,
+    pub(super) rule_editors: BTreeSet<Label>,
+}
+
+impl Judged {
+    pub(super) fn is_uncovered(&self) -> bool {
+        self.rows.iter().any(|row| row.kind == Kind::Uncovered)
+    }
+}
+
+impl Walk<'_> {
+    pub(super) fn judge(
+        &self,
+        range: RangeInclusive<usize>,
+        session: &mut Session<'_>,
+    ) -> Result<Judged, WorkflowError> {
+        let (tree, steps) = (self.tree, self.slice(&range));
+        let mut judged = Judged {
+            range,
+            differences: branch::combine(steps).0,
+            rows: Vec::new(),
+            covering: Vec::new(),
+            waiting: BTreeMap::new(),
+            rules_approved: None,
+            rule_editors: BTreeSet::new(),
+        };
+        let base = steps.first().and_then(|step| step.parent.as_ref());
+        let (Some((_, rules)), Some(base), Some(last)) = (self.rules.last(), base, steps.last())
+        else {
+            // The audit begins with the first rules that load.
+            let is_setting = |one: &Difference| {
+                one.path.ends_with("countersign.toml")
+                    || one.path.ends_with("trust.json")
+                    || one.path.ends_with(".rego")
+            };
+            judged.rules_approved = judged.differences.iter().any(is_setting).then_some(true);
+            return Ok(judged);
+        };
+        let commits: Vec<AuthoredCommit> =
+            steps.iter().flat_map(|step| step.commits.clone()).collect();
+        let author = commits.iter().find(|one| !one.files.is_empty()).or(commits.last());
+        let row = Row::new(
+            Kind::Outside,
+            last.time,
+            last.id.to_string(),
+            author.map(|one| one.commit.name.clone()).unwrap_or_default(),
+        );
+        let mut row = Row { commits: steps.len(), step: Some(*judged.range.end()), ..row };
+        let differences = judged.differences.clone();
+        let mut request = match ChangeSet::of_differences(tree, base, &last.id, differences, rules)
+        {
+            Ok(request) => request,
+            Err(error) if error.is_too_large() => {
+                judged.rows.push(Row {
+                    kind: Kind::Uncovered,
+                    reason: "it is too large to be checked".to_owned(),
+                    ..row
+                });
+                judged.rules_approved = Some(false);
+                return Ok(judged);
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let authors = Authors::of_commits(&commits, Some(base), &self.push_records, rules);
+        let mut examined = self.examine_plans(&request, &authors, last, rules, session)?;
+        if request.count_paperwork_as_rules(tree, rules, |text| has_plan(text, &examined))? {
+            // Those who edited these files are authors of the plan too.
+            examined = self.examine_plans(&request, &authors, last, rules, session)?;
+        }
+        let built = self.build_if_needed(&mut request, &judged.range, &examined, rules, session)?;
+        let has_sources = request.source_differences(tree, &rules.config).next().is_some();
+        let has_module =
+            rules.config.all_targets().any(|(.., target)| target.as_module().is_some());
+        row.rebuilt = built == Built::Compared && !(has_sources && has_module);
+        let is_set_up = self.start.is_some_and(|start| *judged.range.end() <= start);
+        let is_guarded = needs_approval(rules) && !is_set_up;
+        request.texts.retain(|text| {
+            text.scope != SourceScope::Rules || is_guarded || has_plan(text, &examined)
+        });
+        let mut offered = Vec::new();
+        for plan in &examined {
+            offered.extend(self.offer(
+                plan,
+                &request,
+                &built,
+                steps.len(),
+                &rules.config,
+                session,
+            )?);
+        }
+        let mut judgement = judge(&request, &offered, rules, Occasion::Report);
+        if !judgement.coverage().uncovered.is_empty() {
+            // A plan that was merged earlier, and is only signed here, says nothing against this change.
+            let covered = &judgement.coverage().covered;
+            let covers = |name| covered.iter().any(|one| one.plan.as_deref() == Some(name));
+            offered.retain(|one| request.plans.contains(one.name()) || covers(one.name()));
+            judgement = judge(&request, &offered, rules, Occasion::Report);
+        }
+        let coverage = judgement.coverage();
+        let mut names: BTreeSet<String> =
+            coverage.covered.iter().filter_map(|one| one.plan.clone()).collect();
+        // A stale plan fails the check, but changes nothing.
+        let is_change = |path: &str| {
+            !is_plan_record(tree.prefix(), path)
+                || request.files.iter().any(|one| path.ends_with(&one.path))
+        };
+        let mut causes = if let Built::Failed(cause) = built { vec![cause] } else { Vec::new() };
+        if coverage
+            .states
+            .iter()
+            .any(|(path, state)| *state == PathState::Uncovered && is_change(path))
+        {
+            causes.extend(
+                coverage.uncovered.iter().map(|one| format!("{}: {}", one.path, one.because)),
+            );
+        }
+        if !request.rules.is_empty()
+            || (self.bypassed_by.is_some() && examined.iter().any(is_about_rules))
+        {
+            let approving =
+                if is_set_up { Some(Vec::new()) } else { self.plans_of_rules(last, &examined)? };
+            judged.rules_approved = Some(approving.is_some());
+            judged.rule_editors =
+                editors(&authors, |path| request.rules.iter().any(|rule| rule == path)).named;
+            names.extend(approving.into_iter().flatten());
+        }
+        let (covering, others): (Vec<Examined>, Vec<Examined>) =
+            examined.into_iter().partition(|one| names.contains(&one.name));
+        judged.rows.extend(covering.iter().map(|one| row.clone().with_plan(one)));
+        if !causes.is_empty() {
+            let refusals = others.iter().filter_map(|one| {
+                Some(format!("plan {}: {}", one.name, one.checks.refusals().first()?))
+            });
+            let more = causes
+                .len()
+                .checked_sub(MAX_CAUSES)
+                .filter(|more| *more > 0)
+                .map(|more| format!("and {more} more"));
+            let reason = causes
+                .into_iter()
+                .take(MAX_CAUSES)
+                .chain(more)
+                .chain(refusals)
+                .collect::<Vec<_>>()
+                .join("; ");
+            judged.rows.push(Row { kind: Kind::Uncovered, reason, ..row });
+        } else if !request.rules.is_empty() && !covering.iter().any(is_about_rules) {
+            let reason = if is_set_up && needs_approval(rules) {
+                "it came with the first push".to_owned()
+            } else {
+                "the rules before it asked for no approval".to_owned()
+            };
+            judged.rows.push(Row { kind: Kind::RuleChange, reason, ..row });
+        } else if covering.is_empty() {
+            let is_exempt = coverage.states.values().any(|state| *state == PathState::Exempt);
+            let reason = standing_changes(&request)
+                .unwrap_or_else(|| if is_exempt { "exempt".to_owned() } else { String::new() });
+            judged.rows.push(Row { reason, ..row });
+        }
+        for one in others.iter().filter(|one| one.passes()) {
+            let effect = &one.checks.plan().document().effect;
+            let folder = effect
+                .target
+                .folder()
+                .map(|path| if path == "." { String::new() } else { format!("{path}/") });
+            let paths = folder.iter().flat_map(|folder| {
+                effect
+                    .files()
+                    .iter()
+                    .map(move |file| format!("{}{folder}{}", tree.prefix(), file.path))
+            });
+            judged.waiting.insert(one.name.clone(), paths.collect());
+        }
+        judged.covering = covering;
+        Ok(judged)
+    }
+
+    /// Examines the plans that a change brings or signs, those that wait for its files, and those that
+    /// the ledger has for it.
+    fn examine_plans(
+        &self,
+        request: &ChangeSet,
+        all_authors: &Authors,
+        last: &Step,
+        rules: &Trusted,
+        session: &Session<'_>,
+    ) -> Result<Vec<Examined>, WorkflowError> {
+        let mut folders = plans::changed_folders(
+            &self.plans,
+            &request.differences,
+            self.tree.prefix(),
+            split_plan_path,
+        );
+        for (name, paths) in &self.pending {
+            if request.differences.iter().any(|one| paths.contains(&one.path))
+                && !folders.contains_key(name)
+            {
+                folders.extend(self.plans.get(name).map(|listing| (name.clone(), listing.clone())));
+            }
+        }
+        let mut found = Vec::new();
+        let examiner = Examiner {
+            rules,
+            receipts: &self.receipts,
+            used: &self.used,
+            merged_at: Some(last.date),
+        };
+        for (name, listing) in
+            folders.iter().filter(|(_, listing)| listing.contains_key("plan.json"))
+        {
+            let files = plans::read(self.tree, listing)?;
+            let Some(plan) = plans::open(&files) else { continue };
+            let paths = request.paths_of_plan(plan.bytes(), &rules.config);
+            let (document, is_module) =
+                (plan.document(), plan.document().effect.module().is_some());
+            let is_built = rules
+                .config
+                .target(&document.proposal.environment, &document.proposal.target)
+                .is_ok_and(|one| one.render_settings().is_some());
+            let matters = |path: &str| {
+                paths.contains(path)
+                    || ((is_built || is_module) && self.is_in_target_folder(path, document, rules))
+            };
+            let mut authors = editors(all_authors, matters);
+            authors.named.extend(
+                self.bypassed_by
+                    .iter()
+                    .flatten()
+                    .filter(|_| document.effect.target.is_rules())
+                    .cloned(),
+            );
+            // Whoever commits the files that an apply wrote is not their author.
+            let has_authors =
+                document.proposal.edit().is_some() || document.effect.target.folder().is_none();
+            let submission = if has_authors {
+                Submission::Merged { editors: authors }
+            } else {
+                Submission::Draft
+            };
+            found.push(examiner.examine(name, plan, &files, &submission, session));
+        }
+        for (digest, merge) in self.receipts.standing.get(last.id.as_str()).into_iter().flatten() {
+            let Some((stored, files)) = self.stored.get(digest).map(|one| (one, one.file_bytes()))
+            else {
+                continue;
+            };
+            let Some(plan) =
+                plans::open(&files).filter(|_| !folders.contains_key(stored.name.as_str()))
+            else {
+                continue;
+            };
+            let examined = Examiner { merged_at: None, ..examiner }.examine(
+                stored.name.as_str(),
+                plan,
+                &files,
+                &Submission::Standing(merge.clone()),
+                session,
+            );
+            found.extend(Some(examined).filter(|one| !one.run.is_empty()));
+        }
+        Ok(found)
+    }
+
+    /// The plans that lead from the last approved rules to those of `last`; `None` if one is missing.
+    fn plans_of_rules(
+        &self,
+        last: &Step,
+        examined: &[Examined],
+    ) -> Result<Option<Vec<String>>, WorkflowError> {
+        let Some((from, rules)) = self.rules.last().filter(|(_, rules)| needs_approval(rules))
+        else {
+            return Ok(Some(Vec::new()));
+        };
+        let differences = self.tree.repository().differences(from, &last.id)?;
+        let mut changed = self.tree.changed_rules(&differences, &last.id, &rules.config)?;
+        changed.retain(|one| decides(&one.path));
+        let plan_of = |text| {
+            let mut approved = examined.iter().filter(|one| one.passes());
+            approved
+                .find(|one| is_plan_of(text, one.checks.plan().document(), rules))
+                .map(|one| one.name.clone())
+        };
+        let texts = self.tree.rule_changes(&changed, rules)?;
+        Ok(texts.iter().map(plan_of).collect())
+    }
+}
+
+/// Names the standing approvals whose terms a change brings or deletes, if there are any.
+fn standing_changes(request: &ChangeSet) -> Option<String> {
+    let describe = |one: &Difference| {
+        let (name, file) = split_standing_path(one.path.strip_prefix(&request.prefix)?)?;
+        let verb = if one.after.is_some() { "grants" } else { "ends" };
+        (file == TERMS_FILE).then(|| format!("{verb} standing approval {name}"))
+    };
+    let sentences: Vec<String> = request.differences.iter().filter_map(describe).collect();
+    (!sentences.is_empty()).then(|| sentences.join("; "))
+}
+
+fn has_plan(text: &TextChange, examined: &[Examined]) -> bool {
+    examined.iter().any(|one| one.passes() && text.matches(one.checks.plan().document()))
+}
+
+fn is_about_rules(examined: &Examined) -> bool {
+    examined.checks.plan().document().effect.target.is_rules()
+}

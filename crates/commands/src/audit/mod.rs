@@ -1,0 +1,182 @@
+//! Judges each change of the protected branch, and each apply in the ledgers, by the rules of its time.
+//! It asks the gate as the required check does, and reads only Git and the ledgers.
+
+mod applies;
+mod branch;
+mod builds;
+mod change;
+mod plans;
+mod receipts;
+mod row;
+mod walk;
+
+use std::time::Duration;
+
+use countersign_change::request::{RequestError, WorkTree, protected_tip};
+use countersign_core::document::exit_code::Code;
+use countersign_core::instant::Instant;
+use countersign_project::git::ObjectId;
+use countersign_project::workflow_error::WorkflowError;
+
+use self::branch::Step;
+use self::receipts::Receipts;
+use self::walk::Walk;
+use crate::Session;
+use crate::session::checkout;
+
+pub use row::{Kind, Review, Row};
+
+const GIT_TIMEOUT: Duration = Duration::from_secs(1_800);
+
+/// One end of a period.
+#[derive(Clone, Debug)]
+pub enum Bound {
+    /// The period includes its first second, and not its last.
+    Time(Instant),
+    /// The period begins after this commit, or ends with it.
+    Commit(String),
+}
+
+/// The options of an audit.
+#[derive(Clone, Debug, Default)]
+pub struct AuditRequest {
+    /// The protected branch; by default that of `origin`.
+    pub branch: Option<String>,
+    /// Where the period begins.
+    pub since: Option<Bound>,
+    /// Where the period ends.
+    pub until: Option<Bound>,
+    /// Whether to build manifests also where a receipt vouches for them.
+    pub rebuild: bool,
+    /// A commit whose rules count without approval.
+    pub rules_since: Option<String>,
+}
+
+/// The result of an audit.
+#[derive(Debug)]
+pub struct Audit {
+    /// The last commit that was read.
+    pub tip: ObjectId,
+    /// The rows of the period, and earlier emergencies that wait for their review. Oldest first.
+    pub rows: Vec<Row>,
+    /// What was taken on trust, or could not be read.
+    pub not_checked: Vec<String>,
+    /// Whether a ledger is among what could not be read.
+    pub has_unread_ledger: bool,
+}
+
+/// A bound, and its place in the branch if it is a commit.
+#[derive(Clone, Copy)]
+struct Limit {
+    time: Instant,
+    step: Option<usize>,
+}
+
+impl Limit {
+    /// Whether something at this time and place comes after the bound.
+    fn is_passed(self, time: Instant, step: Option<usize>) -> bool {
+        match (self.step, step) {
+            (Some(limit), Some(step)) => step > limit,
+            (Some(_), None) => time > self.time,
+            (None, _) => time >= self.time,
+        }
+    }
+}
+
+/// Runs an audit.
+///
+/// # Errors
+/// The branch or a current ledger cannot be read in full.
+pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, WorkflowError> {
+    let tree = checkout::open(GIT_TIMEOUT, session)?;
+    if tree.repository().is_shallow() {
+        return Err(WorkflowError::new(Code::Error, "a shallow clone cannot be audited").hint(
+            "fetch the whole history: `git fetch --unshallow`, or `fetch-depth: 0` in a pipeline",
+        ));
+    }
+    let tip = match &args.branch {
+        Some(name) => resolve(&tree, name)?,
+        None => protected_tip(&tree)?.ok_or_else(|| {
+            WorkflowError::new(Code::Usage, "cannot tell which branch is the protected one")
+                .hint("name it with --branch")
+        })?,
+    };
+    session.progress("reading the history");
+    let steps = branch::read(&tree, &tip, session.now())?;
+    let limit = |bound: &Option<Bound>| {
+        bound.as_ref().map(|bound| find_limit(bound, &tree, &steps)).transpose()
+    };
+    let (since, until) = (limit(&args.since)?, limit(&args.until)?);
+    if since.zip(until).is_some_and(|(since, until)| {
+        since.time > until.time || since.step.zip(until.step).is_some_and(|(a, b)| a > b)
+    }) {
+        return Err(WorkflowError::new(Code::Usage, "--since is after --until"));
+    }
+    let rules_since =
+        limit(&args.rules_since.clone().map(Bound::Commit))?.and_then(|limit| limit.step);
+    session.progress("reading the ledger");
+    let (receipts, mut not_checked) = Receipts::read(&tree, &steps, session)?;
+    let has_unread_ledger = !not_checked.is_empty();
+    let mut walk = Walk::new(&tree, &steps, receipts, args.rebuild);
+    if countersign_change::request::fetch_records(tree.repository()).is_err() {
+        let text = "origin cannot be reached, so who pushed the edits of requests is known only as far as this clone has it";
+        not_checked.push(text.to_owned());
+    }
+    walk.push_records = countersign_change::request::PushRecords::load(tree.repository())?;
+    (walk.period, walk.rules_since) = ((since, until), rules_since);
+    let start = crate::rules::starting_rules::find(&tree, &tip, session);
+    walk.start = start.and_then(|start| steps.iter().position(|step| step.id == start));
+    walk.run(session)?;
+    if walk.rules.is_empty() {
+        return Err(WorkflowError::new(Code::TrustInvalid, format!("no commit up to {tip} has rules that load"))
+            .hint("commit countersign.toml and trust.json to the protected branch, or name another with --branch"));
+    }
+    let mut rows = walk.finish(session)?;
+    rows.retain(|row| !until.is_some_and(|until| until.is_passed(row.time, row.step)));
+    let is_earlier = |row: &Row| since.is_some_and(|since| !since.is_passed(row.time, row.step));
+    let earlier = rows.iter().filter(|row| is_earlier(row) && row.kind == Kind::Uncovered).count();
+    rows.retain(|row| {
+        !is_earlier(row) || matches!(row.review, Some(Review::Due { .. } | Review::Overdue { .. }))
+    });
+    rows.sort_by_key(|row| row.time);
+    let count = |is: fn(&Row) -> bool| rows.iter().filter(|row| is(row)).count();
+    for (count, text) in [
+        (
+            count(|row| !row.rebuilt),
+            "rows were not rebuilt: signatures are checked, but what Kustomize, Helm or a root module makes of the files rests on the receipt; --rebuild builds manifests again",
+        ),
+        (
+            count(|row| row.policies_by_receipt),
+            "rows were not judged by the policies again: their receipts show that the policies of their time passed",
+        ),
+        (
+            earlier,
+            "or more uncovered changes are dated before the period; dates of commits are only claims, and --since COMMIT does not rely on them",
+        ),
+    ] {
+        not_checked.extend((count > 0).then(|| format!("{count} {text}")));
+    }
+    not_checked.push("no live target was compared, and a history that was rewritten shows only against a tip known from elsewhere".to_owned());
+    Ok(Audit { tip, rows, not_checked, has_unread_ledger })
+}
+
+fn resolve(tree: &WorkTree, name: &str) -> Result<ObjectId, WorkflowError> {
+    let found = tree.repository().resolve_revision(name)?;
+    found.ok_or_else(|| RequestError::UnknownRevision(name.to_owned()).into())
+}
+
+fn find_limit(bound: &Bound, tree: &WorkTree, steps: &[Step]) -> Result<Limit, WorkflowError> {
+    let name = match bound {
+        Bound::Time(time) => return Ok(Limit { time: *time, step: None }),
+        Bound::Commit(name) => name,
+    };
+    let id = resolve(tree, name).map_err(|error| error.hint("or give a date like 2027-03-01"))?;
+    let (at, step) = steps.iter().enumerate().find(|(_, step)| step.id == id).ok_or_else(|| {
+        WorkflowError::new(
+            Code::Usage,
+            format!("commit {id} is not one of the first parents of the branch"),
+        )
+        .hint("if an earlier audit ended there, the branch has been rewritten since")
+    })?;
+    Ok(Limit { time: step.time, step: Some(at) })
+}

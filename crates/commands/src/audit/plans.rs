@@ -1,0 +1,173 @@
+//! Follows the folders of plans and standing approvals through the branch, and asks the gate what it
+//! would have said about a plan.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_change::request::{RequestError, WorkTree, is_plan_record};
+use countersign_core::document::ids::Digest;
+use countersign_core::document::statement::ApprovalId;
+use countersign_core::instant::Instant;
+use countersign_gate::{OfflineChecks, PastInputs, Submission, approval};
+use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::git::{Difference, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::receipts::{Entry, Receipts};
+use crate::Session;
+
+const MAX_FOLDER_SIZE: u64 = 2 << 30;
+
+/// The blobs of a folder, by their paths in it.
+pub(super) type Listing = BTreeMap<String, ObjectId>;
+/// The contents of a folder.
+pub(super) type Files = BTreeMap<String, Vec<u8>>;
+/// Splits a project's path into the name of a folder and the path in it.
+pub(super) type Split = for<'p> fn(&'p str) -> Option<(&'p str, &'p str)>;
+
+/// The folders that `differences` touch, as they are afterwards. Receipts are no part of them.
+pub(super) fn changed_folders(
+    before: &BTreeMap<String, Listing>,
+    differences: &[Difference],
+    prefix: &str,
+    split: Split,
+) -> BTreeMap<String, Listing> {
+    let mut found: BTreeMap<String, Listing> = BTreeMap::new();
+    for one in differences.iter().filter(|one| is_plan_record(prefix, &one.path)) {
+        let Some((name, file)) = one.path.strip_prefix(prefix).and_then(split) else { continue };
+        if file.starts_with("receipts/") {
+            continue;
+        }
+        let folder = found
+            .entry(name.to_owned())
+            .or_insert_with(|| before.get(name).cloned().unwrap_or_default());
+        match one
+            .after
+            .as_ref()
+            .filter(|entry| entry.kind.is_file())
+            .and_then(|entry| entry.id.clone())
+        {
+            Some(id) => folder.insert(file.to_owned(), id),
+            None => folder.remove(file),
+        };
+    }
+    found
+}
+
+/// Reads a folder.
+pub(super) fn read(tree: &WorkTree, listing: &Listing) -> Result<Files, WorkflowError> {
+    let (names, ids): (Vec<&String>, Vec<ObjectId>) =
+        listing.iter().map(|(name, id)| (name, id.clone())).unzip();
+    let blobs = tree.repository().blobs(&ids, MAX_FOLDER_SIZE)?;
+    let file = |((name, id), bytes): ((&String, &ObjectId), Option<Vec<u8>>)| {
+        let bytes = bytes.ok_or_else(|| RequestError::NoBase(id.to_string()))?;
+        Ok((name.clone(), crlf_to_lf(bytes)))
+    };
+    names.into_iter().zip(&ids).zip(blobs).map(file).collect()
+}
+
+/// A plan, and what the gate said about it.
+pub(super) struct Examined {
+    pub(super) name: String,
+    pub(super) checks: OfflineChecks,
+    /// The receipts of its apply.
+    pub(super) run: Vec<Entry>,
+    /// Whether a receipt stands in for the policies.
+    pub(super) policies_by_receipt: bool,
+}
+
+impl Examined {
+    pub(super) fn passes(&self) -> bool {
+        self.checks.refusals().is_empty()
+    }
+}
+
+/// What a plan is examined against.
+#[derive(Clone, Copy)]
+pub(super) struct Examiner<'a> {
+    pub(super) rules: &'a Trusted,
+    pub(super) receipts: &'a Receipts,
+    /// The approvals that have covered an earlier change.
+    pub(super) used: &'a BTreeSet<(Digest, ApprovalId)>,
+    /// The date of the merge; `None` to judge the apply alone.
+    pub(super) merged_at: Option<Instant>,
+}
+
+impl Examiner<'_> {
+    /// Judges a plan at the time of its receipt, if the folder has all that the apply spent. Otherwise
+    /// it judges at the time of the merge, and evaluates the policies.
+    pub(super) fn examine(
+        &self,
+        name: &str,
+        plan: Plan,
+        files: &Files,
+        submission: &Submission,
+        session: &Session<'_>,
+    ) -> Examined {
+        let Self { rules, receipts, used, merged_at } = *self;
+        let (name, digest) = (name.to_owned(), plan.digest());
+        let attestations = &Attestations::from_files(files);
+        let run = receipts.next_run(digest, &rules.root);
+        let is_used = |id: &ApprovalId| {
+            let key = (digest, id.clone());
+            used.contains(&key) || receipts.spent.contains(&key)
+        };
+        let mut plan = plan;
+        if let Some(Entry { receipt, .. }) = run.first() {
+            let spent = &|id: &ApprovalId| is_used(id) || !receipt.approvals.contains(id);
+            let has_same_policies =
+                rules.bundle.accepted_digests().contains(&receipt.policy_digest);
+            let worker = (!has_same_policies).then_some(session.program.as_path());
+            let at = receipt.started_at;
+            let accepted = receipt.accepted.as_ref().map_or(&[][..], |one| &one.denials);
+            let checks = countersign_gate::verify_past(
+                plan,
+                PastInputs {
+                    attestations,
+                    trusted: rules,
+                    submission,
+                    worker,
+                    accepted,
+                    spent,
+                    at,
+                },
+            );
+            let is_here = |id: &ApprovalId| checks.spendable().any(|said| said.approval_id == *id);
+            if merged_at.is_none()
+                || (checks.refusals().is_empty() && receipt.approvals.iter().all(is_here))
+            {
+                return Examined { name, checks, run, policies_by_receipt: has_same_policies };
+            }
+            plan = checks.plan().clone();
+        }
+        // A commit cannot be older than the signatures that it has.
+        let statements = attestations
+            .approvals
+            .iter()
+            .filter_map(|one| approval::read_for_audit(one, &rules.root).ok());
+        let signed_at =
+            statements.map(|one| one.predicate.approved_at).filter(|at| *at <= session.now());
+        let at = signed_at.chain(merged_at).max().unwrap_or_else(|| session.now());
+        let worker = Some(session.program.as_path());
+        let checks = countersign_gate::verify_past(
+            plan,
+            PastInputs {
+                attestations,
+                trusted: rules,
+                submission,
+                worker,
+                accepted: &[],
+                spent: &is_used,
+                at,
+            },
+        );
+        Examined { name, checks, run, policies_by_receipt: false }
+    }
+}
+
+/// Opens the plan of a folder; `None` if it has no valid one.
+pub(super) fn open(files: &Files) -> Option<Plan> {
+    Plan::open(files.get("plan.json")?.clone()).ok()
+}

@@ -1,0 +1,292 @@
+//! Walks the branch from its first commit, and keeps the rules that were last approved.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use countersign_change::request::{
+    PushRecords, WorkTree, is_plan_record, owners, split_plan_path, split_standing_path,
+};
+use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::statement::ApprovalId;
+use countersign_core::instant::Instant;
+use countersign_gate::standing::{StandingFolder, TERMS_FILE};
+use countersign_ledger::StoredPlan;
+use countersign_project::attestations::Attestations;
+use countersign_project::git::{Difference, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::Limit;
+use super::branch::{self, Step};
+use super::change::Judged;
+use super::plans::{self, Listing};
+use super::receipts::Receipts;
+use super::row::{Kind, Row};
+use crate::Session;
+use crate::session::checkout;
+
+/// How many commits are read from Git at once, and the most that their files may have, in bytes.
+pub(super) const BATCH: usize = 200;
+pub(super) const BATCH_BYTES: u64 = 256 << 20;
+/// How many commits a rebased request may have, and how many of them are tried as its last.
+const MAX_COMMITS: usize = 100;
+const MAX_ENDS: usize = 8;
+
+/// A plan's folder, as a commit left it.
+pub(super) struct Snapshot {
+    pub(super) name: String,
+    pub(super) listing: Listing,
+    pub(super) step: usize,
+    /// The place in [`Walk::rules`] of the rules that were in force then.
+    pub(super) rules: usize,
+}
+
+/// What is known about the branch up to the commit being judged.
+pub(super) struct Walk<'w> {
+    pub(super) tree: &'w WorkTree,
+    pub(super) steps: &'w [Step],
+    pub(super) receipts: Receipts,
+    pub(super) push_records: PushRecords,
+    pub(super) rebuild: bool,
+    pub(super) period: (Option<Limit>, Option<Limit>),
+    pub(super) rules_since: Option<usize>,
+    /// The last commit of the first push. Up to there, the rules change without approval.
+    pub(super) start: Option<usize>,
+    /// Each approved version of the rules, with its commit. The last one is in force.
+    pub(super) rules: Vec<(ObjectId, Trusted)>,
+    /// Who has changed the rules since, without approval; `None` if nobody has.
+    pub(super) bypassed_by: Option<BTreeSet<Label>>,
+    pub(super) plans: BTreeMap<String, Listing>,
+    standing: BTreeMap<String, Listing>,
+    /// The merged plans that have covered nothing yet, with the paths that they would change.
+    pub(super) pending: BTreeMap<String, BTreeSet<String>>,
+    pub(super) snapshots: BTreeMap<Digest, Vec<Snapshot>>,
+    pub(super) used: BTreeSet<(Digest, ApprovalId)>,
+    /// The plans of standing approvals for the commits at hand.
+    pub(super) stored: BTreeMap<Digest, StoredPlan>,
+    pub(super) rows: Vec<Row>,
+}
+
+impl<'w> Walk<'w> {
+    pub(super) fn new(
+        tree: &'w WorkTree,
+        steps: &'w [Step],
+        receipts: Receipts,
+        rebuild: bool,
+    ) -> Self {
+        Self {
+            tree,
+            steps,
+            receipts,
+            push_records: PushRecords::default(),
+            rebuild,
+            period: (None, None),
+            rules_since: None,
+            start: None,
+            rules: Vec::new(),
+            bypassed_by: None,
+            plans: BTreeMap::new(),
+            standing: BTreeMap::new(),
+            pending: BTreeMap::new(),
+            snapshots: BTreeMap::new(),
+            used: BTreeSet::new(),
+            stored: BTreeMap::new(),
+            rows: Vec::new(),
+        }
+    }
+
+    pub(super) fn run(&mut self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
+        let (mut at, mut loaded) = (0, 0);
+        while at < self.steps.len() {
+            if at >= loaded && !self.rules.is_empty() {
+                session.progress(&format!("judging commit {at} of {}", self.steps.len()));
+                self.preload(at)?;
+                loaded = at + BATCH;
+            }
+            let mut judged = self.judge(at..=at, session)?;
+            if judged.is_uncovered() {
+                for end in self.possible_ends(at) {
+                    let whole = self.judge(at..=end, session)?;
+                    if !whole.is_uncovered() && !whole.covering.is_empty() {
+                        judged = whole;
+                        break;
+                    }
+                }
+            }
+            at = judged.range.end() + 1;
+            self.accept(judged, session)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn slice(&self, range: &RangeInclusive<usize>) -> &'w [Step] {
+        self.steps.get(range.clone()).unwrap_or_default()
+    }
+
+    /// Whether a row at this time and place is reported.
+    pub(super) fn is_in_period(&self, time: Instant, step: usize) -> bool {
+        let (since, until) = self.period;
+        since.is_none_or(|since| since.is_passed(time, Some(step)))
+            && !until.is_some_and(|until| until.is_passed(time, Some(step)))
+    }
+
+    fn preload(&mut self, at: usize) -> Result<(), WorkflowError> {
+        let steps = self.steps.iter().skip(at);
+        let is_read = |one: &&Difference| {
+            let config = self.rules.last().map(|(_, rules)| &rules.config);
+            let path = one.path.strip_prefix(self.tree.prefix()).unwrap_or_default();
+            (is_plan_record("", path) && one.after.is_some())
+                || config.is_some_and(|config| {
+                    !owners(config, path).is_empty()
+                        || (config.sign_sources && !config.not_deployed.matches(&one.path, false))
+                })
+        };
+        let changed = steps.clone().take(BATCH).flat_map(|step| &step.differences).filter(is_read);
+        let ids = changed
+            .flat_map(|one| one.before.iter().chain(&one.after))
+            .filter_map(|entry| entry.id.clone());
+        self.tree.repository().preload(ids.collect(), BATCH_BYTES);
+        let used = steps
+            .take(BATCH + MAX_COMMITS)
+            .filter_map(|step| self.receipts.standing.get(step.id.as_str()));
+        self.stored = self
+            .receipts
+            .stored_plans(&used.flat_map(BTreeMap::keys).copied().collect::<Vec<_>>())?;
+        Ok(())
+    }
+
+    /// The later commits with which an uncovered one may have been pushed: the last of a rebased request
+    /// brings a signature, and the receipt of a standing approval names its push. Nothing on the way
+    /// may be taken back, because that would hide it.
+    fn possible_ends(&self, at: usize) -> Vec<usize> {
+        let Some((_, rules)) = self.rules.last() else { return Vec::new() };
+        let is_before =
+            |base: &str| self.steps.iter().take(at).any(|step| step.id.as_str() == base);
+        let can_end = |end: &usize| {
+            let steps = self.slice(&(at..=*end));
+            let Some(last) = steps.last() else { return false };
+            let merges = self.receipts.standing.get(last.id.as_str());
+            let signs = |one: &Difference| {
+                is_plan_record(self.tree.prefix(), &one.path)
+                    && one.path.contains("/approvals/")
+                    && one.after.is_some()
+            };
+            merges.is_some_and(|all| all.values().any(|merge| is_before(&merge.base)))
+                || (steps.iter().all(|step| !step.is_merge) && last.differences.iter().any(signs))
+        };
+        let builds = rules
+            .config
+            .environments
+            .values()
+            .flat_map(|one| one.targets.values())
+            .any(|one| one.folder().is_none() && one.source_folder().is_some());
+        let matters = |path: &String| {
+            let is_owned = path
+                .strip_prefix(self.tree.prefix())
+                .is_some_and(|path| !owners(&rules.config, path).is_empty());
+            !is_plan_record(self.tree.prefix(), path)
+                && (builds
+                    || is_owned
+                    || rules.config.sign_sources
+                    || self.tree.is_rule(path, &rules.config))
+        };
+        let hides_nothing =
+            |end: &usize| !branch::combine(self.slice(&(at..=*end))).1.iter().any(matters);
+        (at + 1..self.steps.len())
+            .take(MAX_COMMITS)
+            .filter(can_end)
+            .take(MAX_ENDS)
+            .take_while(hides_nothing)
+            .collect()
+    }
+
+    /// Moves past a change.
+    fn accept(&mut self, judged: Judged, session: &mut Session<'_>) -> Result<(), WorkflowError> {
+        let Judged { range, differences, rows, covering, waiting, rules_approved, rule_editors } =
+            judged;
+        let (prefix, step) = (self.tree.prefix(), *range.end());
+        self.rows.extend(rows);
+        let is_reset = self.rules_since.is_some_and(|since| range.contains(&since));
+        if let Some(last) =
+            self.slice(&range).last().filter(|_| rules_approved == Some(true) || is_reset)
+        {
+            self.load_rules(last, step, session)?;
+        } else if rules_approved == Some(false) {
+            self.bypassed_by.get_or_insert_default().extend(rule_editors);
+        }
+        for (name, listing) in
+            plans::changed_folders(&self.plans, &differences, prefix, split_plan_path)
+        {
+            self.pending.remove(&name);
+            let plan: Listing = listing
+                .iter()
+                .filter(|(file, _)| *file == "plan.json")
+                .map(|(file, id)| (file.clone(), id.clone()))
+                .collect();
+            if let Some(bytes) = plans::read(self.tree, &plan)?.get("plan.json") {
+                let rules = self.rules.len().saturating_sub(1);
+                let snapshot =
+                    Snapshot { name: name.clone(), listing: listing.clone(), step, rules };
+                self.snapshots.entry(Digest::of(bytes)).or_default().push(snapshot);
+            }
+            self.plans.insert(name, listing);
+        }
+        self.pending.extend(waiting);
+        for one in covering {
+            let digest = one.checks.plan().digest();
+            self.pending.remove(&one.name);
+            self.used.extend(one.checks.spendable().map(|said| (digest, said.approval_id.clone())));
+            self.receipts.take(digest, &one.run);
+        }
+        let standing =
+            plans::changed_folders(&self.standing, &differences, prefix, split_standing_path);
+        if !standing.is_empty() || rules_approved == Some(true) || is_reset {
+            self.standing.extend(standing);
+            self.load_standing()?;
+        }
+        Ok(())
+    }
+
+    /// Rules that do not load judge nothing. Their repair is compared with the last ones that did.
+    fn load_rules(
+        &mut self,
+        last: &Step,
+        step: usize,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        let folder = checkout::extract_rules(self.tree, &last.id, session)?;
+        let Ok(rules) = Trusted::load(folder.path()) else {
+            self.bypassed_by.get_or_insert_default();
+            return Ok(());
+        };
+        if self.rules.is_empty() {
+            let author =
+                last.commits.first().map(|one| one.commit.name.clone()).unwrap_or_default();
+            let row = Row::new(Kind::RuleChange, last.time, last.id.to_string(), author);
+            self.rows.push(Row { reason: "the first rules".to_owned(), step: Some(step), ..row });
+        }
+        self.rules.push((last.id.clone(), rules));
+        self.bypassed_by = None;
+        // These rules may name other programs and addresses.
+        session.with_cache(|known| known.external_access = None);
+        Ok(())
+    }
+
+    /// Standing approvals count by their signatures, so they follow the branch even where the rules do not.
+    fn load_standing(&mut self) -> Result<(), WorkflowError> {
+        let mut folders = Vec::new();
+        for (name, listing) in &self.standing {
+            let mut files = plans::read(self.tree, listing)?;
+            let terms = files.remove(TERMS_FILE).unwrap_or_default();
+            folders.push(StandingFolder {
+                name: name.clone(),
+                terms,
+                attestations: Attestations::from_files(&files),
+            });
+        }
+        if let Some((_, rules)) = self.rules.last_mut() {
+            rules.standing = folders;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,147 @@
+//! Has the gate check the pull request that is checked out, and gives it the files, ledgers and
+//! targets that it asks for.
+
+pub(crate) mod refusal;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use countersign_change::request::{
+    ChangeSet, ProposalMetadata, RequestError, TargetEdits, TargetName,
+};
+use countersign_core::document::exit_code::Code;
+use countersign_core::instant::Instant;
+use countersign_gate::request::{
+    self, CheckInputs, ExaminedPlan, PlanFiles, RequestCheck, Stage, Surroundings,
+};
+use countersign_gate::{OfflineChecks, Refusal};
+use countersign_ledger::Ledger;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_plan::Plan;
+use countersign_project::files::Scratch;
+use countersign_project::git::Repository;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_render::Builds;
+
+use crate::ledger::selection::LedgerSelection;
+use crate::plan_files::{changed_files, folder, unapplied};
+use crate::session::{builds, checkout};
+use crate::targets::release;
+use crate::{Session, plan};
+
+/// The timeout for comparing a pull request with its base.
+const GIT_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The result of checking a pull request.
+pub struct PullRequestCheck {
+    /// What the gate has found.
+    pub found: RequestCheck,
+    /// The folder of plans, as the user would type it.
+    pub(super) plans_folder: PathBuf,
+}
+
+/// Checks the checked-out pull request against the trusted checkout of the protected branch.
+///
+/// # Errors
+/// It cannot be compared, or a ledger cannot be read.
+pub fn check_request(session: &mut Session<'_>) -> Result<PullRequestCheck, WorkflowError> {
+    let trusted = &session.trusted(true)?;
+    let (base, project) = (session.trusted_folder(true)?, session.project()?);
+    let whole = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    if whole(&base) == whole(&project) {
+        return Err(WorkflowError::new(Code::Usage, "--trusted names the checkout of the pull request itself")
+            .hint("check the protected branch out beside it: `git worktree add --detach ../trusted origin/main`"));
+    }
+    let tree = &checkout::open(GIT_TIMEOUT, session)?;
+    let protected = Repository::open(&base, tree.repository().environment().clone())?;
+    let base = &protected.head()?.ok_or(RequestError::Unborn)?;
+    let (stage, planned, withdrawn) = (Stage::Open, &[], &[]);
+    check(CheckInputs { tree, base, trusted, stage, author: None, planned, withdrawn }, session)
+}
+
+/// Checks the pull request or push that is checked out.
+pub fn check(
+    inputs: CheckInputs<'_>,
+    session: &mut Session<'_>,
+) -> Result<PullRequestCheck, WorkflowError> {
+    let found = request::check(inputs, &mut Checkout { trusted: inputs.trusted, session })?;
+    Ok(PullRequestCheck { found, plans_folder: plans_folder(session)? })
+}
+
+/// Examines a plan of an earlier push that has new approvals.
+pub fn examine_signed_again(
+    name: &str,
+    inputs: CheckInputs<'_>,
+    session: &mut Session<'_>,
+) -> Result<Option<ExaminedPlan>, WorkflowError> {
+    request::examine_signed_again(name, inputs, &mut Checkout { trusted: inputs.trusted, session })
+}
+
+fn plans_folder(session: &Session<'_>) -> Result<PathBuf, WorkflowError> {
+    let path = session.project()?.join("plans");
+    Ok(path.strip_prefix(&session.directory).unwrap_or(&path).to_owned())
+}
+
+/// The checkout of a command, under the rules of the protected branch.
+struct Checkout<'a, 's> {
+    trusted: &'a Trusted,
+    session: &'a mut Session<'s>,
+}
+
+impl Surroundings for Checkout<'_, '_> {
+    fn now(&self) -> Instant {
+        self.session.now()
+    }
+
+    fn worker(&self) -> &Path {
+        &self.session.program
+    }
+
+    fn scratch(&self) -> Result<Scratch, WorkflowError> {
+        checkout::temp_folder("base", self.session)
+    }
+
+    fn progress(&mut self, step: &str) {
+        self.session.progress(step);
+    }
+
+    fn builds(&mut self) -> Result<Arc<Builds>, WorkflowError> {
+        builds::builds(&self.trusted.config, self.session)
+    }
+
+    fn plan_files(&mut self, name: &str) -> Result<PlanFiles, WorkflowError> {
+        let typed = plans_folder(self.session)?.join(name);
+        let limit = self.trusted.config.limits.max_plan_bytes;
+        let folder = folder::open(&typed, limit, self.session)?;
+        let attestations = folder.attestations(&[], self.session)?;
+        Ok(PlanFiles { bytes: folder.bytes, attestations })
+    }
+
+    fn ledger(&mut self, target: Option<TargetName>) -> Result<Arc<Ledger>, WorkflowError> {
+        let (env, target) = target.unzip();
+        LedgerSelection { env, target }.open(self.trusted, self.session)
+    }
+
+    fn drift(&mut self, checks: &OfflineChecks) -> Option<Refusal> {
+        changed_files::check_files(checks, false, self.trusted, self.session)
+            .or_else(|| unapplied::carried_along(checks, self.trusted, self.session))
+    }
+
+    fn is_current_release(
+        &mut self,
+        proposal: &Proposal,
+        changes: &ChangeSet,
+    ) -> Result<bool, WorkflowError> {
+        release::is_current(proposal, changes, &self.trusted.config, self.session)
+    }
+
+    fn plan_edits(
+        &mut self,
+        names: ProposalMetadata,
+        edits: &TargetEdits,
+    ) -> Result<Plan, WorkflowError> {
+        plan::plan_unattended(names, edits, self.trusted, self.session)
+    }
+}

@@ -1,0 +1,154 @@
+//! Says what the gate would have done with each of the latest commits.
+
+use std::collections::BTreeSet;
+
+use countersign_gate::standing::Terms;
+use countersign_manifest::document::effect::{Class, Flag};
+use countersign_project::git::{BranchStep, ObjectId};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Lead;
+
+use super::range::short_id;
+use super::{Checkout, Diff, Draft, Rules, TreeComparer, image_tags};
+use crate::Session;
+
+/// After this many commits, their builds leave the memory.
+const COMMITS_PER_BATCH: usize = 25;
+/// Progress is reported once for this many commits, because each report is a line in a log.
+const COMMITS_PER_REPORT: usize = 10;
+
+/// The verdicts on the latest commits of a branch.
+#[derive(Debug, Default)]
+pub struct History {
+    /// How many commits were looked at.
+    pub examined: usize,
+    /// Those that change something that is deployed, newest first.
+    pub commits: Vec<CommitVerdict>,
+    /// Whether the clone is shallow, and ends before as many commits as were asked for.
+    pub is_cut_short: bool,
+    /// Where the charts and bases come from that were needed and not downloaded.
+    pub missing_downloads: BTreeSet<String>,
+}
+
+/// What the gate would have done with one commit.
+#[derive(Debug)]
+pub struct CommitVerdict {
+    /// The commit.
+    pub step: BranchStep,
+    /// The worst that it does; `None` if nothing of it could be reviewed.
+    pub lead: Option<Lead>,
+    /// The worst class of its changes.
+    pub class: Class,
+    /// How many objects it changes.
+    pub changes: usize,
+    /// Whether a policy denies it, or `plan` refuses it.
+    pub is_denied: bool,
+    /// Whether its approvers must acknowledge a loss of data, an outage or an unknown effect.
+    pub needs_acknowledgement: bool,
+    /// Whether a part of it could not be built, read or run.
+    pub has_unknown_effect: bool,
+    /// Whether a standing approval for image tags covers all of it.
+    pub is_image_update: bool,
+    /// Why a part of it has no review, if that is a fault. Untrusted text.
+    pub failure: Option<String>,
+}
+
+impl CommitVerdict {
+    fn new(step: BranchStep, diff: &Diff, terms: &Terms, rules: &Rules) -> Self {
+        let leads = diff.drafts.iter().map(|draft| (draft.page().lead(), draft));
+        // Of equals, the last is the maximum, and the first is the one that a review begins with.
+        let worst = leads.rev().max_by_key(|(lead, draft)| (lead.is_dangerous, draft.class()));
+        let is_unknown = |draft: &Draft| draft.plan.document().effect.has_flag(Flag::EffectUnknown);
+        let is_complete = diff.modules.is_empty() && diff.failures.is_empty();
+        let is_covered = |draft: &Draft| {
+            !draft.is_denied()
+                && draft.verdict.require_approval.is_empty()
+                && terms.cover(&draft.plan, rules.config()).is_ok()
+        };
+        let class = diff.class().unwrap_or(Class::None);
+        Self {
+            step,
+            lead: worst.map(|(lead, _)| lead),
+            class,
+            changes: diff
+                .drafts
+                .iter()
+                .map(|draft| draft.plan.document().effect.changes.len())
+                .sum(),
+            is_denied: diff.is_denied(),
+            needs_acknowledgement: class >= Class::Outage || diff.drafts.iter().any(is_unknown),
+            has_unknown_effect: !is_complete || diff.drafts.iter().any(is_unknown),
+            is_image_update: is_complete && diff.drafts.iter().all(is_covered),
+            failure: diff
+                .failures
+                .first()
+                .map(|error| [&[error.message().to_owned()], error.causes()].concat().join(": ")),
+        }
+    }
+
+    /// The first digits of its id.
+    pub fn short_id(&self) -> &str {
+        short_id(&self.step.id)
+    }
+}
+
+impl History {
+    /// The commits that have a review, the riskiest first, and of equals the newest.
+    pub fn riskiest(&self, count: usize) -> Vec<&CommitVerdict> {
+        let mut commits: Vec<_> =
+            self.commits.iter().filter(|commit| commit.lead.is_some()).collect();
+        commits.sort_by_key(|commit| {
+            let is_dangerous = commit.lead.as_ref().is_some_and(|lead| lead.is_dangerous);
+            let loses_data = commit.class == Class::DataLoss;
+            std::cmp::Reverse((
+                loses_data,
+                is_dangerous,
+                commit.is_denied,
+                commit.class,
+                commit.changes,
+            ))
+        });
+        commits.truncate(count);
+        commits
+    }
+}
+
+/// Judges `tip` and its first parents, `count` commits in all, each against its first parent.
+///
+/// # Errors
+/// Git or the policies fail.
+pub fn judge_history(
+    checkout: &Checkout,
+    tip: &ObjectId,
+    count: usize,
+    rules: &Rules,
+    session: &mut Session<'_>,
+) -> Result<History, WorkflowError> {
+    let steps = checkout.tree().repository().branch_steps(tip, count)?;
+    let terms = image_tags::terms(rules, session)?;
+    // A line for each build of each commit would hide the progress.
+    let silent = Session::silent(&session.shared_context());
+    let mut comparer = TreeComparer::new(checkout.tree(), rules, &silent)?;
+    let (total, mut history) = (steps.len(), History::default());
+    for (done, step) in steps.into_iter().enumerate() {
+        if done % COMMITS_PER_REPORT == 0 {
+            session.progress(&format!("judging commit {} of {total}", done + 1));
+        }
+        if done > 0 && done % COMMITS_PER_BATCH == 0 {
+            comparer.forget_builds(&silent)?;
+        }
+        let Some(range) = checkout.range_of(&step)? else {
+            history.is_cut_short = true;
+            break;
+        };
+        let mut diff = comparer
+            .compare(&range, &silent)
+            .map_err(|error| error.because(format!("in {}", range.description)))?;
+        history.examined += 1;
+        history.missing_downloads.append(&mut diff.missing_downloads);
+        if !diff.is_empty() {
+            history.commits.push(CommitVerdict::new(step, &diff, &terms, rules));
+        }
+    }
+    Ok(history)
+}

@@ -1,0 +1,158 @@
+//! Reviews a change without a key, a ledger or a target. The plans are made as `plan` makes them,
+//! but they are drafts: nobody signs them, and they are not written.
+
+mod given;
+mod history;
+mod image_tags;
+mod module_plan;
+mod plain_folder;
+mod range;
+mod rules;
+mod trees;
+
+use std::collections::BTreeSet;
+
+use countersign_gate::policy::evaluate::{WorkerLimits, evaluate_plan};
+use countersign_manifest::document::edited_file::is_unknown_effect;
+use countersign_manifest::document::effect::Class;
+use countersign_manifest::parallel;
+use countersign_plan::Plan;
+use countersign_policy::verdict::Verdict;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::{DraftOf, Page};
+
+pub use self::given::{compare_manifests, name_of};
+pub use self::history::{CommitVerdict, History, judge_history};
+pub use self::module_plan::{module_plan_format, review_module_plan};
+pub use self::range::{Checkout, Range};
+pub use self::rules::Rules;
+pub use self::trees::TreeComparer;
+use crate::Session;
+
+/// A plan that is only shown.
+#[derive(Debug)]
+pub struct Draft {
+    /// The plan.
+    pub plan: Plan,
+    /// What the policies say about it.
+    pub verdict: Verdict,
+    /// What the review says beside the plan.
+    pub notes: Vec<String>,
+    /// Whether `plan` would refuse to write it, for a reason that is among the notes.
+    pub is_refused: bool,
+    source: DraftOf,
+}
+
+/// A plan before the policies have seen it.
+struct Unjudged {
+    plan: Plan,
+    notes: Vec<String>,
+    is_refused: bool,
+}
+
+/// All that is known about a change.
+#[derive(Debug, Default)]
+pub struct Diff {
+    /// A plan for each target that changes, the most dangerous first.
+    pub drafts: Vec<Draft>,
+    /// The root modules whose inputs change, by folder. They are not run.
+    pub modules: BTreeSet<String>,
+    /// The changed paths that no review shows.
+    pub other_paths: Vec<String>,
+    /// Why parts of the change have no review, although they need one.
+    pub failures: Vec<WorkflowError>,
+    /// What programs and servers said about applications that cannot be built. Untrusted text.
+    pub build_notes: BTreeSet<String>,
+    /// Where the charts and bases come from that were needed and not downloaded.
+    pub missing_downloads: BTreeSet<String>,
+}
+
+impl Unjudged {
+    fn new(plan: Plan) -> Self {
+        Self { plan, notes: Vec::new(), is_refused: false }
+    }
+
+    /// Records why `plan` would refuse it.
+    fn refuse(&mut self, reason: &str) {
+        self.notes.push(format!("`countersign plan` refuses this: {reason}"));
+        self.is_refused = true;
+    }
+}
+
+impl Draft {
+    /// Its review.
+    pub fn page(&self) -> Page<'_> {
+        Page {
+            verdict: Some(&self.verdict),
+            notes: &self.notes,
+            draft: Some(self.source),
+            ..Page::new(&self.plan, None)
+        }
+    }
+
+    /// The worst class of its changes.
+    pub fn class(&self) -> Class {
+        self.plan.document().effect.worst_class()
+    }
+
+    /// Whether the gate would not let it pass, whoever approves it.
+    pub fn is_denied(&self) -> bool {
+        self.is_refused || !self.verdict.passes()
+    }
+
+    /// Whether it says more than that a part which cannot be built may change.
+    fn has_known_change(&self) -> bool {
+        self.plan.document().effect.changes.iter().any(|change| !is_unknown_effect(&change.id))
+    }
+
+    /// Whether it is a plan of other files or of rules, and another environment's says the same.
+    fn repeats(&self, other: &Self) -> bool {
+        let (own, others) = (self.plan.document(), other.plan.document());
+        own.effect.target.source_scope().is_some()
+            && own.proposal.target == others.proposal.target
+            && own.proposal.sources == others.proposal.sources
+            && own.effect == others.effect
+            && self.verdict.passes() == other.verdict.passes()
+    }
+}
+
+impl Diff {
+    /// Whether the change touches nothing that is deployed.
+    pub fn is_empty(&self) -> bool {
+        self.drafts.is_empty() && self.modules.is_empty() && self.failures.is_empty()
+    }
+
+    /// The worst class of all changes; `None` if there is no plan.
+    pub fn class(&self) -> Option<Class> {
+        self.drafts.iter().map(Draft::class).max()
+    }
+
+    /// Whether any of its plans is denied.
+    pub fn is_denied(&self) -> bool {
+        self.drafts.iter().any(Draft::is_denied)
+    }
+
+    /// Evaluates the policies, and adds the plans with their verdicts.
+    fn judge(
+        &mut self,
+        plans: Vec<Unjudged>,
+        source: DraftOf,
+        rules: &Rules,
+        session: &Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        let (worker, bundle) = (&session.program, &rules.trusted.bundle);
+        let verdicts = parallel::map(&plans, |unjudged| {
+            evaluate_plan(worker, bundle, &unjudged.plan, WorkerLimits::default())
+        });
+        for (Unjudged { plan, notes, is_refused }, verdict) in plans.into_iter().zip(verdicts) {
+            let draft = Draft { plan, verdict: verdict?, notes, is_refused, source };
+            if !self.drafts.iter().any(|earlier| draft.repeats(earlier)) {
+                self.drafts.push(draft);
+            }
+        }
+        self.drafts.sort_by_key(|draft| {
+            std::cmp::Reverse((draft.is_denied(), draft.class(), draft.has_known_change()))
+        });
+        Ok(())
+    }
+}

@@ -1,0 +1,167 @@
+//! Finds the two Git trees that a command line means.
+
+use countersign_change::request::{RequestError, WorkTree, protected_tip};
+use countersign_core::document::exit_code::Code;
+use countersign_project::files::Scratch;
+use countersign_project::git::{BranchStep, ObjectId, Repository};
+use countersign_project::workflow_error::WorkflowError;
+
+use crate::Session;
+use crate::ledger::open::git_environment;
+use crate::session::checkout;
+
+/// How many digits of a commit's id are shown.
+const SHORT_ID: usize = 8;
+
+/// A repository that is only read.
+#[derive(Debug)]
+pub struct Checkout {
+    tree: WorkTree,
+    /// Has the Git objects of uncommitted files.
+    _objects: Scratch,
+}
+
+/// The two sides of a change.
+#[derive(Clone, Debug)]
+pub struct Range {
+    /// The commit or tree before it.
+    pub before: ObjectId,
+    /// The commit or tree after it.
+    pub after: ObjectId,
+    /// What it is, such as `commit 1a2b3c4d, "Scale web"`. Untrusted text.
+    pub description: String,
+}
+
+pub(super) fn short_id(id: &ObjectId) -> &str {
+    id.as_str().get(..SHORT_ID).unwrap_or_default()
+}
+
+impl Checkout {
+    /// Opens the repository of the project, or else all of the one around the working directory.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn open(session: &Session<'_>) -> Result<Self, WorkflowError> {
+        let environment = git_environment(checkout::LOCAL_TIMEOUT, session);
+        let opened = match session.project() {
+            Ok(project) => WorkTree::discover(&project, &environment),
+            Err(_) => WorkTree::discover(&session.directory, &environment).map(WorkTree::at_top),
+        };
+        let tree = opened.map_err(|error| {
+            if matches!(error, RequestError::NoCheckout(_)) {
+                WorkflowError::general(error)
+                    .hint("run this in a repository, or name two files: `countersign diff OLD NEW`")
+            } else {
+                error.into()
+            }
+        })?;
+        // The cache is in there, and whatever comes later expects the folder to be private.
+        session.ensure_state(Code::Error)?;
+        let objects = checkout::temp_folder("render", session)?;
+        Ok(Self { tree: tree.with_new_objects_in(objects.path()), _objects: objects })
+    }
+
+    /// The repository, and the project's place in it.
+    pub fn tree(&self) -> &WorkTree {
+        &self.tree
+    }
+
+    fn repository(&self) -> &Repository {
+        self.tree.repository()
+    }
+
+    /// The edits since the last commit, new files included; `None` if there are none.
+    ///
+    /// # Errors
+    /// Git fails.
+    pub fn uncommitted(&self, session: &Session<'_>) -> Result<Option<Range>, WorkflowError> {
+        let repository = self.repository();
+        let before = repository.head()?.map_or_else(|| repository.empty_tree(), Ok)?;
+        let after = checkout::snapshot(&self.tree, session)?;
+        let is_edited = repository.tree_of(&before)? != after;
+        let description = "the uncommitted edits".to_owned();
+        Ok(is_edited.then_some(Range { before, after, description }))
+    }
+
+    /// What HEAD has since it left the default branch; `None` if it has nothing of its own.
+    ///
+    /// # Errors
+    /// There is no default branch, or the two have no commit in common.
+    pub fn branch(&self) -> Result<Option<Range>, WorkflowError> {
+        let Some(head) = self.repository().head()? else { return Ok(None) };
+        let default = protected_tip(&self.tree)?.ok_or_else(|| {
+            WorkflowError::new(Code::Error, "this clone has no default branch to compare with")
+                .because("it has none of origin/HEAD, main and master")
+                .hint("name the branch: `countersign diff BRANCH...HEAD`")
+        })?;
+        let before = self.merge_base(&default, &head, "the default branch and HEAD")?;
+        let name = self.tree.branch()?.map_or("HEAD".to_owned(), |name| format!("branch {name}"));
+        let description =
+            format!("{name} since {}, where it left the default branch", short_id(&before));
+        Ok((before != head).then_some(Range { before, after: head, description }))
+    }
+
+    /// `A..B`, `A...B` or one commit, as `git diff` and `git show` read them.
+    ///
+    /// # Errors
+    /// A name is no commit, or the clone lacks its history.
+    pub fn named(&self, typed: &str) -> Result<Range, WorkflowError> {
+        let description = typed.to_owned();
+        if let Some((base, tip)) = typed.split_once("...") {
+            let (base, after) = (self.resolve(base)?, self.resolve(tip)?);
+            let before = self.merge_base(&base, &after, &format!("the two ends of {typed}"))?;
+            return Ok(Range { before, after, description });
+        }
+        if let Some((before, after)) = typed.split_once("..") {
+            let (before, after) = (self.resolve(before)?, self.resolve(after)?);
+            return Ok(Range { before, after, description });
+        }
+        let steps = self.repository().branch_steps(&self.resolve(typed)?, 1)?;
+        let range = steps.first().map(|step| self.range_of(step)).transpose()?.flatten();
+        range.ok_or_else(|| {
+            WorkflowError::new(
+                Code::Error,
+                format!("this shallow clone lacks the parent of {typed}"),
+            )
+            .hint("fetch it: `git fetch --deepen 1`, or `fetch-depth: 0` in a pipeline")
+        })
+    }
+
+    /// What a commit changes; `None` if a shallow clone ends with it.
+    pub(super) fn range_of(&self, step: &BranchStep) -> Result<Option<Range>, WorkflowError> {
+        let before = match &step.parent {
+            Some(parent) => parent.clone(),
+            None if self.repository().is_shallow() => return Ok(None),
+            None => self.repository().empty_tree()?,
+        };
+        let description = format!("commit {}, \"{}\"", short_id(&step.id), step.subject);
+        Ok(Some(Range { before, after: step.id.clone(), description }))
+    }
+
+    /// The commit of a name; an empty one means HEAD.
+    ///
+    /// # Errors
+    /// It names none.
+    pub fn resolve(&self, name: &str) -> Result<ObjectId, WorkflowError> {
+        let name = if name.is_empty() { "HEAD" } else { name };
+        self.repository().resolve_revision(name)?.ok_or_else(|| {
+            WorkflowError::new(
+                Code::Error,
+                format!("{name:?} is neither a file nor a commit of this clone"),
+            )
+            .hint("check the name, or fetch it: `git fetch origin`")
+        })
+    }
+
+    fn merge_base(
+        &self,
+        a: &ObjectId,
+        b: &ObjectId,
+        both: &str,
+    ) -> Result<ObjectId, WorkflowError> {
+        self.repository().merge_base(a, b)?.ok_or_else(|| {
+            WorkflowError::new(Code::Error, format!("{both} have no commit in common"))
+                .hint("fetch the whole history: `git fetch --unshallow`, or `fetch-depth: 0` in a pipeline")
+        })
+    }
+}

@@ -1,0 +1,12 @@
+//! Selects and opens ledgers.
+
+mod create;
+#[cfg(feature = "ledger-kubernetes")]
+mod kubernetes;
+#[cfg(feature = "ledger-object-store")]
+mod object_store;
+pub mod open;
+pub mod selection;
+pub mod stored_plans;
+
+pub use create::{CreatedLedger, create};

@@ -1,0 +1,426 @@
+//! `plan` without `-f`: the edits of the work tree are the proposal, one plan for each target.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use countersign_change::request::{
+    ChangeSet, OTHER_FILES_TARGET, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree,
+    edit_proposal, object_proposal, protected_tip, removed_plans, taken_names,
+};
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::{Digest, Label};
+use countersign_gate::observe::{self, PlanError, Preview};
+use countersign_gate::policy::live_text::withhold_live_text;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::Consent;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_plan::Plan;
+use countersign_project::config::{Config, Target, TargetPath};
+use countersign_project::files;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::sanitize_prose;
+
+use super::{PlanRequest, PlanningContext, existing, kustomize, observe_and_plan};
+use crate::Session;
+use crate::session::{builds, checkout};
+use crate::targets::connect::{self, ConnectOptions};
+
+/// How many failed applications of one target are explained.
+const MAX_NOTES: usize = 10;
+/// How much of a plan's name its branch may take.
+const MAX_BRANCH_LEN: usize = 50;
+
+/// The edits in the work tree, with the information needed to name their plans.
+pub struct EditsToPlan {
+    /// The checkout that has them.
+    pub tree: WorkTree,
+    /// All that the work tree changes.
+    pub changes: ChangeSet,
+    /// The edits of the selected folders and clusters.
+    pub targets: Vec<TargetEdits>,
+    /// Edits to the selected targets that cannot be built.
+    pub unbuilt: Vec<TextChange>,
+    /// For each selected environment, the edits that it signs without a target.
+    pub other_files: Vec<TextChange>,
+    /// Whether those were asked for, so that there are no others.
+    pub(super) has_all_other_files: bool,
+    /// The branch name as a label; `None` with a detached HEAD.
+    pub(super) name: Option<Label>,
+    /// Names of merged plans.
+    pub taken: BTreeSet<String>,
+}
+
+/// Finds the edits in the work tree, limited to the files in `args` if there are any.
+pub fn find(
+    context: &PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<EditsToPlan, WorkflowError> {
+    let PlanningContext { args, trusted, .. } = context;
+    let config = &trusted.config;
+    session.progress("comparing the files with what is committed");
+    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+    let base = tree.base(args.base.as_deref())?;
+    let mut changes =
+        ChangeSet::between(&tree, &base, &checkout::snapshot(&tree, session)?, trusted)?;
+
+    let wanted = |(environment, target): &TargetName| is_selected(args, environment, target);
+    let has_all_other_files = config.sign_sources
+        && args.source.files().is_empty()
+        && args.target.as_ref().is_none_or(|name| name.as_str() == OTHER_FILES_TARGET);
+    // That no target reads a file is known only once all of them are built.
+    let is_needed = |name: &TargetName| has_all_other_files || wanted(name);
+    let mut failed_downloads = Vec::new();
+    if changes.not_built.iter().any(is_needed) {
+        let builds = builds::builds(config, session)?;
+        changes.build(&tree, &builds, trusted, &is_needed)?;
+        failed_downloads = builds.failed_downloads();
+    }
+    for (_, built) in changes.built.iter().filter(|(name, _)| wanted(name)) {
+        built.notes.iter().take(MAX_NOTES).for_each(|note| session.note(&sanitize_prose(note)));
+    }
+
+    let mut unbuilt = changes.texts.clone();
+    unbuilt.retain(|text| changes.built.contains_key(&text.name()) && wanted(&text.name()));
+    let mut other_files =
+        if has_all_other_files { changes.other_files(config) } else { Vec::new() };
+    other_files.retain(|text| wanted(&text.name()));
+    let mut found = EditsToPlan {
+        targets: changes.edits(config, &wanted)?,
+        unbuilt,
+        other_files,
+        has_all_other_files,
+        name: tree.branch()?.and_then(|branch| distinct_label(&branch, &tree)),
+        taken: taken_names(&tree, args.base.as_deref())?,
+        changes,
+        tree,
+    };
+    // Under its old name, the same change would be the very plan that was applied.
+    if config.sign_sources {
+        let tip = match &args.base {
+            Some(name) => found.tree.repository().resolve_revision(name)?,
+            None => protected_tip(&found.tree)?,
+        };
+        let removed = removed_plans(&found.tree, tip.as_ref().unwrap_or(&base))?;
+        found.taken.extend(removed.into_iter().map(|plan| plan.name));
+    }
+    if !args.source.files().is_empty() {
+        let named: Vec<PathBuf> =
+            args.source.files().iter().map(|typed| session.path(typed)).collect();
+        found.retain_named(&named, context);
+    }
+    super::unreachable::protect_built_plans(&found, &failed_downloads, context, session)?;
+    Ok(found)
+}
+
+/// Like [`find`]; `None` if there is no commit to compare with. Root modules are planned all the same.
+pub(super) fn find_if_committed(
+    context: &PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<Option<EditsToPlan>, WorkflowError> {
+    if files::git_work_tree_above(&context.project).is_ok_and(|found| found.is_none()) {
+        return Ok(None);
+    }
+    let head = checkout::open(checkout::LOCAL_TIMEOUT, session)?.repository().head()?;
+    head.map(|_| find(context, session)).transpose()
+}
+
+/// The selected Helm releases, as if they were edited.
+pub(super) fn unedited_releases(context: &PlanningContext<'_>) -> Vec<TargetEdits> {
+    let releases = context.trusted.config.all_targets().filter(|(environment, name, target)| {
+        target.is_release() && is_selected(context.args, environment, name)
+    });
+    releases
+        .map(|(environment, name, _)| TargetEdits::none((environment.clone(), name.clone())))
+        .collect()
+}
+
+/// Whether the target matches `--env` and `--target`.
+pub(super) fn is_selected(args: &PlanRequest, environment: &Label, target: &Label) -> bool {
+    args.env.as_ref().is_none_or(|wanted| wanted == environment)
+        && args.target.as_ref().is_none_or(|wanted| wanted == target)
+}
+
+/// Plans the edits of a folder or a cluster with none of a command's options, for a standing approval.
+pub(crate) fn plan_unattended(
+    names: ProposalMetadata,
+    edits: &TargetEdits,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<Plan, WorkflowError> {
+    let config = &trusted.config;
+    let target =
+        config.target(&edits.environment, &edits.target).map_err(WorkflowError::general)?;
+    if let Some(cluster) = target.as_cluster() {
+        let namespace = cluster.default_namespace();
+        let proposal = object_proposal(names, &edits.files, namespace, &config.limits)?;
+        let (plan, _) = observe_and_plan(proposal, namespace, trusted, session)?;
+        let storable = withhold_live_text(plan, trusted, &session.program);
+        return Ok(storable.map_err(WorkflowError::general)?.plan);
+    }
+    let proposal =
+        edit_proposal(names, &edits.files, Consent::Refused).map_err(WorkflowError::general)?;
+    plan_folder_edits(proposal, edits.files.clone(), None, trusted, session)
+}
+
+/// Makes the plan of edited files of a folder. A built one is built from `tree`, or else the work tree.
+pub(super) fn plan_folder_edits(
+    proposal: Proposal,
+    edits: Vec<FileChange>,
+    tree: Option<&ObjectId>,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<Plan, WorkflowError> {
+    let (project, options) = (session.project()?, ConnectOptions { tree, ..Default::default() });
+    let target = connect::open_target(&proposal, options, (&project, trusted), session)?;
+    plan_observed_edits(proposal, edits, &*target, trusted)
+}
+
+/// Makes the plan of edited files among the others that `target` has.
+pub(crate) fn plan_observed_edits(
+    proposal: Proposal,
+    edits: Vec<FileChange>,
+    target: &dyn Preview,
+    trusted: &Trusted,
+) -> Result<Plan, WorkflowError> {
+    let observed = target.observe_edits(trusted.bundle.with_risk_rules(proposal), edits)?;
+    observe::plan_from_observed(observed, target).map_err(|error| match error {
+        PlanError::Observe(error) => error.into(),
+        PlanError::Make(error) => WorkflowError::general(error),
+    })
+}
+
+impl EditsToPlan {
+    /// Keeps the plain files below the `named` paths, and the built targets that read any of them.
+    fn retain_named(&mut self, named: &[PathBuf], context: &PlanningContext<'_>) {
+        let Self { tree, changes, targets, unbuilt, .. } = self;
+        let reads_named = |name: &TargetName| {
+            let reads = changes.built.get(name).and_then(|built| built.reads.as_ref());
+            let mut inputs = reads.into_iter().flat_map(|reads| reads.paths());
+            inputs.any(|input| {
+                let input = tree.top().join(input);
+                named.iter().any(|path| path.starts_with(&input) || input.starts_with(path))
+            })
+        };
+        unbuilt.retain(|text| reads_named(&text.name()));
+        targets.retain_mut(|edits| {
+            let Some(folder) = target_folder(&context.trusted.config, edits) else {
+                return reads_named(&edits.name());
+            };
+            let root = context.project.join(folder.as_str());
+            let is_named = |path: PathBuf| named.iter().any(|named| path.starts_with(named));
+            edits.files.retain(|file| is_named(root.join(&file.path)));
+            edits.sources.retain(|source| is_named(tree.top().join(&source.path)));
+            !edits.files.is_empty()
+        });
+    }
+
+    /// Whether any rendered target changes.
+    pub(crate) fn has_rendered_changes(&self, config: &Config) -> bool {
+        let target = |one: &TargetEdits| config.target(&one.environment, &one.target).ok();
+        !self.unbuilt.is_empty()
+            || self.targets.iter().filter_map(target).any(|one| one.render_settings().is_some())
+    }
+
+    /// Names the plans after `branch` instead of the current branch.
+    pub fn with_branch(self, branch: &str) -> Self {
+        Self { name: distinct_label(branch, &self.tree), ..self }
+    }
+
+    /// The plan of one target's edits; `None` if its release is up to date.
+    pub fn plan(
+        &self,
+        edits: &TargetEdits,
+        context: &PlanningContext<'_>,
+        session: &mut Session<'_>,
+    ) -> Result<Option<(Plan, Vec<String>, Digest)>, WorkflowError> {
+        let (args, config) = (context.args, &context.trusted.config);
+        let TargetEdits { environment, target, files, sources } = edits;
+        let texts = files.iter().filter_map(|file| file.after.as_deref());
+        let input = Digest::of(texts.collect::<String>().as_bytes());
+        let replace = if args.allow_replace { Consent::Allowed } else { Consent::Refused };
+        let names = context.metadata(self.plan_name(edits, context)?, environment, target);
+        let names = ProposalMetadata { sources: sources.clone(), ..names };
+        let folder = config.target(environment, target).ok().and_then(Target::as_directory);
+        let Some(folder) = folder else {
+            let planned = plan_objects(names, files, context, session)?;
+            return Ok(planned.map(|(plan, notes)| (plan, notes, input)));
+        };
+        let mut proposal = edit_proposal(names, files, replace).map_err(WorkflowError::general)?;
+        proposal.intent = args.intent.clone();
+        let tree = Some(&self.changes.after);
+        let (plan, _) = context.plan_with_replacements(proposal, |proposal| {
+            let plan = plan_folder_edits(proposal, files.clone(), tree, &context.trusted, session)?;
+            Ok((plan, Vec::new()))
+        })?;
+        let notes = match folder.render {
+            None => kustomize::check(files, folder, context)?,
+            // Unknown values and other people's charts need not match the schemas.
+            Some(renderer) if renderer.is_controller() => {
+                let wrong =
+                    countersign_render::schema::plan::mismatches(plan.document()).into_iter();
+                wrong.map(|(_, problem)| problem.to_string_with_hint()).collect()
+            }
+            Some(_) => Vec::new(),
+        };
+        Ok(Some((plan, notes, input)))
+    }
+
+    /// Returns `name` or its next available numbered form; `None` if that is not a valid label.
+    fn available_name(
+        &self,
+        name: &str,
+        edits: &TargetEdits,
+        context: &PlanningContext<'_>,
+    ) -> Result<Option<Label>, WorkflowError> {
+        let args = context.args;
+        // A plan made with `--base` covers all edits, so earlier plans need not be kept.
+        let since_commit = args.base.is_none() && args.name.is_none();
+        let is_taken = |name: &Label| args.name.is_none() && self.taken.contains(name.as_str());
+        let stays = |name: &Label| {
+            is_taken(name)
+                || super::write::is_protected(context, name)
+                || (since_commit && existing::is_still_current(name, edits, context))
+        };
+        let free = super::write::available_name(&context.root, name, stays);
+        if let Some(name) = free.as_ref().filter(|_| since_commit) {
+            existing::ensure_no_stacked_edits(name, edits, context)?;
+        }
+        Ok(free)
+    }
+
+    /// Names a plan after the branch, plus the target if the project has several folders.
+    pub(super) fn plan_name(
+        &self,
+        edits: &TargetEdits,
+        context: &PlanningContext<'_>,
+    ) -> Result<Label, WorkflowError> {
+        let args = context.args;
+        let folders: Vec<(&Label, &Label)> = context.trusted.config.file_backed_targets().collect();
+        let TargetEdits { environment, target, .. } = edits;
+        let name = args.name.as_ref().or(self.name.as_ref()).ok_or_else(|| {
+            WorkflowError::new(
+                Code::Error,
+                "HEAD is detached, so the plan cannot be named after a branch",
+            )
+            .hint("name the plan with --name")
+        })?;
+        if folders.len() < 2 || (args.name.is_some() && self.targets.len() + self.unbuilt.len() < 2)
+        {
+            return Ok(self.available_name(name.as_str(), edits, context)?.unwrap_or(name.clone()));
+        }
+        let alike = folders.iter().filter(|(_, other)| *other == target).count();
+        let whole = match alike {
+            0 | 1 => format!("{name}-{target}"),
+            _ => format!("{name}-{environment}-{target}"),
+        };
+        let free = self.available_name(&shorten(&whole), edits, context)?;
+        free.ok_or_else(|| super::write::name_too_long(&whole))
+    }
+}
+
+/// Plans the edits of a cluster's `source`.
+pub(super) fn plan_objects(
+    names: ProposalMetadata,
+    files: &[FileChange],
+    context: &PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<Option<(Plan, Vec<String>)>, WorkflowError> {
+    let config = &context.trusted.config;
+    let target = config.target(&names.environment, &names.target).ok();
+    if target.is_some_and(Target::is_release) {
+        return context.plan_release(names, files, session);
+    }
+    let namespace =
+        context.args.namespace.as_ref().or_else(|| target?.as_cluster()?.default_namespace());
+    let mut asked = object_proposal(names, files, namespace, &config.limits)?;
+    context.add_options(&mut asked);
+    let observe = |proposal| context.observe_or_forget(proposal, (namespace, true), session);
+    context.plan_with_replacements(asked, observe).map(Some)
+}
+
+/// Shortens a name so that it is a label even with a number. A digest keeps names distinct.
+pub(super) fn shorten(name: &str) -> String {
+    const MAX_LEN: usize = 59;
+    if name.len() <= MAX_LEN {
+        return name.to_owned();
+    }
+    let digest = Digest::of(name.as_bytes()).to_string();
+    let parts = [name.get(..31), name.get(name.len() - 20..), digest.get(..6)];
+    parts.map(|part| part.unwrap_or_default().trim_matches('-')).join("-")
+}
+
+/// The project folder of the edited target.
+pub(crate) fn target_folder<'c>(config: &'c Config, edits: &TargetEdits) -> Option<&'c TargetPath> {
+    config.target(&edits.environment, &edits.target).ok()?.folder()
+}
+
+/// Converts a branch name to a plan name: `feature/Scale_Web` becomes `feature-scale-web`. If letters
+/// are lost, a digest stands for them.
+pub fn branch_label(branch: &str) -> Option<Label> {
+    let plain = plain_name(branch);
+    if plain.len() <= MAX_BRANCH_LEN && branch.is_ascii() {
+        plain.parse().ok()
+    } else {
+        with_digest(&plain, branch, MAX_BRANCH_LEN).parse().ok()
+    }
+}
+
+/// Like [`branch_label`], but not the name that the plans of another branch of `origin` get.
+pub(super) fn distinct_label(branch: &str, tree: &WorkTree) -> Option<Label> {
+    let label = branch_label(branch)?;
+    let others = tree.repository().fetched_branches().unwrap_or_default();
+    if others.iter().any(|other| other != branch && branch_label(other).as_ref() == Some(&label)) {
+        return with_digest(label.as_str(), branch, MAX_BRANCH_LEN).parse().ok();
+    }
+    Some(label)
+}
+
+fn plain_name(branch: &str) -> String {
+    let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
+    branch.chars().map(plain).collect::<String>().trim_matches('-').to_owned()
+}
+
+/// The beginning of `name` and a digest of `whole`, in at most `max_len` characters.
+pub(super) fn with_digest(name: &str, whole: &str, max_len: usize) -> String {
+    let end = format!("-{:.6}", Digest::of(whole.as_bytes()).to_string());
+    let start: String = name.chars().take(max_len.saturating_sub(end.len())).collect();
+    format!("{}{end}", start.trim_end_matches('-')).trim_start_matches('-').to_owned()
+}
+
+/// Whether all `-f` inputs are in the project's work tree, so they may be edited in place.
+pub fn inputs_are_in_work_tree(context: &PlanningContext<'_>, session: &Session<'_>) -> bool {
+    let args = context.args;
+    let inside = |typed: &PathBuf| session.path(typed).starts_with(&context.project);
+    matches!(args.source, super::PlanSource::Input { .. })
+        && args.source.files().iter().all(|typed| typed.as_os_str() != "-" && inside(typed))
+        && files::git_work_tree_above(&context.project).is_ok_and(|found| found.is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::branch_label;
+
+    #[test]
+    fn a_branch_names_its_plan() {
+        for (branch, name) in [
+            ("more-web", Some("more-web")),
+            ("feature/Scale_Web", Some("feature-scale-web")),
+            ("dependabot/docker/nginx-1.27", Some("dependabot-docker-nginx-1-27")),
+            ("-_-", None),
+        ] {
+            let found = branch_label(branch);
+            assert_eq!(found.as_ref().map(|label| label.as_str()), name, "{branch}");
+        }
+        assert_eq!(branch_label(&"x".repeat(80)).unwrap().as_str().len(), 50);
+    }
+
+    #[test]
+    fn branches_that_differ_only_in_lost_letters_name_different_plans() {
+        let long = "renovate/registry.example-platform-engineering-images-shop";
+        assert_ne!(branch_label(&format!("{long}-web")), branch_label(&format!("{long}-api")));
+        assert_ne!(branch_label("修复/web"), branch_label("更新/web"));
+        assert!(branch_label("修复").is_some());
+    }
+}

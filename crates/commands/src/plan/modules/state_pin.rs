@@ -1,0 +1,75 @@
+//! Pins a root module to the state of its first applied plan, where `init` could not pin it.
+
+use countersign_core::document::exit_code::Code;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_project::config::planned_lineage;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
+
+use crate::Session;
+use crate::ledger::selection::LedgerSelection;
+use crate::plan::PlanningContext;
+use crate::plan_files::index::git_for_history;
+use crate::targets::applied_record::History;
+
+impl PlanningContext<'_> {
+    /// For a module without `lineage`, a note that shows its state if no applied plan confirms it.
+    ///
+    /// # Errors
+    /// The last applied plan of the module had another state.
+    pub(crate) fn pin_state(
+        &self,
+        plan: &PlanDocument,
+        session: &mut Session<'_>,
+    ) -> Result<Option<String>, WorkflowError> {
+        let (config, proposal) = (&self.trusted.config, &plan.proposal);
+        let target = config.target(&proposal.environment, &proposal.target).ok();
+        let is_unpinned =
+            target.and_then(|one| one.as_module()).is_some_and(|one| one.lineage.is_none());
+        // Projects without `sign-sources` accept any state, as their configuration says.
+        let Some(lineage) =
+            planned_lineage(&plan.effect.target).filter(|_| is_unpinned && config.sign_sources)
+        else {
+            return Ok(None);
+        };
+        let shown = Untrusted::value(lineage);
+        let name = (&proposal.environment, &proposal.target);
+        let ledger = LedgerSelection::of(name.0, name.1)
+            .open_if_available(&self.trusted, session)
+            .ok()
+            .flatten();
+        let history = ledger
+            .as_ref()
+            .map(|ledger| History::new(ledger, name, self.sides(), git_for_history(session)));
+        let last =
+            history.as_ref().and_then(|one| one.applied_plans().ok()).map(|mut all| all.next());
+        let applied = match last {
+            Some(Some(Some(applied))) => applied,
+            Some(None) => {
+                return Ok(Some(format!(
+                    "First plan of this target, for the Terraform state with lineage {shown}. Later plans must use the same state."
+                )));
+            }
+            Some(Some(None)) | None => {
+                return Ok(Some(format!(
+                    "The target's state is not pinned. To pin it, add `lineage = \"{shown}\"` to the target."
+                )));
+            }
+        };
+        match planned_lineage(&applied.effect.target).filter(|pinned| *pinned != lineage) {
+            None => Ok(None),
+            Some(pinned) => {
+                let message = format!("target {} has another state than before", proposal.target);
+                let (name, pinned) = (&applied.proposal.name, Untrusted::value(pinned));
+                Err(WorkflowError::new(Code::PlanStale, message)
+                    .because(format!(
+                        "it has state {shown}, and plan {name} was applied to {pinned}"
+                    ))
+                    .hint("check the credentials and the settings of the backend")
+                    .hint(format!(
+                        "if the new state is right, add `lineage = \"{shown}\"` to the target"
+                    )))
+            }
+        }
+    }
+}

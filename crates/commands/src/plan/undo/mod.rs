@@ -1,0 +1,129 @@
+//! `plan --undo`: reverses an applied plan, as far as it records the previous state.
+
+mod cluster;
+mod field_edits;
+mod object;
+pub(crate) mod restore;
+
+use std::path::Path;
+
+use countersign_change::request::{ProposalMetadata, edit_proposal};
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Digest;
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::Consent;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::Plan;
+use countersign_plan::check::{self, Undo};
+use countersign_project::secrets::manifest_files;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::{PlanningContext, write};
+use crate::Session;
+use crate::plan_files::index::restore_if_removed;
+use crate::status::{PlanState, status};
+use crate::targets::connect::{self, ConnectOptions};
+
+/// Plans the reversal of the plan at `typed`. Also returns notes on what cannot be restored, and
+/// the original plan's digest.
+pub(super) fn plan(
+    typed: &Path,
+    context: &PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<(Plan, Vec<String>, Digest), WorkflowError> {
+    let restored = restore_if_removed(typed, session)?;
+    let folder = restored.as_ref().map_or(typed, |restored| &restored.path);
+    let found = status(&[folder.to_owned()], session)?;
+    let found = found.first().and_then(|one| Some((one, one.examined.as_ref()?)));
+    let applied =
+        found.filter(|(one, _)| matches!(one.state, PlanState::Applied | PlanState::NotReady));
+    let Some((_, examined)) = applied else {
+        let state = found.map_or("broken", |(one, _)| one.state.word());
+        let message = format!("there is nothing to undo: the plan is {state}, not applied");
+        return Err(WorkflowError::new(Code::NotApplyable, message)
+            .hint("`countersign status` lists the plans that were applied"));
+    };
+    let document = examined.plan().document();
+    let input = examined.plan().digest();
+    let args = context.args;
+    let name = args.name.clone().or_else(|| {
+        let name: String = format!("undo-{}", document.proposal.name).chars().take(60).collect();
+        write::available_name(&context.root, name.trim_end_matches('-'), |_| false)
+    });
+    let names = ProposalMetadata {
+        name: name.unwrap_or_else(|| document.proposal.name.clone()),
+        planner: context.planner.principal.clone(),
+        requested_by: args.requested_by.clone(),
+        sources: Vec::new(),
+        ..ProposalMetadata::from_proposal(&document.proposal)
+    };
+    let target = &document.effect.target;
+    match check::of(target).undo(target) {
+        Undo::RestoreFiles => {
+            let (plan, notes) = plan_file_restore(document, names, context, session)?;
+            Ok((plan, notes, input))
+        }
+        Undo::InvertChanges => {
+            let (plan, notes) = context.undo_objects(examined.plan(), names, session)?;
+            Ok((plan, notes, input))
+        }
+        Undo::Unsupported(hint) => {
+            let message = "this plan does not record the full previous state";
+            Err(WorkflowError::new(Code::NotApplyable, message).hint(hint))
+        }
+    }
+}
+
+/// Plans restoring the previous file contents. The files must be unchanged since the apply.
+fn plan_file_restore(
+    document: &PlanDocument,
+    names: ProposalMetadata,
+    context: &PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<(Plan, Vec<String>), WorkflowError> {
+    let mut notes = Vec::new();
+    let mut edits = Vec::new();
+    for file in document.effect.files() {
+        if manifest_files::has_placeholders(file) {
+            notes.push(format!(
+                "Not restored: {}, as the plan does not have its secret values.",
+                file.path
+            ));
+            continue;
+        }
+        let (before, after) = (file.after.clone(), file.before.clone());
+        edits.push(FileChange { path: file.path.clone(), before, after });
+    }
+    if edits.is_empty() {
+        return Err(WorkflowError::new(Code::NotApplyable, "nothing in this plan can be undone")
+            .because_all(notes));
+    }
+    let put_back = matches!(context.args.source, super::PlanSource::Undo { edit: true, .. })
+        .then(|| edits.clone());
+    let plan = plan_file_edits(names, edits, context, session)?;
+    if let (Some(edits), Some(path)) = (put_back, document.effect.target.folder()) {
+        write::write_edits(&context.project.join(path), &edits)?;
+    }
+    Ok((plan, notes))
+}
+
+/// Plans edits of files that still have their old text.
+pub(super) fn plan_file_edits(
+    names: ProposalMetadata,
+    edits: Vec<FileChange>,
+    context: &PlanningContext<'_>,
+    session: &mut Session<'_>,
+) -> Result<Plan, WorkflowError> {
+    let mut asked =
+        edit_proposal(names, &edits, Consent::Allowed).map_err(WorkflowError::general)?;
+    asked.intent.clone_from(&context.args.intent);
+    let target = connect::open_target(&asked, ConnectOptions::default(), context.sides(), session)?;
+    let changed = target.unexpected_files(&edits, false)?;
+    if !changed.is_empty() {
+        let message = "files were changed again since the plan was applied";
+        return Err(WorkflowError::new(Code::PlanStale, message)
+            .because_all(changed)
+            .hint("edit them by hand, then run `countersign plan`"));
+    }
+    super::edits::plan_folder_edits(asked, edits, None, &context.trusted, session)
+}

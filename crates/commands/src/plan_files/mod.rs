@@ -1,0 +1,8 @@
+//! The folders under `plans/`: finds, opens, writes and removes them.
+
+pub(crate) mod changed_files;
+pub mod folder;
+pub(crate) mod index;
+pub(crate) mod receipts;
+pub mod removal;
+pub mod unapplied;

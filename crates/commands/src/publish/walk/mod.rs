@@ -1,0 +1,235 @@
+//! Judges the waiting commits in order.
+//!
+//! The walk keeps a tree that has nothing but admitted changes. It starts as what is published, and
+//! moves only by changes that the gate admits under the rules in that tree. Each commit's own change
+//! is tried on top of it, so that approved work behind a hold keeps its approvals. A commit can be
+//! published when the tree has become equal to it: by itself, after a revert, or because the quorum has
+//! approved the difference.
+
+mod attempts;
+
+use std::collections::BTreeSet;
+
+use countersign_change::request::{WorkTree, is_plan_record};
+use countersign_core::document::exit_code::Code;
+use countersign_project::git::{Difference, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::hold::{Cause, Hold, Refusals};
+use super::judge::Judge;
+use super::record::{Position, Publication, Record, RuleChange, UsedApprovals, Waiting};
+use super::repositories::Repositories;
+use super::step::Step;
+use super::{own_commits, requirements};
+use crate::Session;
+
+const MAX_WALKS: usize = 4;
+
+/// The result of a walk.
+pub(super) struct Walked {
+    /// The changes of the rules that were accepted for the first time.
+    pub(super) rule_changes: Vec<RuleChange>,
+    pub(super) end: End,
+}
+
+/// What is to be done after a walk.
+pub(super) enum End {
+    Publish(Publication),
+    Hold(Hold),
+    /// The first waiting change could not be judged.
+    Fault(WorkflowError),
+}
+
+/// Judges all that waits.
+pub(super) fn judge_waiting(
+    record: &Record,
+    repositories: &Repositories<'_>,
+    tip: &ObjectId,
+    session: &mut Session<'_>,
+) -> Result<Walked, WorkflowError> {
+    let published_rules = repositories.rules(&record.position.published)?;
+    let mut judge = Judge::new(repositories, tip, session)?;
+    // The newest rules count for earlier changes too, and only a walk tells which those are. Their
+    // revocations can in turn undo a change of the rules.
+    let mut newest = published_rules.clone();
+    for _ in 0..MAX_WALKS {
+        judge.add_newest_rules(&newest, session.now());
+        let walk = Walk::run(record, &judge, published_rules.clone(), session)?;
+        if (&walk.rules.root, &walk.rules.config) == (&newest.root, &newest.config) {
+            return walk.end(tip);
+        }
+        newest = walk.rules;
+    }
+    Err(WorkflowError::new(Code::Error, "the waiting changes of the rules contradict each other")
+        .hint("revert them"))
+}
+
+struct Walk<'a> {
+    record: &'a Record,
+    judge: &'a Judge<'a>,
+    tree: &'a WorkTree,
+    /// The newest position that can be published, with the approvals that lead there.
+    reached: Publication,
+    /// The commit or tree with all that is admitted, and its rules.
+    admitted: ObjectId,
+    rules: Trusted,
+    /// The approvals that lead from `reached` to `admitted`.
+    approvals: UsedApprovals,
+    /// The rule files that differ between those two.
+    rule_paths: BTreeSet<String>,
+    rule_changes: Vec<RuleChange>,
+    /// The plans that the waiting commits have brought or signed, and that have admitted nothing.
+    open_plans: BTreeSet<String>,
+    /// The first emergency that can go ahead of what waits.
+    emergency: Option<Publication>,
+    refusals: Refusals,
+}
+
+impl<'a> Walk<'a> {
+    fn run(
+        record: &'a Record,
+        judge: &'a Judge<'a>,
+        rules: Trusted,
+        session: &mut Session<'_>,
+    ) -> Result<Self, WorkflowError> {
+        let position = record.position.clone();
+        let mut walk = Self {
+            record,
+            judge,
+            tree: &judge.repositories.tree,
+            admitted: position.published.clone(),
+            reached: Publication { position, approvals: UsedApprovals::new() },
+            rules,
+            approvals: UsedApprovals::new(),
+            rule_paths: BTreeSet::new(),
+            rule_changes: Vec::new(),
+            open_plans: BTreeSet::new(),
+            emergency: None,
+            refusals: Refusals::default(),
+        };
+        let mut previous = &record.position.source;
+        for (index, waiting) in record.waiting.iter().enumerate() {
+            session.progress(&format!("judging commit {} of {}", index + 1, record.waiting.len()));
+            // A state from before an emergency that is published would take it back.
+            let mut later = record.waiting.iter().skip(index + 1);
+            let is_outdated = later.any(|one| record.position.emergencies.contains(&one.commit));
+            // A commit that cannot be judged must not keep its revert from being judged.
+            if let Err(error) = walk.take(waiting, previous, is_outdated, session) {
+                // Going on without rules that are in force would bring the old ones back.
+                walk.restore_rules_of(waiting)?;
+                walk.refusals.add_whole(&waiting.commit, Cause::Fault(error));
+            }
+            if session.is_interrupted() {
+                return Err(WorkflowError::new(Code::Interrupted, "interrupted"));
+            }
+            previous = &waiting.commit;
+        }
+        Ok(walk)
+    }
+
+    fn end(self, tip: &ObjectId) -> Result<Walked, WorkflowError> {
+        let end = if self.reached.position != self.record.position {
+            End::Publish(self.reached)
+        } else if let Some(emergency) = self.emergency {
+            End::Publish(emergency)
+        } else {
+            let outstanding = self.tree.repository().differences(&self.admitted, tip)?;
+            let altered = self.altered_emergency_paths(tip)?;
+            self.refusals.into_end(&outstanding, &altered, self.record, self.tree, &self.rules)?
+        };
+        Ok(Walked { rule_changes: self.rule_changes, end })
+    }
+
+    fn take(
+        &mut self,
+        waiting: &Waiting,
+        previous: &ObjectId,
+        is_outdated: bool,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        let (tree, commit) = (self.tree, &waiting.commit);
+        let all = tree.repository().differences(&self.admitted, commit)?;
+        let step = &Step::read(waiting, previous, &all, &self.reached.position, &self.rules, tree)?;
+        self.open_plans.extend(step.plans.iter().cloned());
+        self.refusals.forget_emergency_among(&step.plans);
+
+        // As in a request, the rules before a commit judge its other changes. So those come first.
+        let mut own: Vec<Difference> = all.clone();
+        own.retain(|difference| step.paths.contains(&difference.path));
+        let mut rules = tree.changed_rules(&own, commit, &self.rules.config)?;
+        own.retain(|difference| !rules.contains(difference));
+        let mut emergencies = BTreeSet::new();
+        if own.iter().any(|difference| !is_plan_record(tree.prefix(), &difference.path)) {
+            emergencies = self.try_part(step, &own, own.len() == all.len(), session);
+        }
+        let accepted = rules.extract_if(.., |rule| waiting.accepted_rules.contains(&rule.path));
+        self.restore_rules(&Vec::from_iter(accepted))?;
+        if !rules.is_empty() {
+            self.try_part(step, &rules, false, session);
+        }
+        if is_outdated {
+            // The hold stays at the commit that has caused it.
+            if !self.refusals.has_part_of(commit) {
+                self.meets_requirements(commit, &self.admitted.clone());
+            }
+            return Ok(());
+        }
+
+        let is_judged = own.len() == all.len() && self.refusals.has_part_of(commit);
+        match self.try_to_reach(step, is_judged, session) {
+            Ok(true) => return Ok(()),
+            Ok(false) => {}
+            // An emergency does not depend on what waits before it.
+            Err(error) => self.refusals.add_whole(commit, Cause::Fault(error)),
+        }
+        if !emergencies.is_empty() && self.emergency.is_none() {
+            self.emergency = self.try_emergency(step, &emergencies, session)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the commit can be published. `is_judged` says that the gate has refused it as a
+    /// whole already.
+    fn try_to_reach(
+        &mut self,
+        step: &Step<'_>,
+        is_judged: bool,
+        session: &mut Session<'_>,
+    ) -> Result<bool, WorkflowError> {
+        let commit = &step.waiting.commit;
+        let is_admitted =
+            (!is_judged && self.try_whole(step, session)?) || self.try_difference(step, session)?;
+        if !is_admitted || !self.meets_requirements(commit, commit) {
+            return Ok(false);
+        }
+        self.reach(step)?;
+        Ok(true)
+    }
+
+    /// Checks the files that a commit leads to, and refuses the commit if they miss a requirement.
+    fn meets_requirements(&mut self, commit: &ObjectId, files: &ObjectId) -> bool {
+        let Err(unmet) = self.ensure_met(files, &self.rules) else { return true };
+        self.refusals.add_whole(commit, Cause::Requirement(unmet));
+        false
+    }
+
+    fn ensure_met(&self, files: &ObjectId, rules: &Trusted) -> Result<(), WorkflowError> {
+        let from = &self.judge.repositories.route.from;
+        requirements::ensure_met(self.tree, files, &rules.config, from)
+    }
+
+    /// Makes a commit the one to publish. All its differences are admitted.
+    fn reach(&mut self, step: &Step<'_>) -> Result<(), WorkflowError> {
+        let (repository, commit) = (self.tree.repository(), &step.waiting.commit);
+        let before = &self.record.position.published;
+        let published =
+            own_commits::commit_for(repository, commit, before, step.waiting.first_seen)?;
+        self.reached.position =
+            Position { source: commit.clone(), emergencies: BTreeSet::new(), published };
+        self.reached.approvals.append(&mut self.approvals);
+        self.rule_paths.clear();
+        self.refusals = Refusals::default();
+        Ok(())
+    }
+}

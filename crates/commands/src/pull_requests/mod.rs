@@ -1,0 +1,7 @@
+//! What the commands read about pull requests from the remote.
+
+pub mod authors;
+pub mod open_requests;
+pub(crate) mod own_runner;
+pub mod rejections;
+pub mod upstream;

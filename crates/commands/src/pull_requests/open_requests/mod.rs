@@ -1,0 +1,275 @@
+//! Reads the plans of pull requests from the remote, and checks them under the rules of the protected
+//! branch. Nothing is checked out, and nothing of a request is run.
+
+mod list;
+
+use std::path::Path;
+use std::time::Duration;
+
+use countersign_change::request::{
+    Authors, ChangeSet, Destination, Identity, RemoteBranches, RequestBranch, RequestError,
+    RequestId, WorkTree, editors, export_path, merge_result, push_commit,
+};
+use countersign_core::document::exit_code::Code;
+use countersign_gate::Submission;
+use countersign_gate::approval::ApprovalError;
+use countersign_gate::request::{Occasion, OfferedPlan, find_kept_change, judge};
+use countersign_gate::standing::FOLDER;
+use countersign_plan::Plan;
+use countersign_project::config::GitLedger;
+use countersign_project::files::Scratch;
+use countersign_project::git::{Edit, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::{Untrusted, shell_quote};
+
+use super::rejections::RejectionCopies;
+use crate::Session;
+use crate::plan_files::folder::{self, PlanFolder};
+use crate::rules::rule_history::rules_before;
+use crate::session::checkout;
+use crate::standing::request::RequestStanding;
+
+pub use list::{RequestStatus, RequestSubject, list};
+
+const GIT_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The remote, with the rules of its protected branch.
+pub(crate) struct Origin {
+    pub(crate) tree: WorkTree,
+    branches: RemoteBranches,
+    tip: ObjectId,
+    /// The fetched branches that may be requests.
+    pub(crate) requests: Vec<RequestBranch>,
+}
+
+/// The plans that a request brings or signs, copied to a temporary folder.
+pub(crate) struct RequestPlans {
+    pub(crate) plans: Vec<RequestPlan>,
+    /// Changed files of targets for which the request has no plan at all.
+    pub(crate) unplanned: Vec<String>,
+    pub(crate) standing: RequestStanding,
+    pub(crate) files: Scratch,
+}
+
+/// One of those plans.
+pub(crate) struct RequestPlan {
+    /// Its paths are those in the project.
+    pub(crate) folder: PlanFolder,
+    /// The rules under which it is signed.
+    pub(crate) trusted: Trusted,
+    /// Has the people who made its edits.
+    pub(crate) submission: Submission,
+    /// Why it is not the change that the request makes.
+    pub(crate) stale: Option<WorkflowError>,
+    /// Whether the request brings it back with its edits, after the protected branch had it.
+    pub(crate) is_relanded: bool,
+}
+
+impl Origin {
+    /// Fetches the protected branch, and the named request or else every branch that changes plans or
+    /// standing approvals.
+    pub(crate) fn fetch(
+        named: Option<&str>,
+        session: &mut Session<'_>,
+    ) -> Result<Self, WorkflowError> {
+        session.progress("asking the remote for requests");
+        let tree = checkout::open(GIT_TIMEOUT, session)?;
+        let branches = RemoteBranches::list(&tree)?;
+        let protected = branches.protected()?;
+        let ledger = GitLedger::default().branch;
+        let mut requests = match named {
+            Some(name) => vec![branches.find(name)?],
+            None => branches.all().filter(|one| one.branch.short() != ledger).collect(),
+        };
+        requests.retain(|one| one.head != protected.head);
+        if let (Some(name), true) = (named, requests.is_empty()) {
+            let message = format!("{} is where the protected branch is", Untrusted::value(name));
+            return Err(WorkflowError::new(Code::Error, message).hint(
+                "to approve a merged plan, name its folder: `countersign approve plans/NAME`",
+            ));
+        }
+        let (repository, tip) = (tree.repository(), protected.head);
+        let commits: Vec<_> = requests.iter().map(|one| &one.head).chain([&tip]).collect();
+        repository.fetch_commits(&branches.remote, &commits)?;
+        let folders = ["plans", FOLDER].map(|folder| format!("{}{folder}", tree.prefix()));
+        requests.retain(|one| {
+            let changes = |folder: &String| repository.adds_changes(&tip, &one.head, folder);
+            named.is_some() || folders.iter().any(|folder| changes(folder).unwrap_or(true))
+        });
+        if !requests.is_empty() {
+            super::authors::fetch_push_records(&tree, session);
+        }
+        Ok(Self { tree, branches, tip, requests })
+    }
+
+    /// Calls `work` with the rules of the protected branch, unless `--trusted` names others.
+    pub(crate) fn with_rules<T>(
+        &self,
+        session: &mut Session<'_>,
+        work: impl FnOnce(&Trusted, &mut Session<'_>) -> Result<T, WorkflowError>,
+    ) -> Result<T, WorkflowError> {
+        if session.trusted.is_some() {
+            return work(&session.trusted(false)?, session);
+        }
+        let rules = checkout::extract_rules(&self.tree, &self.tip, session)?;
+        let trusted = Trusted::load(rules.path()).map_err(|error| {
+            WorkflowError::from(error)
+                .because("these are the rules on the protected branch of origin")
+        })?;
+        work(&trusted, &mut session.with_rules(rules.path()))
+    }
+
+    /// Reads the plans of a request as its merge would have them.
+    pub(crate) fn plans(
+        &self,
+        request: &RequestBranch,
+        trusted: &Trusted,
+        session: &Session<'_>,
+    ) -> Result<RequestPlans, WorkflowError> {
+        let (tree, config) = (&self.tree, &trusted.config);
+        let merged = merge_result(tree.repository(), &self.tip, request.head.clone())?;
+        // Nothing is built, because that would run programs. The check does it.
+        let changes = ChangeSet::between(tree, &self.tip, &merged, trusted)?;
+        let authors = Authors::of_request(tree.repository(), &self.tip, &request.head, trusted)?;
+        let files = checkout::temp_folder("base", session)?;
+        let (mut plans, mut opened) = (Vec::new(), Vec::new());
+        for name in changes.plans.union(&changes.signed) {
+            let place = format!("plans/{name}");
+            export_path(tree, &merged, &format!("{}{place}", tree.prefix()), &files)?;
+            let folder =
+                folder::open(&files.path().join(&place), config.limits.max_plan_bytes, session)?;
+            let folder =
+                PlanFolder { display_path: shell_quote(&place), raw_path: place, ..folder };
+            let paths = changes.paths_of_plan(&folder.bytes, config);
+            let trusted = rules_before(&folder.bytes, trusted).into_owned();
+            let mut editors = editors(&authors, |path| paths.contains(path));
+            // A plan of rules may be for ones that are merged already.
+            let is_offered = |plan: &Plan| {
+                changes.plans.contains(name) && !plan.document().effect.target.is_rules()
+            };
+            if let Some(plan) = folder.plan().ok().filter(is_offered) {
+                let offered = OfferedPlan::unchecked(name, &plan);
+                match find_kept_change(offered, &changes, tree, &trusted, None)? {
+                    Some(kept) => editors = kept.editors,
+                    None => opened.push((name, plan)),
+                }
+            }
+            let is_relanded = changes.plans.contains(name)
+                && changes.differences.iter().any(|one| paths.contains(&one.path))
+                && self.had_plan_before(request, name)?;
+            let submission = Submission::Merged { editors };
+            plans.push(RequestPlan { folder, trusted, submission, stale: None, is_relanded });
+        }
+        let offered: Vec<_> =
+            opened.iter().map(|(name, plan)| OfferedPlan::unchecked(name, plan)).collect();
+        let judgement = judge(&changes, &offered, trusted, Occasion::Report);
+        let mut unplanned = Vec::new();
+        for file in judgement.coverage().uncovered.iter().filter(|file| !file.planned).cloned() {
+            let place = file.plan.map(|name| format!("plans/{name}"));
+            match plans.iter_mut().find(|one| Some(&one.folder.raw_path) == place.as_ref()) {
+                Some(plan) => {
+                    let message = format!(
+                        "{} does not match what the pull request changes",
+                        plan.folder.display_path
+                    );
+                    plan.stale = Some(
+                        WorkflowError::new(Code::PlanStale, message)
+                            .because(format!("{}: {}", file.path, file.because))
+                            .hint("wait until CI has planned the newest commit"),
+                    );
+                }
+                None if is_edit_to_plan(&file.path, &changes) => unplanned.push(file.path),
+                None => {}
+            }
+        }
+        let standing = RequestStanding::read(&changes, tree, &files, trusted, session.now())?;
+        Ok(RequestPlans { plans, unplanned, standing, files })
+    }
+
+    /// Whether the protected branch had a plan of this name before the request left it.
+    fn had_plan_before(&self, request: &RequestBranch, name: &str) -> Result<bool, RequestError> {
+        let repository = self.tree.repository();
+        let Some(left_at) = repository.merge_base(&self.tip, &request.head)? else {
+            return Ok(false);
+        };
+        let path = self.tree.plan_path(name);
+        Ok(!repository.commits_changing(&left_at, &[path])?.is_empty())
+    }
+
+    /// The copies of a request's rejections.
+    pub(crate) fn rejections(
+        &self,
+        request: &RequestBranch,
+    ) -> Result<RejectionCopies<'_>, WorkflowError> {
+        let branch = request.branch.short();
+        let id = RequestId::new(self.branches.number_of(&request.head), Some(branch));
+        let id = id.ok_or_else(|| RequestError::NoRequest(branch.to_owned()))?;
+        RejectionCopies::fetch(&self.tree, &id)
+    }
+
+    /// Pushes a commit on top of a request.
+    pub(crate) fn push(
+        &self,
+        request: &RequestBranch,
+        edits: Vec<Edit>,
+        subject: &str,
+        identity: Identity,
+    ) -> Result<ObjectId, RequestError> {
+        let RequestBranch { branch, head } = request.clone();
+        let to = Destination { remote: self.branches.remote.clone(), branch, parent: head };
+        Ok(push_commit(self.tree.repository(), &to, edits, (subject, identity))?.commit)
+    }
+}
+
+/// Whether a path of the project is one for which the absence of a plan is known without a build.
+fn is_edit_to_plan(path: &str, changes: &ChangeSet) -> bool {
+    changes.files.iter().any(|file| file.path == path)
+        || (changes.not_built.is_empty()
+            && changes.sources.contains_key(&format!("{}{path}", changes.prefix)))
+}
+
+/// Pushes an empty commit to each request that lacks approvals because one expired after its newest
+/// commit, and returns their branches. Needs no ledger, and so no credentials but those of Git.
+///
+/// # Errors
+/// A push failed. The other requests have got theirs.
+pub fn expire(session: &mut Session<'_>) -> Result<Vec<String>, WorkflowError> {
+    let origin = Origin::fetch(None, session)?;
+    origin.with_rules(session, |trusted, session| {
+        session.warn_of_expiry(&trusted.root);
+        let (mut branches, mut failure) = (Vec::new(), None);
+        for request in &origin.requests {
+            let checked = origin.tree.repository().committed_at(&request.head)?;
+            // What cannot be read has not passed the check, or cannot be merged any more.
+            let Ok(copy) = origin.plans(request, trusted, session) else { continue };
+            if !copy.plans.iter().any(|plan| has_expired_since(plan, checked, session)) {
+                continue;
+            }
+            match origin.push(request, Vec::new(), "An approval has expired", Identity::Countersign)
+            {
+                Ok(_) => branches.push(request.branch.short().to_owned()),
+                Err(RequestError::Moved(_)) => {}
+                Err(error) => failure = Some(error.into()),
+            }
+        }
+        failure.map_or(Ok(branches), Err)
+    })
+}
+
+fn has_expired_since(plan: &RequestPlan, seconds: i64, session: &mut Session<'_>) -> bool {
+    let Ok(papers) = plan.folder.attestations(&[], session) else { return false };
+    plan.folder.check_offline(&papers, &plan.trusted, &plan.submission, None, session).is_ok_and(|examined| {
+        let mut errors = examined.approvals().iter().filter_map(|one| one.result.as_ref().err());
+        !examined.refusals().is_empty()
+            && errors.any(|error| matches!(error, ApprovalError::Expired { at } if at.unix_seconds() > seconds))
+    })
+}
+
+/// Whether the project is in a clone that has the remote `origin`.
+pub fn has_origin(project: &Path, session: &mut Session<'_>) -> bool {
+    countersign_project::files::git_work_tree_above(project).is_ok_and(|found| found.is_some())
+        && checkout::open(GIT_TIMEOUT, session).is_ok_and(|tree| {
+            "origin".parse().is_ok_and(|remote| tree.repository().address(&remote).is_ok())
+        })
+}

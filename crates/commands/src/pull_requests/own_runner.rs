@@ -1,0 +1,207 @@
+//! What `plan --saved-plan` and `apply --saved-plan` share. They run in the user's own pipeline, on a
+//! pull request's branch, so neither the rules nor the state of its merge come from the checkout.
+
+use countersign_change::request::{
+    Authors, RequestError, WorkTree, config_at, editors, protected_tip, split_plan_path,
+    target_of_plan,
+};
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::{Digest, Label};
+use countersign_gate::Submission;
+use countersign_ledger::EarlyApply;
+use countersign_plan::Plan;
+use countersign_project::files::line_endings::crlf_to_lf;
+use countersign_project::git::{Difference, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use crate::Session;
+use crate::rules::protected_rules::fetch_tip;
+use crate::session::checkout;
+
+/// A checkout, and the protected branch as the remote has it now.
+pub(crate) struct RunnerCheckout {
+    pub(crate) tree: WorkTree,
+    pub(crate) head: ObjectId,
+    pub(crate) tip: ObjectId,
+}
+
+impl RunnerCheckout {
+    /// Fetches the protected branch. With `--trusted`, the clone's own idea of it may do.
+    pub(crate) fn open(session: &Session<'_>) -> Result<Self, WorkflowError> {
+        let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+        if tree.repository().is_shallow() {
+            return Err(WorkflowError::new(
+                Code::Error,
+                "--saved-plan needs the history, and this clone is shallow",
+            )
+            .hint(
+                "run `git fetch --unshallow` first; in Actions, check out with `fetch-depth: 0`",
+            ));
+        }
+        let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+        let tip = match fetch_tip(&tree) {
+            Ok(tip) => tip,
+            Err(_) if session.trusted.is_some() => {
+                protected_tip(&tree)?.unwrap_or_else(|| head.clone())
+            }
+            Err(error) => {
+                return Err(WorkflowError::from(error)
+                    .because("--saved-plan takes the rules from the default branch of the remote `origin`")
+                    .hint("let this job fetch from it, or name a checkout of that branch with `--trusted DIR`"));
+            }
+        };
+        Ok(Self { tree, head, tip })
+    }
+
+    /// Runs `work` under the rules of the protected branch, unless `--trusted` names others.
+    pub(crate) fn with_rules<T>(
+        &self,
+        session: &mut Session<'_>,
+        work: impl FnOnce(&mut Session<'_>) -> Result<T, WorkflowError>,
+    ) -> Result<T, WorkflowError> {
+        if session.trusted.is_some() {
+            return work(session);
+        }
+        let rules = checkout::extract_rules(&self.tree, &self.tip, session)?;
+        let mut own = session.with_rules(rules.path());
+        let result = work(&mut own);
+        // An interrupt must not be reported as harmless once approvals may be spent.
+        if own.apply_started() {
+            session.mark_apply_started();
+        }
+        result
+    }
+
+    /// How a plan comes before the gate. The people who edited its files cannot approve it, as in the
+    /// check of its request. Is `Request` while the protected branch lacks the plan.
+    pub(crate) fn submission(
+        &self,
+        plan: &Plan,
+        trusted: &Trusted,
+    ) -> Result<Option<Submission>, WorkflowError> {
+        let (repository, document) = (self.tree.repository(), plan.document());
+        let is_input = |path: &str| {
+            document.effect.module().is_some_and(|module| {
+                let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
+                let is_in_module = module.folders.values().any(|own| own == folder);
+                module.files.contains_key(path)
+                    || (is_in_module && self.tree.is_source(path, &trusted.config))
+            }) || document.proposal.sources.iter().any(|source| source.path == path)
+        };
+        // The plan also applies what was pushed past the check, so those authors count as its editors.
+        let with_direct_pushes = |authors: &Authors, before: &ObjectId| {
+            let mut all = editors(authors, is_input);
+            for pushed in self.direct_pushes(plan, before, &is_input, trusted)? {
+                all.named.extend(editors(&pushed, is_input).named);
+            }
+            Ok::<_, WorkflowError>(all)
+        };
+        let path = self.tree.plan_path(document.proposal.name.as_str());
+        let merges = repository.commits_changing(&self.tip, std::slice::from_ref(&path))?;
+        if let Some(merge) = first_with(&self.tree, merges, &path, plan.digest())? {
+            let before = repository.resolve_revision(&format!("{merge}^"))?;
+            let before = before.as_ref().unwrap_or(&merge);
+            let authors = Authors::of_merge(repository, before, &merge, trusted)?;
+            return Ok(Some(Submission::Merged { editors: with_direct_pushes(&authors, before)? }));
+        }
+        // The code is on the protected branch already, and no merge is to come.
+        if repository.is_ancestor(&self.head, &self.tip)? {
+            let editors = with_direct_pushes(&Authors::default(), &self.head)?;
+            return Ok((!editors.named.is_empty()).then_some(Submission::Merged { editors }));
+        }
+        let authors = Authors::of_request(repository, &self.tip, &self.head, trusted)?;
+        let editors = with_direct_pushes(&authors, &self.tip)?;
+        Ok(Some(Submission::Request { author: None, editors }))
+    }
+
+    /// The authors of each commit up to `tip` that changed the module's files without a plan, since
+    /// the last one that had a plan or came before the project.
+    fn direct_pushes(
+        &self,
+        plan: &Plan,
+        tip: &ObjectId,
+        is_input: &dyn Fn(&str) -> bool,
+        trusted: &Trusted,
+    ) -> Result<Vec<Authors>, WorkflowError> {
+        let repository = self.tree.repository();
+        let Some(module) = plan.document().effect.module() else { return Ok(Vec::new()) };
+        // The folders also have the files that a push deleted.
+        let folders = module.folders.values().map(|one| if one.is_empty() { "." } else { one });
+        let paths: Vec<String> =
+            module.files.keys().cloned().chain(folders.map(str::to_owned)).collect();
+        let mut pushes = Vec::new();
+        for commit in repository.commits_changing(tip, &paths)?.iter().rev() {
+            let Some(before) = repository.resolve_revision(&format!("{commit}^"))? else { break };
+            let differences = repository.differences(&before, commit)?;
+            if config_at(&self.tree, &before)?.is_none()
+                || self.brings_plan_like(plan, commit, &differences)?
+            {
+                break;
+            }
+            if differences.iter().any(|one| is_input(&one.path)) {
+                pushes.push(Authors::of_merge(repository, &before, commit, trusted)?);
+            }
+        }
+        Ok(pushes)
+    }
+
+    /// Whether a commit with these `differences` adds a plan for the target of `plan`.
+    fn brings_plan_like(
+        &self,
+        plan: &Plan,
+        commit: &ObjectId,
+        differences: &[Difference],
+    ) -> Result<bool, WorkflowError> {
+        for Difference { path, .. } in differences {
+            let file = path.strip_prefix(self.tree.prefix()).and_then(split_plan_path);
+            if matches!(file, Some((_, "plan.json")))
+                && let Some(bytes) = self.tree.repository().file(commit, path, 1 << 30)?
+                && target_of_plan(&bytes) == target_of_plan(plan.bytes())
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Whether a plan that was applied before its merge lets the plan `next` be applied: it is merged, or
+/// `next` takes its place in the same request. Whatever cannot be found out means no.
+pub(crate) fn is_settled(early: &EarlyApply, next: &Label, session: &Session<'_>) -> bool {
+    let is_in_this_branch = || {
+        let tree = checkout::open(checkout::LOCAL_TIMEOUT, session).ok()?;
+        has_had(&tree, &tree.repository().head().ok()??, early)
+    };
+    (early.name == *next && is_in_this_branch() == Some(true)) || is_merged(early, session)
+}
+
+/// Whether the protected branch is known to have, or to have had, a plan.
+pub(crate) fn is_merged(early: &EarlyApply, session: &Session<'_>) -> bool {
+    let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else { return false };
+    let tip = fetch_tip(&tree).ok().or_else(|| protected_tip(&tree).ok()?);
+    tip.and_then(|tip| has_had(&tree, &tip, early)) == Some(true)
+}
+
+/// `None` if Git fails.
+fn has_had(tree: &WorkTree, tip: &ObjectId, early: &EarlyApply) -> Option<bool> {
+    let path = tree.plan_path(early.name.as_str());
+    let versions = tree.repository().versions_of(tip, &path).ok()?;
+    Some(first_with(tree, versions, &path, early.plan).ok()?.is_some())
+}
+
+/// The first of these commits that has a plan at `path`.
+fn first_with(
+    tree: &WorkTree,
+    commits: Vec<ObjectId>,
+    path: &str,
+    plan: Digest,
+) -> Result<Option<ObjectId>, WorkflowError> {
+    for commit in commits {
+        let bytes = tree.repository().file(&commit, path, 1 << 30)?.map(crlf_to_lf);
+        if bytes.is_some_and(|bytes| Digest::of(&bytes) == plan) {
+            return Ok(Some(commit));
+        }
+    }
+    Ok(None)
+}

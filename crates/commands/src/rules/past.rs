@@ -1,0 +1,133 @@
+//! Reads what has left the work tree from the history of the branch: earlier versions of trust.json,
+//! and the signatures of plans. It is for display, and authorizes nothing. Only the audit checks that
+//! those versions were approved.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use countersign_change::request::{
+    RequestError, WorkTree, is_plan_record, protected_tip, split_plan_path,
+};
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Label;
+use countersign_core::trust::root::{MAX_BYTES, TrustRoot};
+use countersign_project::attestations::Attestations;
+use countersign_project::files;
+use countersign_project::git::{Commit, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use crate::session::checkout;
+use crate::{Context, Session};
+
+const GIT_TIMEOUT: Duration = Duration::from_secs(300);
+const MAX_READ: u64 = 1 << 30;
+
+/// The history of a project. Nothing is read until it is needed.
+pub(crate) struct Past {
+    tree: Option<WorkTree>,
+    /// Whether the checkout is the trusted side, so that its commits count beside the protected branch.
+    trusts_checkout: bool,
+    /// Where versions of trust.json are kept for a project outside Git.
+    kept: Option<PathBuf>,
+    current: TrustRoot,
+    roots: OnceCell<Vec<TrustRoot>>,
+}
+
+fn kept_folder(project: &Label, context: &Context) -> Result<PathBuf, WorkflowError> {
+    Ok(context.state()?.join("past-trust").join(project.as_str()))
+}
+
+/// Keeps a version of trust.json that is about to lose keys or emergencies, unless Git does.
+///
+/// # Errors
+/// The state folder cannot be written.
+pub fn keep_root(root: &TrustRoot, context: &Context) -> Result<(), WorkflowError> {
+    let folder = context.trusted_folder(false)?;
+    let (Ok(None), Ok((config, _))) =
+        (files::git_work_tree_above(&folder), countersign_project::trusted::read_settings(&folder))
+    else {
+        return Ok(());
+    };
+    context.ensure_state(Code::Error)?;
+    let kept = files::open_or_create_folder(&kept_folder(&config.name, context)?)?;
+    kept.replace(&format!("{}.json", root.digest()), root.to_bytes(), files::Mode::Private)
+        .map_err(WorkflowError::general)
+}
+
+impl Past {
+    pub(crate) fn new(trusted: &Trusted, session: &mut Session<'_>) -> Self {
+        let whole = |path: Result<PathBuf, WorkflowError>| path.ok()?.canonicalize().ok();
+        Self {
+            tree: checkout::open(GIT_TIMEOUT, session).ok(),
+            trusts_checkout: whole(session.trusted_folder(false)) == whole(session.project()),
+            kept: kept_folder(&trusted.config.name, session).ok(),
+            current: trusted.root.clone(),
+            roots: OnceCell::new(),
+        }
+    }
+
+    /// The current trust root, then the earlier ones from `version` on. Those are read only if the
+    /// iterator gets that far.
+    pub(crate) fn roots_since(&self, version: u64) -> impl Iterator<Item = &TrustRoot> {
+        let earlier =
+            std::iter::once_with(|| self.roots.get_or_init(|| self.read_roots())).flatten();
+        std::iter::once(&self.current).chain(earlier.filter(move |root| root.version() >= version))
+    }
+
+    fn read_roots(&self) -> Vec<TrustRoot> {
+        let committed =
+            self.versions(&["trust.json".to_owned()]).into_iter().map(|(_, bytes)| bytes);
+        let folder = self.kept.as_ref().and_then(|path| files::open_folder(path).ok());
+        let kept = folder.iter().flat_map(|folder| {
+            let entries = folder.entries().unwrap_or_default().into_iter();
+            entries.filter_map(|entry| folder.read(&entry.name, MAX_BYTES as u64).ok())
+        });
+        committed.chain(kept).filter_map(|bytes| TrustRoot::parse(&bytes).ok()).collect()
+    }
+
+    /// The signatures that plans ever had below the project's `folders`, by the name of the plan.
+    pub(crate) fn attestations(&self, folders: &[String]) -> BTreeMap<String, Attestations> {
+        let mut found: BTreeMap<String, BTreeMap<String, Vec<u8>>> = BTreeMap::new();
+        for (path, bytes) in self.versions(folders) {
+            if let Some((name, file)) = split_plan_path(&path) {
+                // The first version counts: a later commit cannot overwrite a signature.
+                found.entry(name.to_owned()).or_default().entry(file.to_owned()).or_insert(bytes);
+            }
+        }
+        found.into_iter().map(|(name, files)| (name, Attestations::from_files(&files))).collect()
+    }
+
+    /// Each version of trust.json and of the signatures at these paths of the project, oldest first.
+    fn versions(&self, paths: &[String]) -> Vec<(String, Vec<u8>)> {
+        let read = |tree: &WorkTree| {
+            let repository = tree.repository();
+            let (protected, head) = (protected_tip(tree)?, repository.head()?);
+            let head = head.filter(|_| self.trusts_checkout || protected.is_none());
+            let pathspecs: Vec<String> =
+                paths.iter().map(|path| format!(":(literal){}{path}", tree.prefix())).collect();
+            let (mut seen, mut files) = (BTreeSet::new(), Vec::<(String, ObjectId)>::new());
+            for tip in protected.into_iter().chain(head) {
+                let all = repository.commits(&tip)?;
+                let mut commits = Commit::first_parents(&all, &tip);
+                commits.retain(|commit| seen.insert(commit.id.clone()));
+                files.extend(
+                    repository.changes_of(&commits, &pathspecs)?.into_iter().flatten().filter_map(
+                        |one| {
+                            let path = one.path.strip_prefix(tree.prefix())?;
+                            let is_wanted = path == "trust.json"
+                                || (is_plan_record("", path) && path.contains("/approvals/"));
+                            Some((path.to_owned(), one.after.filter(|_| is_wanted)?.id?))
+                        },
+                    ),
+                );
+            }
+            let (paths, ids): (Vec<String>, Vec<ObjectId>) = files.into_iter().unzip();
+            let found = paths.into_iter().zip(repository.blobs(&ids, MAX_READ)?);
+            Ok::<_, RequestError>(found.filter_map(|(path, bytes)| Some((path, bytes?))).collect())
+        };
+        self.tree.as_ref().and_then(|tree| read(tree).ok()).unwrap_or_default()
+    }
+}

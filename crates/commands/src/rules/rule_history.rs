@@ -1,0 +1,242 @@
+//! Checks that each version of the trusted side was approved under the one before it, so that a push
+//! past the required check cannot choose the rules for later applies.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use countersign_change::request::{
+    Authors, RULES_TARGET, TextChange, WorkTree, config_at, editors, export_path,
+    is_git_or_ci_config,
+};
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::{Digest, Label};
+use countersign_core::trust::root::TrustRoot;
+use countersign_gate::{Submission, VerifyInputs, approval};
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::Class;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::starting_rules;
+use crate::Session;
+use crate::ledger::selection::LedgerSelection;
+use crate::plan_files::folder;
+use crate::session::checkout;
+
+/// The trusted side under which a person reviews and signs a plan. If the plan brings the very trust
+/// root of this checkout, that is the one it replaces. The check and the apply never use this.
+pub(crate) fn rules_before<'t>(plan: &[u8], trusted: &'t Trusted) -> Cow<'t, Trusted> {
+    let previous = || {
+        LedgerSelection::for_plan(plan).target.filter(|name| name.as_str() == RULES_TARGET)?;
+        let plan = Plan::open(plan.to_vec())
+            .ok()
+            .filter(|plan| plan.document().effect.target.is_rules())?;
+        let root = |text: &Option<String>| TrustRoot::parse(text.as_ref()?.as_bytes()).ok();
+        let mut files = plan.document().effect.files().iter();
+        let mut previous = trusted.clone();
+        previous.root =
+            root(&files.find(|file| root(&file.after).as_ref() == Some(&trusted.root))?.before)?;
+        Some(previous)
+    };
+    previous().map_or(Cow::Borrowed(trusted), Cow::Owned)
+}
+
+/// Walks the first parents up to `tip`, from the commit `since` or else from the rules that the project
+/// was first pushed with.
+///
+/// # Errors
+/// The rules at `tip` were not approved, or the history cannot be read.
+pub fn ensure_approved(
+    tree: &WorkTree,
+    tip: &ObjectId,
+    since: Option<&ObjectId>,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    let refusal = match ensure_approved_since(tree, tip, since, session) {
+        Err(refusal) if since.is_none() && refusal.code() == Code::ApprovalRequired => refusal,
+        result => return result,
+    };
+    match starting_rules::find(tree, tip, session) {
+        Some(start) => ensure_approved_since(tree, tip, Some(&start), session),
+        None => Err(refusal.hint(
+            "if that commit came with the first push, and no plan was merged before it, an administrator runs `countersign ledger start`",
+        )),
+    }
+}
+
+fn ensure_approved_since(
+    tree: &WorkTree,
+    tip: &ObjectId,
+    since: Option<&ObjectId>,
+    session: &Session<'_>,
+) -> Result<(), WorkflowError> {
+    let repository = tree.repository();
+    let mut paths = vec![format!("{}countersign.toml", tree.prefix())];
+    let mut was_ever_on = false;
+    for commit in repository.commits_changing(tip, &paths)? {
+        let Some(config) = config_at(tree, &commit)? else {
+            continue;
+        };
+        was_ever_on |= config.approve_rule_changes;
+        paths.extend(config.policy.folders().map(|folder| format!("{}{folder}", tree.prefix())));
+    }
+    if !was_ever_on {
+        return Ok(());
+    }
+    if repository.is_shallow() && since.is_none() {
+        return Err(WorkflowError::new(
+            Code::Error,
+            "a shallow clone cannot show that the rules were approved",
+        )
+        .hint(
+            "fetch the whole history: `git fetch --unshallow`, or `fetch-depth: 0` in a pipeline",
+        ));
+    }
+    paths.push(format!("{}trust.json", tree.prefix()));
+    paths.sort();
+    paths.dedup();
+    let mut commits = repository.commits_changing(tip, &paths)?;
+    if let Some(since) = since {
+        let earlier = repository.commits_changing(since, &paths)?;
+        commits.retain(|commit| !earlier.contains(commit));
+        commits.insert(0, since.clone());
+        commits.push(tip.clone());
+    }
+    let plans = repository
+        .files_with_text(&format!("{}plans/*/plan.json", tree.prefix()), r#""scope":"rules""#)?;
+    let mut walk = Walk { tree, plans, accepted: None, used: BTreeSet::new() };
+    let mut first_unapproved = None;
+    for commit in &commits {
+        first_unapproved =
+            if walk.advance(commit, session)? { None } else { first_unapproved.or(Some(commit)) };
+    }
+    let (Some(commit), Some((accepted, _))) = (first_unapproved, walk.accepted) else {
+        return Ok(());
+    };
+    Err(WorkflowError::new(Code::ApprovalRequired, "the rules on this branch are not approved; nothing was applied")
+  .because(format!("commit {commit} changed them without the previous quorum"))
+  .hint(format!("take back what is unwanted, then approve the rest: `countersign plan --base {accepted} --target {RULES_TARGET}`, then merge that plan with its approvals"))
+  .hint("if that quorum has lost its keys, an administrator passes `--rules-since COMMIT`"))
+}
+
+struct Walk<'t> {
+    tree: &'t WorkTree,
+    /// The latest approved rules.
+    accepted: Option<(ObjectId, Trusted)>,
+    /// Each plan approves one step, so that it cannot bring back rules that were replaced.
+    used: BTreeSet<Digest>,
+    /// Every `plan.json` that was ever about rules, oldest first.
+    plans: Vec<String>,
+}
+
+impl Walk<'_> {
+    /// Accepts the rules of `commit` if they load and are approved.
+    fn advance(&mut self, commit: &ObjectId, session: &Session<'_>) -> Result<bool, WorkflowError> {
+        let tree = self.tree;
+        let mut plans = Vec::new();
+        if let Some((from, previous)) =
+            self.accepted.as_ref().filter(|(_, rules)| needs_approval(rules))
+        {
+            let differences = tree.repository().differences(from, commit)?;
+            let mut rules = tree.changed_rules(&differences, commit, &previous.config)?;
+            rules.retain(|one| decides(&one.path));
+            let authors = Authors::named_in_history(tree.repository(), from, commit, previous)?;
+            let editors = editors(&authors, |path| rules.iter().any(|one| one.path == path));
+            let submission = Submission::Merged { editors };
+            for text in tree.rule_changes(&rules, previous)? {
+                let Some(plan) = self.find_approved(&text, previous, &submission, session)? else {
+                    return Ok(false);
+                };
+                plans.push(plan);
+            }
+        }
+        let folder = checkout::extract_rules(tree, commit, session)?;
+        // Rules that do not load judge nothing. Their repair is compared with the last ones that did.
+        if let Ok(rules) = Trusted::load(folder.path()) {
+            self.accepted = Some((commit.clone(), rules));
+            self.used.extend(plans);
+        }
+        Ok(true)
+    }
+
+    /// Looks for a plan of `text` in the history, so that it may have been deleted since.
+    fn find_approved(
+        &self,
+        text: &TextChange,
+        previous: &Trusted,
+        submission: &Submission,
+        session: &Session<'_>,
+    ) -> Result<Option<Digest>, WorkflowError> {
+        let (tree, repository) = (self.tree, self.tree.repository());
+        let Some(head) = repository.head()? else { return Ok(None) };
+        // Plans are usually merged in the order in which they are needed.
+        for file in self.plans.iter().cycle().skip(self.used.len()).take(self.plans.len()) {
+            let Some(path) = file.strip_suffix("/plan.json") else { continue };
+            for commit in repository.commits_changing(&head, &[path.to_owned()])? {
+                let copy = checkout::temp_folder("base", session)?;
+                export_path(tree, &commit, path, &copy)?;
+                let place = copy.path().join(path.strip_prefix(tree.prefix()).unwrap_or(path));
+                let Ok(folder) =
+                    folder::open(&place, previous.config.limits.max_plan_bytes, session)
+                else {
+                    continue;
+                };
+                let attestations = &Attestations::read(&folder.folder).unwrap_or_default();
+                // Commit dates prove nothing. The quorum must have been met when one of its members signed.
+                let statements = attestations
+                    .approvals
+                    .iter()
+                    .filter_map(|one| approval::read_for_audit(one, &previous.root).ok());
+                for now in statements.map(|one| one.predicate.approved_at) {
+                    let inputs = VerifyInputs {
+                        plan: &folder.bytes,
+                        attestations,
+                        trusted: previous,
+                        submission,
+                        ledger: None,
+                        worker: &session.program,
+                        now,
+                    };
+                    let Ok(checks) = countersign_gate::verify_offline(inputs) else { continue };
+                    let (digest, plan) = (checks.plan().digest(), checks.plan().document());
+                    if checks.refusals().is_empty()
+                        && is_plan_of(text, plan, previous)
+                        && !self.used.contains(&digest)
+                    {
+                        return Ok(Some(digest));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Whether a plan has exactly those changes of `text` that decide what is applied, under a quorum as
+/// high as theirs.
+pub(crate) fn is_plan_of(text: &TextChange, plan: &PlanDocument, previous: &Trusted) -> bool {
+    let highest = |environment: &Label| {
+        let requirement = previous.root.requirement(environment, Class::DataLoss);
+        requirement.map(|one| (one.demands, one.requester_may_approve))
+    };
+    let paths = plan.effect.changes.iter().filter_map(|one| edited_file::path_of(&one.id));
+    plan.effect.target.is_rules()
+        && highest(&plan.proposal.environment) == highest(&text.environment)
+        && text.is_part_of(plan)
+        && paths.filter(|path| decides(path)).count() == text.paths.len()
+}
+
+/// While one person is enrolled, there is nobody whose approval they could bypass.
+pub(crate) fn needs_approval(rules: &Trusted) -> bool {
+    rules.config.approve_rule_changes
+        && rules.root.principals().filter(|one| !one.is_machine()).count() > 1
+}
+
+/// Whether a rule file has a say in what is applied.
+pub(crate) fn decides(path: &str) -> bool {
+    !is_git_or_ci_config(path) && !path.ends_with("_test.rego")
+}

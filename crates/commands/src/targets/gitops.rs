@@ -1,0 +1,98 @@
+//! Looks for the entry points of Flux and Argo CD, before a project has a configuration.
+
+use std::path::Path;
+use std::time::Duration;
+
+use countersign_change::request::WorkTree;
+use countersign_core::document::exit_code::Code;
+use countersign_project::config::Gitops;
+use countersign_project::files;
+use countersign_project::git::{ObjectId, Remote, Repository};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_render::gitops::Survey;
+
+use crate::Session;
+use crate::ledger::open::git_environment;
+use crate::session::{builds, checkout};
+
+const GIT_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Finds the entry points in a project's files, without downloading anything. Also returns the
+/// branches that count as the protected one.
+pub fn survey(
+    project: &Path,
+    session: &mut Session<'_>,
+) -> Result<(Survey, Vec<String>), WorkflowError> {
+    survey_project(Gitops::default(), project, session)
+}
+
+/// Surveys again with the Git repositories that `first` could not read, since their applications may
+/// deploy folders of this one. Downloads nothing else.
+pub fn survey_with_other_repositories(
+    first: &Survey,
+    project: &Path,
+    session: &mut Session<'_>,
+) -> Result<Survey, WorkflowError> {
+    let allow = Vec::from_iter(first.unread_repositories.iter().cloned());
+    let (mut survey, _) = survey_project(Gitops { allow, ..Gitops::default() }, project, session)?;
+    survey.sources.extend(first.sources.iter().cloned());
+    // No prefix is proposed for a repository on this machine.
+    let local = survey.application_repositories.iter().filter(|url| url.starts_with("file://"));
+    survey.sources.extend(local.cloned());
+    Ok(survey)
+}
+
+fn survey_project(
+    settings: Gitops,
+    project: &Path,
+    session: &mut Session<'_>,
+) -> Result<(Survey, Vec<String>), WorkflowError> {
+    let environment = git_environment(GIT_TIMEOUT, session);
+    let scratch = checkout::temp_folder("render", session)?;
+    if files::git_work_tree_above(project).is_ok_and(|top| top.is_none()) {
+        let repository = Repository::create_bare(scratch.path(), environment)?;
+        let files = repository.import_folder(project)?;
+        return survey_with(settings, repository, "", &files, session);
+    }
+    let tree = WorkTree::discover(project, &environment)?;
+    survey_checkout(settings, &tree, &tree.repository().snapshot_work_tree(&scratch)?, session)
+}
+
+/// Like [`survey`], in the files of a commit or tree.
+pub fn survey_tree(
+    tree: &WorkTree,
+    files: &ObjectId,
+    session: &mut Session<'_>,
+) -> Result<(Survey, Vec<String>), WorkflowError> {
+    survey_checkout(Gitops::default(), tree, files, session)
+}
+
+fn survey_checkout(
+    mut settings: Gitops,
+    tree: &WorkTree,
+    files: &ObjectId,
+    session: &mut Session<'_>,
+) -> Result<(Survey, Vec<String>), WorkflowError> {
+    let repository = tree.repository().clone();
+    let origin = "origin".parse::<Remote>().and_then(|name| repository.address(&name));
+    settings.repositories.extend(origin.ok().filter(|url| url.contains(':')));
+    let default = repository.symbolic_ref("refs/remotes/origin/HEAD")?;
+    let default = default.map(|name| name.as_str().replace("refs/remotes/origin/", ""));
+    let branch = default.or(tree.branch().ok().flatten());
+    settings.branches.extend(branch.filter(|name| !Gitops::default().branches.contains(name)));
+    survey_with(settings, repository, tree.prefix(), files, session)
+}
+
+fn survey_with(
+    settings: Gitops,
+    repository: Repository,
+    prefix: &str,
+    files: &ObjectId,
+    session: &mut Session<'_>,
+) -> Result<(Survey, Vec<String>), WorkflowError> {
+    session.progress("looking for entry points");
+    let survey = builds::start(repository, prefix.to_owned(), session)?.survey(&settings, files);
+    let survey = survey
+        .map_err(|error| WorkflowError::from_error(Code::Error, &error).hint(error.hint()))?;
+    Ok((survey, settings.branches))
+}

@@ -1,0 +1,126 @@
+//! Accepted denials: the highest quorum lets one plan pass that built-in rules deny. An approval of
+//! such a plan counts only if it names every denial.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use countersign_core::document::denial::Denial;
+use countersign_core::document::ids::Label;
+use countersign_core::document::statement::{Approval, Decision};
+use countersign_core::trust::quorum::{
+    self, MissingApprovals, QuorumError, QuorumInputs, QuorumStatus, RoleRequirement,
+};
+use countersign_core::trust::root::TrustRoot;
+use countersign_manifest::document::effect::Class;
+use countersign_plan::Plan;
+use countersign_policy::verdict::{Finding, Verdict};
+use countersign_project::trusted::Trusted;
+
+use crate::approval::ApprovalError;
+use crate::policy::evaluate::{PolicyError, WorkerLimits, evaluate_plan};
+
+/// Evaluates the project's policies, and notes in the verdict whether people can accept its denials.
+///
+/// # Errors
+/// [`PolicyError`]: there is no verdict.
+pub fn evaluate_policies(
+    worker: &Path,
+    trusted: &Trusted,
+    plan: &Plan,
+) -> Result<Verdict, PolicyError> {
+    let mut verdict = evaluate_plan(worker, &trusted.bundle, plan, WorkerLimits::default())?;
+    // One final denial makes it pointless to accept the others.
+    let denials: Option<BTreeSet<Denial>> = verdict.deny.iter().map(Finding::denial).collect();
+    let denials = Vec::from_iter(denials.unwrap_or_default());
+    if are_acceptable(&denials, plan, trusted) {
+        verdict.acceptable = denials;
+    }
+    Ok(verdict)
+}
+
+/// Whether the configuration lets people accept all of these in the plan's environment.
+fn are_acceptable(denials: &[Denial], plan: &Plan, trusted: &Trusted) -> bool {
+    let allowed = trusted.config.acceptable_denials_in(&plan.document().proposal.environment);
+    denials.iter().all(|denial| allowed.contains(&denial.rule))
+}
+
+/// Denials that were accepted. A plan can have thousands, so they are looked up by object.
+pub(super) struct AcceptedDenials<'a>(BTreeMap<&'a str, Vec<&'a Denial>>);
+
+impl<'a> AcceptedDenials<'a> {
+    pub(super) fn new(accepted: &'a [Denial]) -> Self {
+        let mut by_object: BTreeMap<&str, Vec<&Denial>> = BTreeMap::new();
+        for denial in accepted {
+            by_object.entry(&denial.object).or_default().push(denial);
+        }
+        Self(by_object)
+    }
+
+    /// Whether one of them is this denial, or a worse one.
+    pub(super) fn cover(&self, denial: &Denial) -> bool {
+        let mut candidates = self.0.get(denial.object.as_str()).into_iter().flatten();
+        candidates.any(|candidate| candidate.covers(denial))
+    }
+}
+
+/// Checks that an approval accepts all `denials`. A rejection needs to accept nothing.
+pub(super) fn ensure_accepts(approval: &Approval, denials: &[Denial]) -> Result<(), ApprovalError> {
+    let accepted = AcceptedDenials::new(&approval.accepts);
+    match (approval.decision, denials.iter().find(|denial| !accepted.cover(denial))) {
+        (Decision::Approve, Some(denial)) => Err(ApprovalError::DoesNotAccept(denial.clone())),
+        (Decision::Approve | Decision::Reject, _) => Ok(()),
+    }
+}
+
+/// Counts the quorum that accepts `denials`: the highest of the plan's environment. For what can reach
+/// other environments, it is the highest of each, as for a rule change.
+pub(super) fn count_accepting_quorum(
+    root: &TrustRoot,
+    question: &QuorumInputs<'_>,
+    denials: &[Denial],
+) -> Result<QuorumStatus, QuorumError> {
+    let highest = QuorumInputs { worst: Class::DataLoss, ..*question };
+    let mut status = quorum::count(root, &highest)?;
+    if denials.iter().any(|denial| denial.rule.reaches_other_environments()) {
+        for environment in root.environments().filter(|other| *other != question.environment) {
+            let other = quorum::count(root, &QuorumInputs { environment, raised: &[], ..highest })?;
+            status = combine(status, other);
+        }
+    }
+    Ok(status)
+}
+
+/// A status that is met only if both are. One person can count in both.
+fn combine(first: QuorumStatus, second: QuorumStatus) -> QuorumStatus {
+    let mut counted = [first.counted, second.counted].concat();
+    counted.sort_by(|a, b| (&a.role, &a.principal).cmp(&(&b.role, &b.principal)));
+    counted.dedup_by(|a, b| (&a.role, &a.principal) == (&b.role, &b.principal));
+
+    let mut open: BTreeMap<Label, (u32, BTreeSet<Label>)> = BTreeMap::new();
+    for MissingApprovals { role, count, could } in first.missing.into_iter().chain(second.missing) {
+        let (most, people) = open.entry(role).or_default();
+        *most = count.max(*most);
+        people.extend(could);
+    }
+
+    // Somebody may count in one environment alone, so the sum can exceed what either requires.
+    let mut places: BTreeMap<Label, u32> =
+        open.iter().map(|(role, (count, _))| (role.clone(), *count)).collect();
+    for approval in &counted {
+        *places.entry(approval.role.clone()).or_default() += 1;
+    }
+    let rejected: BTreeSet<Label> = first.rejected.into_iter().chain(second.rejected).collect();
+    QuorumStatus {
+        required: places.into_iter().map(|(role, count)| RoleRequirement { role, count }).collect(),
+        counted,
+        missing: open
+            .into_iter()
+            .map(|(role, (count, could))| MissingApprovals {
+                role,
+                count,
+                could: could.into_iter().collect(),
+            })
+            .collect(),
+        rejected: rejected.into_iter().collect(),
+    }
+}

@@ -1,0 +1,291 @@
+//! Checks one approval: verifies the signature over the received bytes, parses exactly those bytes,
+//! and then checks everything the approval must be bound to.
+
+use std::path::PathBuf;
+
+use countersign_core::document::denial::Denial;
+use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::statement::{
+    Approval, ApprovalId, Decision, Purpose, Statement, StatementError,
+};
+use countersign_core::instant::Instant;
+use countersign_core::trust::envelope::{Envelope, EnvelopeError};
+use countersign_core::trust::fingerprint::Fingerprint;
+use countersign_core::trust::key::PublicKey;
+use countersign_core::trust::root::TrustRoot;
+use countersign_core::trust::sshsig::{self, SshsigError};
+use countersign_project::attestations::ApprovalFile;
+use thiserror::Error;
+
+/// Allowed clock skew between two machines, in seconds.
+pub const CLOCK_SKEW_SECONDS: i64 = 300;
+
+/// Why an approval does not count.
+#[derive(Debug, Error)]
+pub enum ApprovalError {
+    /// A prepared statement without its signature.
+    #[error("it is not signed: sign it with `ssh-keygen -Y sign -n approval.v1@countersign`")]
+    Unsigned,
+    /// An invalid envelope, or one not signed by a key in trust.json.
+    #[error("{0}")]
+    Envelope(EnvelopeError),
+    /// An invalid SSH signature, or one not made by a key in trust.json.
+    #[error("{0}")]
+    Sshsig(SshsigError),
+    /// Signed by a key that trust.json does not have.
+    #[error("{key} is not in trust.json version {version}")]
+    UnknownKey {
+        /// The key id that the envelope claims.
+        key: String,
+        /// Version of the trust root.
+        version: u64,
+    },
+    /// The payload is not an approval statement.
+    #[error("{0}")]
+    Statement(StatementError),
+    /// For another plan.
+    #[error("it is for plan {plan}, not for this one")]
+    OtherPlan {
+        /// Digest of that plan.
+        plan: Digest,
+    },
+    /// A signature of a standing approval among those of a plan, or the reverse.
+    #[error("it was signed for another purpose")]
+    OtherPurpose,
+    /// An emergency approval that trust.json does not allow.
+    #[error("it is no valid emergency approval: {0}")]
+    Emergency(String),
+    /// An ordinary approval by somebody who also approved the plan in an emergency.
+    #[error(
+        "{0} signed this plan as an emergency, and so is no part of its usual quorum: ask somebody else, or delete that emergency approval before the merge"
+    )]
+    EmergencySigner(Label),
+    /// An approval of a denied plan that leaves this denial out, or names a milder one.
+    #[error("it does not accept the denial {0}")]
+    DoesNotAccept(Denial),
+    /// Under other policies.
+    #[error(
+        "it was given under other policies (digest {policy}); approve again under the current ones"
+    )]
+    OtherPolicy {
+        /// Digest of those policies.
+        policy: Digest,
+    },
+    /// The principal it names does not own the key.
+    #[error("it names {said} as the approver, but the key is {owner}'s")]
+    Principal {
+        /// The principal that the statement names.
+        said: Label,
+        /// The key's owner in trust.json.
+        owner: Label,
+    },
+    /// A machine cannot approve.
+    #[error("{0} is a machine; only people approve")]
+    Machine(Label),
+    /// Dated in the future.
+    #[error("it is from the future: approved at {at}")]
+    Future {
+        /// The claimed time of approval.
+        at: Instant,
+    },
+    /// It has expired.
+    #[error("it expired at {at}")]
+    Expired {
+        /// When.
+        at: Instant,
+    },
+    /// Valid for longer than the trust root allows.
+    #[error("it is valid for longer than the {most} hours that trust.json allows")]
+    TooLong {
+        /// The limit.
+        most: u32,
+    },
+    /// Given under a trust root newer than the current one.
+    #[error("it was given under trust.json version {theirs}; the current one is {ours}")]
+    TrustNewer {
+        /// The version in the statement.
+        theirs: String,
+        /// The current version.
+        ours: u64,
+    },
+    /// Its id is revoked.
+    #[error("approval {0} is revoked")]
+    Revoked(ApprovalId),
+    /// Its key is revoked.
+    #[error("key {0} is revoked")]
+    RevokedKey(Fingerprint),
+    /// The user running this program could have forged it.
+    #[error("{who}'s private key can be read here without a passphrase ({path}): give it one, or let a person apply", path = .path.display())]
+    Exposed {
+        /// The person.
+        who: Label,
+        /// The key file.
+        path: PathBuf,
+    },
+    /// Spent by an earlier apply.
+    #[error("approval {0} was already used by an apply")]
+    Spent(ApprovalId),
+}
+
+/// What an approval is checked against.
+#[derive(Clone, Copy)]
+pub struct ApprovalContext<'a> {
+    /// The digests of the policies in force; `None` for a rule change, which no policy judges.
+    pub policy: Option<&'a [Digest]>,
+    /// The trust root in force.
+    pub root: &'a TrustRoot,
+    /// The current time.
+    pub now: Instant,
+    /// Whether an approval id was spent, other than by this plan's unfinished attempt.
+    pub spent: &'a dyn Fn(&ApprovalId) -> bool,
+}
+
+/// Authenticates a person's statement about `plan`, whether or not it counts, and tells what it was
+/// signed for. An approval that has expired or was given under other policies still withdraws an
+/// earlier rejection.
+///
+/// # Errors
+/// [`ApprovalError`] if no person in the trust root signed it for this plan, or it is revoked.
+pub fn authenticate(
+    paper: &ApprovalFile,
+    plan: Digest,
+    root: &TrustRoot,
+) -> Result<(Purpose, Approval), ApprovalError> {
+    let (bytes, key) = verify_signature(paper, root)?;
+    let (purpose, statement) =
+        Statement::from_bytes_with_purpose(&bytes).map_err(ApprovalError::Statement)?;
+    let Statement { plan: subject, predicate: approval } = statement;
+    if subject != plan {
+        return Err(ApprovalError::OtherPlan { plan: subject });
+    }
+    let unknown = || ApprovalError::UnknownKey {
+        key: key.fingerprint().to_string(),
+        version: root.version(),
+    };
+    let owner = root.holder_of(&key).ok_or_else(unknown)?;
+    if *owner.id() != approval.principal {
+        let (said, owner) = (approval.principal, owner.id().clone());
+        return Err(ApprovalError::Principal { said, owner });
+    }
+    if owner.is_machine() {
+        return Err(ApprovalError::Machine(owner.id().clone()));
+    }
+    if root.is_revoked_key(&key) {
+        return Err(ApprovalError::RevokedKey(key.fingerprint()));
+    }
+    if root.is_revoked_approval(&approval.approval_id) {
+        return Err(ApprovalError::Revoked(approval.approval_id));
+    }
+    Ok((purpose, approval))
+}
+
+/// Checks that a decision from [`authenticate`] counts. This grants no permission: the quorum is
+/// counted and [`crate::Authorized`] is created elsewhere.
+///
+/// # Errors
+/// The first [`ApprovalError`] that applies.
+pub fn check_validity(
+    approval: &Approval,
+    against: &ApprovalContext<'_>,
+) -> Result<(), ApprovalError> {
+    let ApprovalContext { policy, root, now, spent } = against;
+    // A rejection lasts until its signer withdraws it, regardless of time or policy changes.
+    match approval.decision {
+        Decision::Reject => return Ok(()),
+        Decision::Approve => {}
+    }
+    if policy.is_some_and(|accepted| !accepted.contains(&approval.policy_digest)) {
+        return Err(ApprovalError::OtherPolicy { policy: approval.policy_digest });
+    }
+    let version = approval.trust_version.parse::<u64>().ok();
+    // Accept only the canonical form: not `+7` or `07`.
+    let version = version.filter(|version| version.to_string() == approval.trust_version);
+    let newer = version.is_none_or(|version| version > root.version());
+    if newer {
+        let theirs = approval.trust_version.clone();
+        return Err(ApprovalError::TrustNewer { theirs, ours: root.version() });
+    }
+    check_validity_period(approval, root, *now)?;
+    if spent(&approval.approval_id) {
+        return Err(ApprovalError::Spent(approval.approval_id.clone()));
+    }
+    Ok(())
+}
+
+/// Whether a statement is dated further in the future than the allowed clock skew.
+pub fn is_future_dated(approval: &Approval, now: Instant) -> bool {
+    approval.approved_at.seconds_since(now) > CLOCK_SKEW_SECONDS
+}
+
+/// Returns what a principal in the trust root signed, even if it is expired or spent. Only for the
+/// audit log.
+///
+/// # Errors
+/// [`ApprovalError`] if it is not signed by the principal it names.
+pub fn read_for_audit(
+    paper: &ApprovalFile,
+    root: &TrustRoot,
+) -> Result<Statement<Approval>, ApprovalError> {
+    let (bytes, key) = verify_signature(paper, root)?;
+    let (_, statement) =
+        Statement::from_bytes_with_purpose(&bytes).map_err(ApprovalError::Statement)?;
+    let said = &statement.predicate.principal;
+    match root.holder_of(&key) {
+        Some(owner) if owner.id() == said => Ok(statement),
+        Some(owner) => {
+            Err(ApprovalError::Principal { said: said.clone(), owner: owner.id().clone() })
+        }
+        None => Err(ApprovalError::UnknownKey {
+            key: key.fingerprint().to_string(),
+            version: root.version(),
+        }),
+    }
+}
+
+pub(super) fn verify_signature(
+    paper: &ApprovalFile,
+    root: &TrustRoot,
+) -> Result<(Vec<u8>, PublicKey), ApprovalError> {
+    let keys = root.all_keys();
+    let verified = match &paper.signature {
+        Some(signature) => {
+            let armored = String::from_utf8_lossy(signature);
+            sshsig::verify(&armored, &paper.bytes, &keys).map_err(ApprovalError::Sshsig)?
+        }
+        None if !paper.name.ends_with(".intoto.json") => return Err(ApprovalError::Unsigned),
+        None => {
+            let envelope = Envelope::parse(&paper.bytes).map_err(ApprovalError::Envelope)?;
+            let claimed = envelope.claimed_key_id().to_owned();
+            let known = keys.iter().any(|key| key.fingerprint().to_string() == claimed);
+            envelope.verify(&keys).map_err(|error| {
+                let stranger = matches!(error, EnvelopeError::NotSigned { .. }) && !known;
+                match stranger && !claimed.is_empty() {
+                    true => ApprovalError::UnknownKey { key: claimed, version: root.version() },
+                    false => ApprovalError::Envelope(error),
+                }
+            })?
+        }
+    };
+    Ok((verified.payload().to_vec(), verified.key().clone()))
+}
+
+/// Checks that `now` is within the approval's validity period, and that the period is not too long.
+pub(super) fn check_validity_period(
+    approval: &Approval,
+    root: &TrustRoot,
+    now: Instant,
+) -> Result<(), ApprovalError> {
+    if is_future_dated(approval, now) {
+        return Err(ApprovalError::Future { at: approval.approved_at });
+    }
+    if approval.expires_at <= now {
+        return Err(ApprovalError::Expired { at: approval.expires_at });
+    }
+    let most = root.approval_max_hours();
+    let given = approval.expires_at.seconds_since(approval.approved_at);
+    let longest = i64::from(most).saturating_mul(3_600);
+    if given > longest {
+        return Err(ApprovalError::TooLong { most });
+    }
+    Ok(())
+}

@@ -1,0 +1,184 @@
+//! Emergency approvals: one person takes the place of the quorum, which signs afterwards. No other
+//! check knows about them.
+
+use std::collections::BTreeSet;
+
+use countersign_core::document::basis::{Basis, Emergency};
+use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::statement::{Approval, Decision, Purpose};
+use countersign_core::trust::quorum::{
+    self, CountedApproval, QuorumError, QuorumInputs, QuorumStatus, RoleRequirement,
+};
+use countersign_core::trust::root::TrustRoot;
+use countersign_manifest::document::effect::{Class, Flag};
+use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+
+use crate::approval::{ApprovalError, authenticate};
+use crate::verify::Exception;
+
+/// The longest that an emergency approval is valid.
+pub const MAX_SECONDS: i64 = 3_600;
+
+/// Checks what an emergency approval needs beyond an ordinary one.
+///
+/// # Errors
+/// [`ApprovalError::Emergency`].
+pub fn check(approval: &Approval, plan: &Plan, root: &TrustRoot) -> Result<(), ApprovalError> {
+    let refuse = |why: String| Err(ApprovalError::Emergency(why));
+    let (environment, effect) = (&plan.document().proposal.environment, &plan.document().effect);
+    let signer = &approval.principal;
+    if effect.target.is_rules() || effect.has_flag(Flag::RuleChange) {
+        return refuse("a change of the rules always needs its quorum".to_owned());
+    }
+    let Some(rule) = root.emergency_rule(environment) else {
+        return refuse(format!("trust.json allows no emergencies in {environment}"));
+    };
+    if !root.people_with_role(&rule.role).any(|person| person.id() == signer) {
+        return refuse(format!("{signer} does not have the role {}", rule.role));
+    }
+    if approval.decision != Decision::Approve {
+        return refuse("it approves nothing".to_owned());
+    }
+    if !approval.accepts.is_empty() {
+        return refuse("one person alone accepts no denial".to_owned());
+    }
+    if !approval.reason.chars().any(char::is_alphanumeric) {
+        return refuse("it gives no reason".to_owned());
+    }
+    if approval.expires_at.seconds_since(approval.approved_at) > MAX_SECONDS {
+        return refuse("it is valid for longer than an hour".to_owned());
+    }
+    Ok(())
+}
+
+/// The valid statements about a plan.
+#[derive(Clone, Copy)]
+pub(super) struct Signed<'a> {
+    pub(super) usual: &'a [Approval],
+    pub(super) emergencies: &'a [Approval],
+    /// Whether a freeze makes the usual ones insufficient, however many there are.
+    pub(super) is_frozen: bool,
+}
+
+/// The emergency approval that a plan needs; `None` if it has none, or other people meet the quorum.
+pub(super) fn find(
+    plan: &Plan,
+    class: Class,
+    root: &TrustRoot,
+    Signed { usual, emergencies, is_frozen }: Signed<'_>,
+    count: &dyn Fn(&[Approval]) -> Result<QuorumStatus, QuorumError>,
+) -> Result<Option<Exception>, QuorumError> {
+    let is_withdrawn = |one: &Approval| {
+        let mut rejections = usual.iter().filter(|said| said.decision == Decision::Reject);
+        rejections.any(|no| {
+            no.principal == one.principal
+                && (no.approved_at >= one.approved_at || no.withdraws.contains(&one.approval_id))
+        })
+    };
+    let latest =
+        emergencies.iter().filter(|one| !is_withdrawn(one)).max_by_key(|one| one.expires_at);
+    let rule = root.emergency_rule(&plan.document().proposal.environment);
+    let (Some(approval), Some(rule)) = (latest, rule) else { return Ok(None) };
+    if count(usual)?.missing.is_empty() && !is_frozen {
+        return Ok(None);
+    }
+    let QuorumStatus { required, missing, .. } = count(&[])?;
+    let eligible: BTreeSet<&Label> = missing.iter().flat_map(|one| &one.could).collect();
+    let people = required.iter().flat_map(|one| root.people_with_role(&one.role));
+    let excluded: BTreeSet<Label> =
+        people.map(|person| person.id()).filter(|id| !eligible.contains(id)).cloned().collect();
+    let signer = approval.principal.clone();
+    let quorum = QuorumStatus {
+        required: vec![RoleRequirement { role: rule.role.clone(), count: 1 }],
+        counted: vec![CountedApproval {
+            principal: signer.clone(),
+            role: rule.role.clone(),
+            approval: approval.approval_id.clone(),
+            self_approved: excluded.contains(&signer),
+        }],
+        missing: Vec::new(),
+        rejected: count(usual)?.rejected,
+    };
+    let basis = Basis::Emergency(Emergency {
+        approval: approval.approval_id.clone(),
+        signer,
+        reason: approval.reason.clone(),
+        signed_at: approval.approved_at,
+        review_by: approval.approved_at.plus_seconds(i64::from(rule.review_hours) * 3_600),
+        trust_version: root.version().to_string(),
+        class,
+        required: required.into_iter().map(|one| (one.role, one.count.to_string())).collect(),
+        excluded,
+    });
+    Ok(Some(Exception { basis, approval: approval.clone(), quorum }))
+}
+
+/// The statements that review an emergency: reviews and ordinary approvals, signed after it. They do
+/// not expire.
+pub fn reviews(
+    emergency: &Emergency,
+    plan: Digest,
+    attestations: &Attestations,
+    root: &TrustRoot,
+) -> Vec<Approval> {
+    let review = |paper| match authenticate(paper, plan, root).ok()? {
+        (Purpose::Review | Purpose::Apply, said) => Some(said),
+        (Purpose::Emergency | Purpose::Standing, _) => None,
+    };
+    let authentic = attestations.approvals.iter().filter_map(review);
+    authentic
+        .filter(|said| {
+            said.decision == Decision::Approve && said.approved_at >= emergency.signed_at
+        })
+        .collect()
+}
+
+/// Counts the usual quorum among the `reviews`. Nobody reviews their own emergency alone, unless
+/// there is nobody else.
+///
+/// # Errors
+/// [`QuorumError`].
+pub fn count_reviews(
+    emergency: &Emergency,
+    environment: &Label,
+    reviews: &[Approval],
+    root: &TrustRoot,
+) -> Result<QuorumStatus, QuorumError> {
+    let requirement = |(role, count): (&Label, &String)| RoleRequirement {
+        role: role.clone(),
+        count: count.parse().unwrap_or(u32::MAX),
+    };
+    let mut raised: Vec<RoleRequirement> = emergency.required.iter().map(requirement).collect();
+    // The team may have become smaller since.
+    for one in &mut raised {
+        let people =
+            root.people_with_role(&one.role).filter(|one| !emergency.excluded.contains(one.id()));
+        one.count = one.count.min(u32::try_from(people.count()).unwrap_or(u32::MAX));
+    }
+    raised.retain(|one| one.count > 0);
+    let count = |excluded: &BTreeSet<Label>, statements| {
+        let editors = quorum::Editors::named(excluded.clone());
+        let question = QuorumInputs {
+            by_pipeline: false,
+            environment,
+            worst: emergency.class,
+            raised: &raised,
+            planner: None,
+            requested_by: None,
+            author: None,
+            editors: Some(&editors),
+            statements,
+            lapsed: &[],
+        };
+        quorum::count(root, &question)
+    };
+    let mut excluded = emergency.excluded.clone();
+    if let [only] = count(&excluded, &[])?.missing.as_slice()
+        && only.count == 1
+        && only.could.iter().any(|person| *person != emergency.signer)
+    {
+        excluded.insert(emergency.signer.clone());
+    }
+    count(&excluded, reviews)
+}

@@ -1,0 +1,246 @@
+//! Gives each changed path of a pull request exactly one state. Every target says what it knows about
+//! the paths that it could read, and the worst answer counts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_change::request::{
+    ChangeSet, ChangedFile, ModuleChange, TextChange, is_plan_record, owners,
+};
+use countersign_manifest::document::effect::SourceScope;
+use countersign_project::config::Config;
+use serde::Serialize;
+
+use super::cover::{Coverage, CoveredFile, UncoveredFile};
+use super::judge::OfferedPlan;
+use super::signed_sources;
+
+/// The state of a changed path, from the least to the most demanding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PathState {
+    /// Every target was examined, and none reads it. With `sign-sources`, it is also listed as not
+    /// deployed.
+    Outside,
+    /// It is a plan or one of its statements. Without `sign-sources`, also if both sides were built
+    /// and are equal.
+    NoEffect,
+    /// The trusted configuration lets it change without a plan.
+    Exempt,
+    /// Approved plans cover its effect on every target.
+    Covered,
+    /// Anything else.
+    Uncovered,
+}
+
+/// Accounts for every changed path. The request may be merged only if nothing is uncovered.
+pub(super) fn account(changes: &ChangeSet, config: &Config, plans: &[OfferedPlan<'_>]) -> Coverage {
+    let initial = |path: &String| {
+        if is_plan_record(&changes.prefix, path) { PathState::NoEffect } else { PathState::Outside }
+    };
+    let states: BTreeMap<_, _> =
+        changes.differences.iter().map(|one| (one.path.clone(), initial(&one.path))).collect();
+    let mut all = Coverage { states, ..Coverage::default() };
+
+    let (usable, outdated): (Vec<OfferedPlan<'_>>, Vec<_>) =
+        plans.iter().partition(|plan| why_outdated(plan, changes).is_none());
+    let (of_text, of_objects): (Vec<OfferedPlan<'_>>, Vec<_>) =
+        usable.iter().partition(|one| one.plan.document().effect.target.source_scope().is_some());
+    all.add_plain_files(changes, config, &of_objects);
+    all.add_built_targets(changes, config, &of_objects, &of_text);
+    all.add_modules(changes, &of_objects, &of_text);
+    all.raise(&changes.exempt, PathState::Exempt);
+    all.changes_target = all.worst() > PathState::Exempt
+        || changes.texts.iter().any(|text| text.scope == SourceScope::Unbuilt);
+
+    // Rules that need approval are among the texts, which raise their state.
+    all.raise(&changes.rules, PathState::Exempt);
+    all.add_texts(changes, &of_text);
+    signed_sources::account(&mut all, changes, config, &usable);
+    for plan in outdated {
+        all.refuse_plan(plan.name, why_outdated(&plan, changes).unwrap_or_default(), changes);
+    }
+    all
+}
+
+/// Why a plan can cover nothing of this change, whatever its objects are.
+fn why_outdated(offered: &OfferedPlan<'_>, changes: &ChangeSet) -> Option<&'static str> {
+    let plan = offered.plan.document();
+    let is_current = match plan.effect.target.source_scope() {
+        // Its sources decide.
+        Some(SourceScope::Edits) => true,
+        Some(SourceScope::Unbuilt) if changes.not_built.contains(&offered.target()) => true,
+        Some(_) => changes.all_texts().any(|text| text.matches(plan)),
+        None => offered.is_current,
+    };
+    let lacks_sources = plan.effect.target.source_scope().is_none()
+        && plan.proposal.sources.is_empty()
+        && changes.sources_of(&offered.target()).next().is_some();
+    if !is_current {
+        Some("it does not match what the pull request changes; delete it, or plan again")
+    } else {
+        lacks_sources.then_some("it lacks the diff of the edited files; delete it, or plan again")
+    }
+}
+
+impl Coverage {
+    /// The changed paths that no target reads.
+    pub fn outside(&self) -> Vec<&str> {
+        self.states
+            .iter()
+            .filter(|(_, state)| **state == PathState::Outside)
+            .map(|(path, _)| path.as_str())
+            .collect()
+    }
+
+    fn add_plain_files(&mut self, changes: &ChangeSet, config: &Config, plans: &[OfferedPlan<'_>]) {
+        let is_built = |plan: &OfferedPlan<'_>| {
+            changes.built.contains_key(&plan.target()) || changes.not_built.contains(&plan.target())
+        };
+        let plans: Vec<_> = plans.iter().filter(|plan| !is_built(plan)).collect();
+        let mut layout_only = BTreeSet::new();
+        for (environment, name, _) in config.all_targets() {
+            let name = (environment.clone(), name.clone());
+            layout_only.extend(changes.has_only_layout_edits(&name, config).then_some(name));
+        }
+        // Such a file is among the sources, and people sign it there.
+        let is_layout_only = |file: &ChangedFile| {
+            let owners = owners(config, &file.path);
+            !owners.is_empty() && owners.iter().all(|owner| layout_only.contains(&owner.target()))
+        };
+        let files: Vec<_> = changes.files.iter().filter(|file| !is_layout_only(file)).collect();
+        let found = Self::of_files(&files, None, config, &plans);
+        for CoveredFile { path, plan } in &found.covered {
+            let state = if plan.is_some() { PathState::Covered } else { PathState::Exempt };
+            self.raise([&format!("{}{path}", changes.prefix)], state);
+        }
+        for UncoveredFile { path, .. } in &found.uncovered {
+            self.raise([&format!("{}{path}", changes.prefix)], PathState::Uncovered);
+        }
+        self.append(found);
+    }
+
+    fn add_built_targets(
+        &mut self,
+        changes: &ChangeSet,
+        config: &Config,
+        of_objects: &[OfferedPlan<'_>],
+        of_text: &[OfferedPlan<'_>],
+    ) {
+        for (target, built) in &changes.built {
+            let own: Vec<_> = of_objects.iter().filter(|one| one.target() == *target).collect();
+            let found = Self::of_files(&Vec::from_iter(&built.files), Some(target), config, &own);
+            self.raise(&built.sources, found.worst());
+            self.append(found);
+        }
+        // Without a build, a plan is taken at its word. Such a judgement lets nothing be merged.
+        for plan in of_objects.iter().chain(of_text).filter(|plan| plan.approved) {
+            let (environment, name) = plan.target();
+            if changes.not_built.contains(&plan.target()) {
+                let (path, plan) = (format!("{environment}/{name}"), Some(plan.name.to_owned()));
+                self.covered.push(CoveredFile { path, plan });
+            }
+        }
+    }
+
+    fn add_modules(
+        &mut self,
+        changes: &ChangeSet,
+        of_objects: &[OfferedPlan<'_>],
+        of_text: &[OfferedPlan<'_>],
+    ) {
+        for ModuleChange { text, obstacle, .. } in &changes.modules {
+            let of_module =
+                of_objects.iter().filter(|one| one.target() == text.name() && obstacle.is_none());
+            let fitting =
+                of_module.chain(of_text.iter().filter(|one| text.matches(one.plan.document())));
+            let name = format!("{}/{}", text.environment, text.target);
+            let missing =
+                format!("{name} reads it, and {}", obstacle.as_deref().unwrap_or("has no plan"));
+            if !self.require(text, fitting.collect(), &missing, &changes.prefix) {
+                self.unplanned.push(name);
+            }
+        }
+    }
+
+    fn add_texts(&mut self, changes: &ChangeSet, plans: &[OfferedPlan<'_>]) {
+        for text in &changes.texts {
+            let TextChange { environment, target, reason, .. } = text;
+            let missing = if text.scope == SourceScope::Rules {
+                format!(
+                    "a change of the rules needs a plan, approved by the highest quorum of {environment}"
+                )
+            } else {
+                format!(
+                    "no plan has its source diff, and {environment}/{target} cannot be built: {reason}"
+                )
+            };
+            let fitting = plans.iter().filter(|one| text.matches(one.plan.document()));
+            self.require(text, fitting.collect(), &missing, &changes.prefix);
+        }
+    }
+
+    /// Fails the request for a plan that does not belong to it.
+    pub(super) fn refuse_plan(&mut self, name: &str, because: &str, changes: &ChangeSet) {
+        let path = format!("plans/{name}/plan.json");
+        self.raise([&format!("{}{path}", changes.prefix)], PathState::Uncovered);
+        let (because, plan) = (because.to_owned(), Some(name.to_owned()));
+        self.uncovered.push(UncoveredFile { path, because, plan, planned: false });
+    }
+
+    pub(super) fn raise<'p>(
+        &mut self,
+        paths: impl IntoIterator<Item = &'p String>,
+        state: PathState,
+    ) {
+        for path in paths {
+            if let Some(known) = self.states.get_mut(path) {
+                *known = state.max(*known);
+            }
+        }
+    }
+
+    fn append(&mut self, other: Self) {
+        self.covered.extend(other.covered);
+        self.uncovered.extend(other.uncovered);
+    }
+
+    fn worst(&self) -> PathState {
+        let covered = self
+            .covered
+            .iter()
+            .map(|one| if one.plan.is_some() { PathState::Covered } else { PathState::Exempt });
+        covered
+            .chain(self.uncovered.first().map(|_| PathState::Uncovered))
+            .max()
+            .unwrap_or(PathState::NoEffect)
+    }
+
+    /// Covers all paths of `text` with one of the `fitting` plans. Returns whether there is any.
+    fn require(
+        &mut self,
+        text: &TextChange,
+        fitting: Vec<&OfferedPlan<'_>>,
+        missing: &str,
+        prefix: &str,
+    ) -> bool {
+        let best = fitting.into_iter().max_by_key(|one| one.approved);
+        let plan = best.map(|one| one.name.to_owned());
+        let whole = BTreeSet::from([format!("{}/{}", text.environment, text.target)]);
+        let mut found = Self::default();
+        for path in if text.paths.is_empty() { &whole } else { &text.paths } {
+            let (path, plan) = (path.strip_prefix(prefix).unwrap_or(path).to_owned(), plan.clone());
+            if best.is_some_and(|one| one.approved) {
+                found.covered.push(CoveredFile { path, plan });
+                continue;
+            }
+            let because = best.map_or_else(
+                || missing.to_owned(),
+                |one| format!("plan {} is not approved", one.name),
+            );
+            found.uncovered.push(UncoveredFile { path, because, plan, planned: best.is_some() });
+        }
+        self.raise(&text.paths, found.worst());
+        self.append(found);
+        best.is_some()
+    }
+}

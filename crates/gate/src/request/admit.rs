@@ -1,0 +1,229 @@
+//! Judges a change for the publisher, which believes neither the forge nor a ledger that the forge
+//! can write. It reads only Git's objects, and is told which approvals it has used itself.
+
+use std::collections::BTreeSet;
+
+use countersign_change::request::{Authors, ChangeSet, WorkTree, editors, is_plan_record};
+use countersign_core::document::basis::Basis;
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::statement::ApprovalId;
+use countersign_core::trust::root::TrustRoot;
+use countersign_project::config::Config;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::check::{CheckInputs, RequestCheck, Stage, check_new_rules, load_new_rules};
+use super::examine::{ExaminedPlan, examine_for_publisher};
+use super::judge::{Findings, Judgement, Occasion, judge};
+use super::revocations::Revocations;
+use super::standing::{self, Ledgers};
+use super::stop;
+use super::surroundings::Surroundings;
+use crate::{OfflineChecks, Submission};
+
+/// What is judged.
+#[derive(Clone, Copy)]
+pub struct AdmissionInputs<'a> {
+    /// The publisher's repository. It has no checkout.
+    pub tree: &'a WorkTree,
+    /// A commit or tree that has nothing but admitted changes.
+    pub before: &'a ObjectId,
+    /// The commit or tree after the change.
+    pub after: &'a ObjectId,
+    /// The rules of `before`, with the standing approvals of the branch's tip.
+    pub trusted: &'a Trusted,
+    /// The plans that may cover a part of the change.
+    pub plans: &'a BTreeSet<String>,
+    /// Who made the edits.
+    pub authors: &'a Authors,
+    /// Whether an approval has admitted another change.
+    pub is_used: &'a dyn Fn(&ApprovalId) -> bool,
+    /// Later versions of trust.json. Only their revocations count.
+    pub later_roots: &'a [TrustRoot],
+}
+
+/// The verdict on a change for the publisher.
+#[derive(Debug)]
+pub struct Admission {
+    /// The change, the plans that fit it, and the judgement.
+    pub check: RequestCheck,
+    /// Which plans and signatures were left out, and why. Untrusted text.
+    pub left_out: Vec<String>,
+    /// The signed plans that are not what the change does.
+    pub misfits: Vec<ExaminedPlan>,
+}
+
+impl Admission {
+    /// The approvals that admitting the change uses; `None` if it is refused.
+    pub fn approvals(&self) -> Option<BTreeSet<ApprovalId>> {
+        self.check.judgement.mergeable().ok()?;
+        let signed = self.check.plans.iter().filter(|one| one.passes() && one.standing().is_none());
+        let approvals = signed.filter_map(ExaminedPlan::checks).flat_map(OfflineChecks::spendable);
+        Some(approvals.map(|approval| approval.approval_id.clone()).collect())
+    }
+
+    /// The plans that pass as an emergency.
+    pub fn emergencies(&self) -> impl Iterator<Item = &ExaminedPlan> {
+        self.check.plans.iter().filter(is_emergency)
+    }
+
+    /// Those, and the emergencies that do not fit this change. They may fit another.
+    pub fn offered_emergencies(&self) -> impl Iterator<Item = &ExaminedPlan> {
+        self.emergencies().chain(self.misfits.iter().filter(is_emergency))
+    }
+}
+
+fn is_emergency(plan: &&ExaminedPlan) -> bool {
+    let basis = plan.checks().and_then(OfflineChecks::basis);
+    plan.passes() && matches!(basis, Some(Basis::Emergency(_)))
+}
+
+/// Refuses rules under which something would be published that nobody has signed.
+///
+/// # Errors
+/// They leave rule changes or sources unsigned.
+pub fn ensure_publishable_rules(config: &Config) -> Result<(), WorkflowError> {
+    let keys = [
+        ("approve-rule-changes", config.approve_rule_changes),
+        ("sign-sources", config.sign_sources),
+    ];
+    let Some((key, _)) = keys.into_iter().find(|(_, is_set)| !is_set) else { return Ok(()) };
+    let message = format!("publishing needs `{key} = true` at the top of countersign.toml");
+    Err(WorkflowError::new(Code::TrustInvalid, message))
+}
+
+/// Judges a change by the rules before it, at the time of `surroundings`. Opens no ledger.
+///
+/// # Errors
+/// The two sides cannot be compared, or a build fails for a fault of this machine.
+pub fn admit(
+    inputs: AdmissionInputs<'_>,
+    surroundings: &mut dyn Surroundings,
+) -> Result<Admission, WorkflowError> {
+    let AdmissionInputs { tree, before, after, later_roots, .. } = inputs;
+    let mut trusted = inputs.trusted.clone();
+    ensure_publishable_rules(&trusted.config)?;
+    let revocations = Revocations { root: &inputs.trusted.root, later: later_roots, brought: None };
+    revocations.remove_from_standing(&mut trusted.standing);
+    let inputs = AdmissionInputs { trusted: &trusted, ..inputs };
+
+    let mut changes = ChangeSet::between(tree, before, after, &trusted)?;
+    if !changes.not_built.is_empty() {
+        changes.build(tree, &*surroundings.builds()?, &trusted, &|_| true)?;
+    }
+    let brought = load_new_rules(&changes, tree, surroundings)?;
+    let brought_root = brought.as_ref().and_then(|rules| Some(rules.as_ref().ok()?.root.clone()));
+    let broken_rules = brought.and_then(|brought| {
+        let brought =
+            brought.and_then(|rules| ensure_publishable_rules(&rules.config).map(|()| rules));
+        check_new_rules(brought, &trusted, surroundings).err()
+    });
+    let mut left_out = Vec::new();
+    let revocations = Revocations { brought: brought_root.as_ref(), ..revocations };
+    let mut plans = examine_plans(&changes, revocations, inputs, &mut left_out, surroundings)?;
+
+    // Behind a hold, the branch has plans whose edits were reverted or edited again. A request must
+    // not have those, but here they only cover nothing. Fewer plans never admit more than was signed.
+    let mut misfits = Vec::new();
+    loop {
+        let not_standing = cover_by_standing(&changes, &mut plans, inputs, surroundings)?;
+        let findings = Findings {
+            may_mix: true,
+            has_refused_plan: false,
+            broken_rules: broken_rules.clone(),
+            rejections: Vec::new(),
+            idle_standing: None,
+        };
+        let offered: Vec<_> = plans.iter().filter_map(ExaminedPlan::offer).collect();
+        let judgement = judge(&changes, &offered, &trusted, Occasion::Decision(Box::new(findings)));
+        let removed = remove_misfits(&mut plans, &judgement, tree, &mut left_out);
+        if removed.is_empty() {
+            let check = RequestCheck {
+                changes,
+                plans,
+                judgement,
+                not_standing,
+                proposed_standing: Vec::new(),
+                ended_standing: Vec::new(),
+                unguarded_rules: false,
+                unsigned_sources: false,
+            };
+            return Ok(Admission { check, left_out, misfits });
+        }
+        misfits.extend(removed);
+        plans.retain(|plan| plan.standing().is_none());
+    }
+}
+
+/// Examines the plans that are about a changed path.
+fn examine_plans(
+    changes: &ChangeSet,
+    revocations: Revocations<'_>,
+    inputs: AdmissionInputs<'_>,
+    left_out: &mut Vec<String>,
+    surroundings: &mut dyn Surroundings,
+) -> Result<Vec<ExaminedPlan>, WorkflowError> {
+    let mut plans = Vec::new();
+    for name in inputs.plans {
+        let mut files = surroundings.plan_files(name)?;
+        let paths = changes.paths_of_plan(&files.bytes, &inputs.trusted.config);
+        if !changes.differences.iter().any(|difference| paths.contains(&difference.path)) {
+            continue;
+        }
+        let is_about_rules = changes.rules.iter().any(|rule| paths.contains(rule));
+        let brought = revocations.brought.filter(|_| is_about_rules);
+        let revoked = Revocations { brought, ..revocations }.remove_from(&mut files.attestations);
+        left_out.extend(revoked.iter().map(|sentence| format!("plans/{name}/{sentence}")));
+        let submission =
+            Submission::Merged { editors: editors(inputs.authors, |path| paths.contains(path)) };
+        plans.push(examine_for_publisher(
+            name,
+            &files,
+            &submission,
+            changes,
+            inputs,
+            surroundings,
+        )?);
+    }
+    Ok(plans)
+}
+
+/// Adds the plans of standing approvals. Returns why edits have none.
+fn cover_by_standing(
+    changes: &ChangeSet,
+    plans: &mut Vec<ExaminedPlan>,
+    AdmissionInputs { tree, before, trusted, .. }: AdmissionInputs<'_>,
+    surroundings: &mut dyn Surroundings,
+) -> Result<Vec<String>, WorkflowError> {
+    let folders = stop::changed_standing(changes, tree, &surroundings.scratch()?)?;
+    if let Some(rejection) = stop::added_rejections(changes, &folders, &trusted.root).pop_first() {
+        return Ok(vec![format!("{} rejected it", rejection.1.principal)]);
+    }
+    let (stage, planned, withdrawn) = (Stage::Merged, &[], &[]);
+    let inputs =
+        CheckInputs { tree, base: before, trusted, stage, author: None, planned, withdrawn };
+    standing::cover(changes, plans, inputs, Ledgers::Ignored, surroundings)
+}
+
+/// Removes and returns the signed plans that are not what the change does.
+fn remove_misfits(
+    plans: &mut Vec<ExaminedPlan>,
+    judgement: &Judgement,
+    tree: &WorkTree,
+    left_out: &mut Vec<String>,
+) -> Vec<ExaminedPlan> {
+    let mut removed = Vec::new();
+    for file in judgement.coverage().uncovered.iter().filter(|file| !file.planned) {
+        let is_blamed = |plan: &mut ExaminedPlan| {
+            plan.standing().is_none() && file.plan.as_deref() == Some(plan.name())
+        };
+        let is_about_plan = is_plan_record(tree.prefix(), &file.path);
+        let what = if is_about_plan { "what is not yet published" } else { &file.path };
+        for plan in plans.extract_if(.., is_blamed) {
+            left_out.push(format!("plans/{} does not fit {what}", plan.name()));
+            removed.push(plan);
+        }
+    }
+    removed
+}

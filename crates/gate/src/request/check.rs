@@ -1,0 +1,211 @@
+//! Checks the pull request or push that is checked out. All rules come from before it; its own
+//! checkout is only inspected.
+
+use countersign_change::request::{
+    Authors, ChangeSet, RequestError, WorkTree, editors, export_trusted_side, merge_result,
+};
+use countersign_core::trust::quorum::Editors;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::account::PathState;
+use super::base::trust_rollback_error;
+use super::examine::{ExaminedPlan, examine_in_request};
+use super::judge::{Findings, Judgement, Occasion, judge};
+use super::surroundings::Surroundings;
+use super::{standing, stop};
+use crate::policy::check::check_changed_policies;
+use crate::standing::Standing;
+use crate::{Author, Submission};
+
+/// Where a request is on its way to the protected branch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    /// It is open. HEAD is merged into the base, and the result is checked.
+    Open,
+    /// It is in a merge queue, perhaps with others. Each has passed a check of its own.
+    Queued,
+    /// HEAD has been pushed to the protected branch, which was at the base before.
+    Merged,
+}
+
+/// What is checked.
+#[derive(Clone, Copy, Debug)]
+pub struct CheckInputs<'a> {
+    /// The checkout.
+    pub tree: &'a WorkTree,
+    /// The commit of the protected branch.
+    pub base: &'a ObjectId,
+    /// The rules of that commit.
+    pub trusted: &'a Trusted,
+    /// How HEAD relates to it.
+    pub stage: Stage,
+    /// Who opened the request, if that is known.
+    pub author: Option<&'a Author>,
+    /// Plans that this job has pushed to the request, and that only the checkout may have.
+    pub planned: &'a [String],
+    /// Plans that this job has deleted from the request, and that HEAD may still have.
+    pub withdrawn: &'a [String],
+}
+
+/// The result of checking a request.
+#[derive(Debug)]
+pub struct RequestCheck {
+    /// What it changes.
+    pub changes: ChangeSet,
+    /// Its plans, and those that were made for its standing approvals.
+    pub plans: Vec<ExaminedPlan>,
+    /// The verdict.
+    pub judgement: Judgement,
+    /// Why the standing approvals do not cover its edits.
+    pub not_standing: Vec<String>,
+    /// The standing approvals that it proposes or renews.
+    pub proposed_standing: Vec<Standing>,
+    /// The standing approvals that it keeps, and that its rules would put out of force.
+    pub ended_standing: Vec<String>,
+    /// Whether the rules change, and those before want no approval for that.
+    pub unguarded_rules: bool,
+    /// Whether files pass only because no effect of theirs is known, which `sign-sources` would end.
+    pub unsigned_sources: bool,
+}
+
+impl CheckInputs<'_> {
+    pub(super) fn submission(&self, editors: Editors) -> Submission {
+        match (self.stage, self.author) {
+            (Stage::Queued | Stage::Merged, None) => Submission::Merged { editors },
+            (Stage::Open, _) | (_, Some(_)) => {
+                Submission::Request { author: self.author.cloned(), editors }
+            }
+        }
+    }
+}
+
+/// Checks the request that is checked out.
+///
+/// # Errors
+/// It cannot be compared with its base, or a ledger is unreadable so that spent approvals are unknown.
+pub fn check(
+    inputs: CheckInputs<'_>,
+    surroundings: &mut dyn Surroundings,
+) -> Result<RequestCheck, WorkflowError> {
+    let CheckInputs { tree, base, trusted, stage, .. } = inputs;
+    surroundings.progress("comparing the request with its base");
+    let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    let changes = find_changes(inputs, &head, surroundings)?;
+
+    let authors = match stage {
+        Stage::Open => Authors::of_request(tree.repository(), base, &head, trusted)?,
+        Stage::Queued | Stage::Merged => {
+            Authors::of_merge(tree.repository(), base, &head, trusted)?
+        }
+    };
+    let mut plans = Vec::new();
+    for name in &changes.plans {
+        let files = surroundings.plan_files(name)?;
+        let paths = changes.paths_of_plan(&files.bytes, &trusted.config);
+        let editors = editors(&authors, |path| paths.contains(path));
+        plans.extend(examine_in_request(name, &files, editors, &changes, inputs, surroundings)?);
+    }
+    let folders = stop::changed_standing(&changes, tree, &surroundings.scratch()?)?;
+    let rejections = stop::added_rejections(&changes, &folders, &trusted.root);
+    // Before the merge, a rejected request keeps its cover, so that withdrawing the rejection is enough.
+    let not_standing = if stage == Stage::Merged && !rejections.is_empty() {
+        Vec::new()
+    } else {
+        standing::cover(&changes, &mut plans, inputs, standing::Ledgers::Asked, surroundings)?
+    };
+    let (proposed, now) = (standing::proposed(&changes, folders), surroundings.now());
+    let brought_rules = load_new_rules(&changes, tree, surroundings)?;
+    let ended_standing = match &brought_rules {
+        Some(Ok(brought)) => standing::ended_by(brought, trusted, now),
+        Some(Err(_)) | None => Vec::new(),
+    };
+
+    let unguarded_rules = !changes.rules.is_empty() && !trusted.config.approve_rule_changes;
+    let findings = Findings {
+        may_mix: stage == Stage::Merged && !unguarded_rules,
+        has_refused_plan: plans.iter().any(|plan| !plan.passes()),
+        broken_rules: brought_rules
+            .and_then(|brought| check_new_rules(brought, trusted, surroundings).err()),
+        rejections: rejections.into_values().collect(),
+        idle_standing: match stage {
+            Stage::Open | Stage::Queued => standing::find_idle(&proposed, trusted, now),
+            Stage::Merged => None,
+        },
+    };
+    let offered: Vec<_> = plans.iter().filter_map(ExaminedPlan::offer).collect();
+    let judgement = judge(&changes, &offered, trusted, Occasion::Decision(Box::new(findings)));
+    let unsigned_sources = !trusted.config.sign_sources
+        && judgement.coverage().states.iter().any(|(path, state)| {
+            *state <= PathState::NoEffect && tree.is_source(path, &trusted.config)
+        });
+    let proposed_standing =
+        proposed.iter().filter_map(|folder| Standing::open(folder, trusted, now).ok()).collect();
+    Ok(RequestCheck {
+        changes,
+        plans,
+        judgement,
+        not_standing,
+        proposed_standing,
+        ended_standing,
+        unguarded_rules,
+        unsigned_sources,
+    })
+}
+
+fn find_changes(
+    inputs: CheckInputs<'_>,
+    head: &ObjectId,
+    surroundings: &mut dyn Surroundings,
+) -> Result<ChangeSet, WorkflowError> {
+    let CheckInputs { tree, base, trusted, stage, planned, withdrawn, .. } = inputs;
+    let repository = tree.repository();
+    if !repository.contains(base)? {
+        return Err(RequestError::NoBase(base.to_string()).into());
+    }
+    let merged = match stage {
+        Stage::Open | Stage::Queued => merge_result(repository, base, head.clone())?,
+        Stage::Merged => head.clone(),
+    };
+    let mut changes = ChangeSet::between(tree, base, &merged, trusted)?;
+    changes.plans.retain(|name| !withdrawn.contains(name));
+    changes.plans.extend(planned.iter().cloned());
+    if !changes.not_built.is_empty() {
+        changes.build(tree, &*surroundings.builds()?, trusted, &|_| true)?;
+    }
+    if !changes.modules.is_empty() {
+        let checkout = repository.snapshot_work_tree(&surroundings.scratch()?)?;
+        changes.require_modules_as_in(&checkout, tree, &trusted.config)?;
+    }
+    Ok(changes)
+}
+
+/// The rules after the change, or why they do not load; `None` if they stay as they are.
+pub(super) fn load_new_rules(
+    changes: &ChangeSet,
+    tree: &WorkTree,
+    surroundings: &dyn Surroundings,
+) -> Result<Option<Result<Trusted, WorkflowError>>, WorkflowError> {
+    if changes.rules.is_empty() {
+        return Ok(None);
+    }
+    let folder = surroundings.scratch()?;
+    export_trusted_side(tree, &changes.after, &folder)?;
+    Ok(Some(Trusted::load(folder.path()).map_err(WorkflowError::from)))
+}
+
+/// Fails if the rules after the change would break later checks.
+pub(super) fn check_new_rules(
+    brought: Result<Trusted, WorkflowError>,
+    trusted: &Trusted,
+    surroundings: &dyn Surroundings,
+) -> Result<(), WorkflowError> {
+    let brought = brought?;
+    let known = (trusted.root.version(), trusted.root.digest());
+    if let Some(rollback) = trust_rollback_error(&brought.root, known) {
+        return Err(rollback);
+    }
+    check_changed_policies(surroundings.worker(), &trusted.bundle, &brought.bundle)?;
+    Ok(())
+}

@@ -1,0 +1,283 @@
+//! Checks that each changed file of a target matches exactly one approved plan.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_change::request::{
+    ChangedFile, ProposalMetadata, has_operations, object_proposal, owners,
+};
+use countersign_core::document::ids::Label;
+use countersign_manifest::document::edited_file::{self, GROUP};
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::{kustomization, object};
+use countersign_plan::Plan;
+use countersign_plan::built::records::Record;
+use countersign_project::config::Config;
+use countersign_project::secrets::manifest_files;
+use serde::Serialize;
+
+use super::account::PathState;
+use super::judge::OfferedPlan;
+
+/// A changed file that a plan covers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct CoveredFile {
+    /// Relative to the project.
+    pub path: String,
+    /// Name of the plan; `None` if the trusted configuration exempts the file.
+    pub plan: Option<String>,
+}
+
+/// A changed file that nothing covers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UncoveredFile {
+    /// Relative to the project.
+    pub path: String,
+    /// Why it is not covered.
+    pub because: String,
+    /// The plan that would cover it if it were approved or had the same text.
+    pub plan: Option<String>,
+    /// Whether only approvals are missing.
+    pub planned: bool,
+}
+
+/// Which files of a pull request are covered by approved plans.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Coverage {
+    /// Files that match an approved plan or are exempt.
+    pub covered: Vec<CoveredFile>,
+    /// All other changed files.
+    pub uncovered: Vec<UncoveredFile>,
+    /// The state of every changed path, from the repository root.
+    pub states: BTreeMap<String, PathState>,
+    /// Root modules that change and have no plan, as `environment/name`.
+    pub unplanned: Vec<String>,
+    /// Whether any target needs a plan.
+    pub changes_target: bool,
+}
+
+/// A plan in the pull request that may cover changed files.
+struct Candidate<'p> {
+    name: &'p str,
+    approved: bool,
+    /// Its files, relative to the project.
+    files: BTreeSet<String>,
+    /// The first of them that differs between the pull request and the plan.
+    differs: Option<String>,
+    /// Files shared with other environments in which more than objects change. It is ambiguous
+    /// whose approval they need.
+    contested: BTreeSet<String>,
+}
+
+impl Coverage {
+    /// `built` is the target that these files were rendered for, if they are not project files.
+    pub(super) fn of_files(
+        files: &[&ChangedFile],
+        built: Option<&(Label, Label)>,
+        config: &Config,
+        plans: &[&OfferedPlan<'_>],
+    ) -> Self {
+        let mut found = Self::default();
+        let named = |file: &ChangedFile| match built {
+            None => file.path.clone(),
+            Some((environment, target)) => {
+                format!("{} built for {environment}/{target}", describe_object(file))
+            }
+        };
+        let changed: BTreeMap<&str, &ChangedFile> =
+            files.iter().map(|file| (file.path.as_str(), *file)).collect();
+        let candidates: Vec<Candidate<'_>> = plans
+            .iter()
+            .filter_map(|OfferedPlan { name, plan, approved, .. }| {
+                candidate(name, plan, *approved, &changed, config)
+            })
+            .collect();
+        // Applying the plan would bring back edits that the pull request has reverted.
+        for OfferedPlan { name, plan, .. } in
+            plans.iter().filter(|one| one.plan.document().proposal.edit().is_some())
+        {
+            let own = candidates.iter().find(|one| one.name == *name);
+            if let Some(path) = own.and_then(|one| one.differs.clone())
+                && !changed.contains_key(path.as_str())
+            {
+                let because = format!(
+                    "plan {name} edits it, and the pull request does not; delete the plan, or plan again"
+                );
+                found.uncovered.push(UncoveredFile {
+                    path,
+                    because,
+                    plan: Some(plan.document().proposal.name.to_string()),
+                    planned: false,
+                });
+            }
+        }
+        for file in files {
+            if is_exempt(file, built.is_some(), config) {
+                found.covered.push(CoveredFile { path: named(file), plan: None });
+                continue;
+            }
+            match find_covering_plan(file, &candidates) {
+                Ok(plan) => {
+                    let plan = Some(plan.to_owned());
+                    found.covered.push(CoveredFile { path: named(file), plan });
+                }
+                Err(uncovered) => {
+                    found.uncovered.push(UncoveredFile { path: named(file), ..uncovered });
+                }
+            }
+        }
+        found
+    }
+}
+
+fn candidate<'p>(
+    name: &'p str,
+    plan: &'p Plan,
+    approved: bool,
+    changed: &BTreeMap<&str, &ChangedFile>,
+    config: &Config,
+) -> Option<Candidate<'p>> {
+    let document = plan.document();
+    let (environment, target) = (&document.proposal.environment, &document.proposal.target);
+    let declared = config.target(environment, target).ok()?;
+    let built = declared.render_settings().is_some();
+    if declared.folder().is_none() && !built {
+        return None;
+    }
+    let of_target = |path: &str| {
+        let mut owners = owners(config, path).into_iter();
+        built || owners.any(|owner| (owner.environment, owner.name) == (environment, target))
+    };
+    if declared.as_directory().is_none() {
+        // The plan's operations must equal those derived from the pull request's edits.
+        let edited: Vec<&&ChangedFile> = changed
+            .values()
+            .filter(|one| of_target(&one.path) && !is_listed(one, built, config))
+            .collect();
+        let files: BTreeSet<String> = edited.iter().map(|one| one.path.clone()).collect();
+        let edits: Option<Vec<FileChange>> = edited.iter().map(|one| one.masked().ok()).collect();
+        let names = ProposalMetadata::from_proposal(&document.proposal);
+        let namespace = declared.as_cluster().and_then(|cluster| cluster.default_namespace());
+        let Proposal { operations, tracking, .. } = &document.proposal;
+        let asked = || object_proposal(names, &edits?, namespace, &config.limits).ok();
+        // Only those plans of releases are offered that were compared with their whole chart.
+        let same = tracking.release.is_some()
+            || asked().is_some_and(|asked| {
+                has_operations(&asked.operations, operations.iter(), &tracking.forgets)
+            });
+        let differs = if same { None } else { files.first().cloned() };
+        return Some(Candidate { name, approved, files, differs, contested: BTreeSet::new() });
+    }
+    let path = document.effect.target.folder()?;
+    let prefix = if path == "." { String::new() } else { format!("{path}/") };
+    let files: BTreeMap<String, &FileChange> = document
+        .effect
+        .files()
+        .iter()
+        .map(|file| (format!("{prefix}{}", file.path), file))
+        .collect();
+    let as_planned = |(path, planned): &(&String, &&FileChange)| {
+        changed.get(path.as_str()).is_some_and(|file| matches_plan(file, planned))
+            && of_target(path)
+    };
+    let differs = files.iter().find(|file| !as_planned(file)).map(|(path, _)| path.clone());
+    let changes = document.effect.changes.iter().map(|change| &change.id);
+    let beyond_objects: BTreeSet<&str> =
+        changes.filter(|id| id.group == GROUP).map(|id| id.name.as_str()).collect();
+    let contested = files.iter().filter(|(path, file)| {
+        beyond_objects.contains(edited_file::encode_path(&file.path).as_str())
+            && !built
+            && owners(config, path).iter().any(|owner| owner.environment != environment)
+    });
+    let contested = contested.map(|(path, _)| path.clone()).collect();
+    Some(Candidate { name, approved, files: files.into_keys().collect(), differs, contested })
+}
+
+/// The one approved plan that covers this change.
+fn find_covering_plan<'p>(
+    file: &ChangedFile,
+    candidates: &[Candidate<'p>],
+) -> Result<&'p str, UncoveredFile> {
+    let path = &file.path;
+    let refuse = |because: String, plan: Option<&str>, planned: bool| {
+        let plan = plan.map(str::to_owned);
+        Err(UncoveredFile { path: path.clone(), because, plan, planned })
+    };
+    if let Some(because) = &file.unplannable_reason {
+        return refuse(because.clone(), None, false);
+    }
+    let about: Vec<&Candidate<'p>> =
+        candidates.iter().filter(|one| one.files.contains(path)).collect();
+    if let Some(plan) = about.iter().find(|one| one.contested.contains(path)) {
+        let because = "several environments share it, and the edit changes more than their objects; leave it out of all but one with `exclude`";
+        return refuse(because.to_owned(), Some(plan.name), false);
+    }
+    let whole: Vec<&&Candidate<'p>> = about.iter().filter(|one| one.differs.is_none()).collect();
+    let approved: Vec<&str> = whole.iter().filter(|one| one.approved).map(|one| one.name).collect();
+    match (approved.as_slice(), whole.first(), about.first()) {
+        ([only], _, _) => Ok(only),
+        ([first, second, ..], _, _) => {
+            let because = format!("plans {first} and {second} both change it; delete one of them");
+            refuse(because, Some(first), false)
+        }
+        ([], Some(plan), _) => {
+            refuse(format!("plan {} is not approved", plan.name), Some(plan.name), true)
+        }
+        ([], None, Some(plan)) => {
+            let because = match &plan.differs {
+                Some(other) if other != path => {
+                    format!("plan {} also changes {other}, which is not as planned", plan.name)
+                }
+                Some(_) | None => format!("it differs from plan {}", plan.name),
+            };
+            refuse(because, Some(plan.name), false)
+        }
+        ([], None, None) => {
+            refuse("no plan in this pull request covers it".to_owned(), None, false)
+        }
+    }
+}
+
+/// Whether a file's old and new text both match the plan. The plan has placeholders for secret
+/// values, which must be the same on both sides.
+fn matches_plan(file: &ChangedFile, planned: &FileChange) -> bool {
+    if file.unplannable_reason.is_some() {
+        return false;
+    }
+    if !manifest_files::has_placeholders(planned) {
+        let is = |text: &Option<String>, bytes: &Option<Vec<u8>>| {
+            text.as_deref().map(str::as_bytes) == bytes.as_deref()
+        };
+        return is(&planned.before, &file.before) && is(&planned.after, &file.after);
+    }
+    file.masked().is_ok_and(|edit| (&edit.before, &edit.after) == (&planned.before, &planned.after))
+}
+
+/// Describes the object in a rendered file.
+fn describe_object(file: &ChangedFile) -> String {
+    let text = file.after.as_deref().or(file.before.as_deref()).unwrap_or_default();
+    let first = kustomization::first_document(text).ok().flatten();
+    let resource = first.as_ref().and_then(ResourceRef::from_object);
+    let Some(id) = resource.map(|resource| resource.id()) else { return file.path.clone() };
+    match Record::of(&id) {
+        None => object::display_id(&id),
+        Some(Record::UnknownEffect) => format!("the unknown effect {}", id.name),
+        Some(Record::Ownership) => format!("the owner of {}", id.name),
+        Some(Record::BuildInputs) => "the inputs of a chart".to_owned(),
+        Some(Record::RemoteSources) => format!("the downloads of {}", id.name),
+    }
+}
+
+/// Whether the trusted configuration lets this file pass without a plan.
+fn is_exempt(file: &ChangedFile, is_built: bool, config: &Config) -> bool {
+    is_listed(file, is_built, config) || file.is_exempt_by_class(config)
+}
+
+/// Whether `requests.exempt` lists a file of the project.
+fn is_listed(file: &ChangedFile, is_built: bool, config: &Config) -> bool {
+    !is_built && config.requests.exempt.matches(&file.path, false)
+}

@@ -1,0 +1,168 @@
+//! The one verdict on a change in Git.
+
+use countersign_change::request::{ChangeSet, TargetName};
+use countersign_core::document::statement::Approval;
+use countersign_plan::Plan;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::account::account;
+use super::cover::Coverage;
+use crate::OfflineChecks;
+use crate::standing::StandingError;
+
+/// A plan that may cover a part of a change.
+#[derive(Clone, Copy, Debug)]
+pub struct OfferedPlan<'p> {
+    pub(super) name: &'p str,
+    pub(super) plan: &'p Plan,
+    /// Whether it passed all checks.
+    pub(super) approved: bool,
+    /// For a root module or a Helm release, whether the plan was made from the changed files. Other
+    /// plans show that by their content.
+    pub(super) is_current: bool,
+}
+
+impl<'p> OfferedPlan<'p> {
+    /// A plan in the folder `name` whose approvals have not been looked at.
+    pub fn unchecked(name: &'p str, plan: &'p Plan) -> Self {
+        Self { name, plan, approved: false, is_current: true }
+    }
+
+    /// A plan of the past. `is_current` says that the plan of a root module or a Helm release was made
+    /// from the changed files.
+    pub fn past(name: &'p str, checks: &'p OfflineChecks, is_current: bool) -> Self {
+        Self { name, plan: checks.plan(), approved: checks.refusals().is_empty(), is_current }
+    }
+
+    /// The name of its folder.
+    pub fn name(&self) -> &'p str {
+        self.name
+    }
+
+    pub(super) fn target(&self) -> TargetName {
+        let proposal = &self.plan.document().proposal;
+        (proposal.environment.clone(), proposal.target.clone())
+    }
+}
+
+/// Why a change is judged.
+#[derive(Debug)]
+pub enum Occasion {
+    /// To let it be merged or applied. Only [`super::check()`] has the findings that this takes.
+    Decision(Box<Findings>),
+    /// To tell which paths are covered: of a past commit, or of a request that is being signed.
+    Report,
+}
+
+/// What the check has found besides the plans that it offers.
+#[derive(Debug)]
+pub struct Findings {
+    /// Whether rules and targets may both change: a push can have several requests.
+    pub(super) may_mix: bool,
+    /// Whether a plan is refused, or is no plan at all.
+    pub(super) has_refused_plan: bool,
+    pub(super) broken_rules: Option<WorkflowError>,
+    /// The rejections that are not about a plan.
+    pub(super) rejections: Vec<Approval>,
+    pub(super) idle_standing: Option<(String, StandingError)>,
+}
+
+/// Why a change may not be merged.
+#[derive(Debug)]
+pub enum Objection {
+    /// The rules that it brings do not load, fail their tests, or have an older trust root.
+    BrokenRules(WorkflowError),
+    /// People have rejected it while it had no plan.
+    Rejected(Vec<Approval>),
+    /// It changes the rules and a target.
+    RulesAndTargets,
+    /// The [`Coverage`] has uncovered files.
+    Uncovered,
+    /// One of its plans is refused.
+    RefusedPlan,
+    /// It brings a standing approval that would not be in force. That allows nothing, but its
+    /// authors would believe otherwise.
+    IdleStanding {
+        /// The name of its folder.
+        name: String,
+        /// Why it would not be.
+        error: StandingError,
+    },
+    /// Not all was looked at that a decision needs.
+    Undecided,
+}
+
+/// What the gate says about a change.
+#[derive(Debug)]
+pub struct Judgement {
+    coverage: Coverage,
+    objection: Option<Objection>,
+}
+
+/// Proof that a change may be merged. Only [`Judgement::mergeable`] makes one.
+#[derive(Debug)]
+pub struct Mergeable<'j> {
+    coverage: &'j Coverage,
+}
+
+impl Mergeable<'_> {
+    /// What covers each path.
+    pub fn coverage(&self) -> &Coverage {
+        self.coverage
+    }
+}
+
+impl Judgement {
+    /// The state of every changed path.
+    pub fn coverage(&self) -> &Coverage {
+        &self.coverage
+    }
+
+    /// The verdict.
+    ///
+    /// # Errors
+    /// The most important [`Objection`].
+    pub fn mergeable(&self) -> Result<Mergeable<'_>, &Objection> {
+        self.objection.as_ref().map_or(Ok(Mergeable { coverage: &self.coverage }), Err)
+    }
+}
+
+/// Judges a change by the rules before it.
+pub fn judge(
+    changes: &ChangeSet,
+    plans: &[OfferedPlan<'_>],
+    trusted: &Trusted,
+    occasion: Occasion,
+) -> Judgement {
+    let coverage = account(changes, &trusted.config, plans);
+    let objection = match occasion {
+        Occasion::Decision(findings) => first_objection(changes, &coverage, *findings),
+        Occasion::Report if coverage.uncovered.is_empty() => Some(Objection::Undecided),
+        Occasion::Report => Some(Objection::Uncovered),
+    };
+    Judgement { coverage, objection }
+}
+
+fn first_objection(
+    changes: &ChangeSet,
+    coverage: &Coverage,
+    findings: Findings,
+) -> Option<Objection> {
+    let Findings { may_mix, has_refused_plan, broken_rules, rejections, idle_standing } = findings;
+    if let Some(error) = broken_rules {
+        Some(Objection::BrokenRules(error))
+    } else if !rejections.is_empty() {
+        Some(Objection::Rejected(rejections))
+    } else if !changes.rules.is_empty() && coverage.changes_target && !may_mix {
+        Some(Objection::RulesAndTargets)
+    } else if !coverage.uncovered.is_empty() {
+        Some(Objection::Uncovered)
+    } else if has_refused_plan {
+        Some(Objection::RefusedPlan)
+    } else if let Some((name, error)) = idle_standing {
+        Some(Objection::IdleStanding { name, error })
+    } else {
+        (!changes.not_built.is_empty()).then_some(Objection::Undecided)
+    }
+}

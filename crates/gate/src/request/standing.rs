@@ -1,0 +1,302 @@
+//! Plans the edits that a merge brings without a plan, and asks for a standing approval. The plans stay
+//! in memory, so this needs no key and adds no commit.
+
+use std::collections::BTreeSet;
+
+use countersign_change::request::{
+    ChangeSet, ProposalMetadata, SourceChange, TargetEdits, TargetName, changes_nothing, owners,
+};
+use countersign_core::document::basis::Merge;
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::statement::Outcome;
+use countersign_core::instant::Instant;
+use countersign_ledger::Ledger;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
+use countersign_project::config::{Config, Target};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::check::{CheckInputs, Stage};
+use super::examine::ExaminedPlan;
+use super::replacements;
+use super::surroundings::Surroundings;
+use crate::standing::{FOLDER, Standing, StandingError, StandingFolder, TERMS_FILE};
+use crate::{PastInputs, Refusal, Submission, VerifyInputs, verify_offline, verify_past};
+
+/// What these plans name as their planner. It is the same before and after the merge, for policies.
+const PLANNER: &str = "standing-approval";
+
+/// Whether the ledgers of the targets have a say.
+#[derive(Clone, Copy)]
+pub(super) enum Ledgers {
+    /// They tell whether an earlier job has applied the merge.
+    Asked,
+    /// The publisher does not believe them.
+    Ignored,
+}
+
+/// Adds a plan for each target whose unplanned edits have a standing approval. Returns why the others
+/// have none.
+pub(super) fn cover(
+    changes: &ChangeSet,
+    plans: &mut Vec<ExaminedPlan>,
+    inputs: CheckInputs<'_>,
+    ledgers: Ledgers,
+    surroundings: &mut dyn Surroundings,
+) -> Result<Vec<String>, WorkflowError> {
+    let trusted = inputs.trusted;
+    let open = |folder| Standing::open(folder, trusted, surroundings.now()).ok();
+    let all: Vec<Standing> = trusted.standing.iter().filter_map(open).collect();
+    let merge = Merge { base: changes.before.to_string(), commit: changes.after.to_string() };
+    let brought: Vec<_> = plans.iter().filter_map(|one| Some(one.plan()?.document())).collect();
+    let (mut made, mut reasons) = (Vec::new(), Vec::new());
+    for (environment, name, target) in trusted.config.all_targets() {
+        let own: Vec<&Standing> =
+            all.iter().filter(|standing| standing.terms.environment == *environment).collect();
+        if own.is_empty() {
+            continue;
+        }
+        let name = (environment.clone(), name.clone());
+        let Some(mut edits) = unplanned_edits(changes, &name, &brought, &trusted.config) else {
+            continue;
+        };
+        let sources = unplanned_sources(changes, &name, &brought);
+        edits.sources = sources.iter().map(|source| source.edit(1)).collect();
+        let ledger = match ledgers {
+            Ledgers::Asked => Some(surroundings.ledger(Some(name))?),
+            Ledgers::Ignored => None,
+        };
+        let unplanned = Unplanned {
+            changes,
+            target,
+            edits,
+            sources,
+            merge: &merge,
+            own,
+            inputs,
+            ledger: ledger.as_deref(),
+        };
+        match unplanned.check(surroundings) {
+            // The request's own plan of that name would be taken for this one.
+            Ok(plan) if changes.plans.contains(plan.name()) => {}
+            Ok(plan) => made.push(plan),
+            Err(error) => {
+                reasons.push(format!(
+                    "{environment}/{}: {}",
+                    unplanned.edits.target,
+                    error.message()
+                ));
+                reasons.extend(error.causes().iter().map(|cause| format!("  {cause}")));
+            }
+        }
+    }
+    plans.extend(made);
+    Ok(reasons)
+}
+
+/// The edits of a target that none of the request's plans is about. Only those can have a standing
+/// approval, so that it never overrides what people have rejected or are still reading.
+fn unplanned_edits(
+    changes: &ChangeSet,
+    name: &TargetName,
+    brought: &[&PlanDocument],
+    config: &Config,
+) -> Option<TargetEdits> {
+    let target = config.target(&name.0, &name.1).ok()?;
+    let mut edits = changes.edits(config, &|other| other == name).ok()?.pop()?;
+    if config.requests.exempt_class_none {
+        edits.files.retain(|file| !changes_nothing(file));
+    }
+    if let Some(folder) = target.folder() {
+        let is_shared =
+            |path: &str| owners(config, &format!("{}{path}", folder.prefix())).len() > 1;
+        // The plan of a cluster stands for all its files, also for those that it shares.
+        if target.as_directory().is_none() && edits.files.iter().any(|file| is_shared(&file.path)) {
+            return None;
+        }
+        edits.files.retain(|file| !is_shared(&file.path));
+    }
+    for PlanDocument { proposal, effect, .. } in brought {
+        if (&proposal.environment, &proposal.target) == (&name.0, &name.1) {
+            // Only a folder can have several plans.
+            effect.target.folder()?;
+            let planned: BTreeSet<&String> = effect.files().iter().map(|file| &file.path).collect();
+            edits.files.retain(|file| !planned.contains(&file.path));
+        }
+    }
+    (!edits.files.is_empty()).then_some(edits)
+}
+
+/// What is left of the target's changed sources after the diffs of the request's plans. In a merge
+/// queue, a bot's edit and an approved one can be in the same file.
+fn unplanned_sources(
+    changes: &ChangeSet,
+    name: &TargetName,
+    brought: &[&PlanDocument],
+) -> Vec<SourceChange> {
+    let own = brought.iter().filter(|plan| plan.proposal.environment == name.0);
+    let planned: Vec<_> = own.flat_map(|plan| &plan.proposal.sources).collect();
+    let left = changes.sources_of(name).filter_map(|source| {
+        let mut edits = planned.clone();
+        edits.retain(|edit| edit.path == source.change.path);
+        source.change.remainder_after(&edits)
+    });
+    left.collect()
+}
+
+/// The edits of one target, and the standing approvals of its environment.
+struct Unplanned<'a> {
+    changes: &'a ChangeSet,
+    target: &'a Target,
+    edits: TargetEdits,
+    sources: Vec<SourceChange>,
+    merge: &'a Merge,
+    own: Vec<&'a Standing>,
+    inputs: CheckInputs<'a>,
+    ledger: Option<&'a Ledger>,
+}
+
+impl Unplanned<'_> {
+    fn check(&self, surroundings: &mut dyn Surroundings) -> Result<ExaminedPlan, WorkflowError> {
+        let (trusted, ledger) = (self.inputs.trusted, self.ledger);
+        // Once a merge is applied, a cluster would give another plan: at worst one that takes it back.
+        let earlier = if self.inputs.stage == Stage::Merged { self.stored_plan()? } else { None };
+        let plan = earlier.map_or_else(|| self.plan(surroundings), Ok)?;
+        let name = plan.document().proposal.name.to_string();
+        let applied = ledger.filter(|one| one.outcome(plan.digest()) == Some(Outcome::Applied));
+        let attempts = applied.map(|ledger| ledger.attempts(plan.digest())).transpose()?;
+        let attestations = &Attestations::default();
+        let submission = &Submission::Standing(self.merge.clone());
+        let checks = match attempts.unwrap_or_default().pop() {
+            // It stays applied after the standing approval has expired.
+            Some(attempt) => {
+                let (at, spent) = (attempt.started_at, &|_: &_| false);
+                let inputs = PastInputs {
+                    attestations,
+                    trusted,
+                    submission,
+                    worker: None,
+                    accepted: &[],
+                    spent,
+                    at,
+                };
+                verify_past(plan, inputs)
+            }
+            None => verify_offline(VerifyInputs {
+                plan: plan.bytes(),
+                attestations,
+                trusted,
+                submission,
+                ledger,
+                worker: surroundings.worker(),
+                now: surroundings.now(),
+            })
+            .map_err(|refusal| refusal.to_error(&name))?,
+        };
+        // A freeze stays among the plan's objections. The change needs no people once it has ended.
+        if let Some(refusal) = checks.refusals().iter().find(|refusal| !refusal.is_freeze()) {
+            return Err(refusal.to_error(&name));
+        }
+        // This builds once for each replaced value, so it comes last.
+        if trusted.config.sign_sources {
+            let Self { changes, edits, sources, inputs, .. } = self;
+            replacements::ensure_only_covered_values(
+                edits,
+                sources,
+                changes,
+                *inputs,
+                surroundings,
+            )?;
+        }
+        Ok(ExaminedPlan::made(checks, applied.is_some()))
+    }
+
+    /// The plan that an earlier job has made for this merge, and begun to apply.
+    fn stored_plan(&self) -> Result<Option<Plan>, WorkflowError> {
+        let id = self.merge.approval_id(&self.edits.environment, &self.edits.target);
+        let Some(ledger) = self.ledger else { return Ok(None) };
+        let Some(digest) = ledger.claimed_by(&id)? else { return Ok(None) };
+        let stored = ledger.stored_plans(&[digest])?.pop();
+        let plan = stored.and_then(|one| Plan::open(one.file_bytes().remove("plan.json")?).ok());
+        let missing =
+            || format!("this merge is recorded with plan {digest}, which the ledger does not have");
+        plan.map(Some).ok_or_else(|| WorkflowError::new(Code::LedgerUnusable, missing()))
+    }
+
+    fn plan(&self, surroundings: &mut dyn Surroundings) -> Result<Plan, WorkflowError> {
+        if self.target.is_release() {
+            let reason = "an upgrade of a Helm release runs hooks, and always needs people";
+            return Err(not_standing(vec![reason.to_owned()]));
+        }
+        if self.target.as_directory().is_none() {
+            self.ensure_edits_covered(surroundings)?;
+        }
+        let TargetEdits { environment, target, sources, .. } = &self.edits;
+        let id = self.merge.approval_id(environment, target);
+        let names = ProposalMetadata {
+            project: self.inputs.trusted.config.name.clone(),
+            name: format!("standing-{:.12}", id.as_str())
+                .parse()
+                .map_err(WorkflowError::general)?,
+            environment: environment.clone(),
+            target: target.clone(),
+            planner: PLANNER.parse().map_err(WorkflowError::general)?,
+            requested_by: None,
+            sources: sources.clone(),
+        };
+        surroundings.plan_edits(names, &self.edits)
+    }
+
+    /// A cluster is asked only about edits that are themselves within terms that are in force.
+    fn ensure_edits_covered(&self, surroundings: &dyn Surroundings) -> Result<(), WorkflowError> {
+        let is_built = self.target.render_settings().is_some();
+        let namespace = self.target.as_cluster().and_then(|cluster| cluster.default_namespace());
+        let mut reasons = Vec::new();
+        for standing in &self.own {
+            let in_force = standing.check(self.inputs.trusted, &[], surroundings.now());
+            let covered = in_force
+                .map_err(|error| error.to_string())
+                .and_then(|_| standing.terms.cover_edits(&self.edits.files, is_built, namespace));
+            let Err(reason) = covered else { return Ok(()) };
+            reasons.push(format!("standing approval {}: {reason}", standing.terms.name));
+        }
+        Err(not_standing(reasons))
+    }
+}
+
+pub(super) fn not_standing(reasons: Vec<String>) -> WorkflowError {
+    Refusal::NotStanding(reasons).to_error("")
+}
+
+/// Those of the `folders` whose terms a change adds or edits.
+pub fn proposed(changes: &ChangeSet, mut folders: Vec<StandingFolder>) -> Vec<StandingFolder> {
+    folders.retain(|folder| {
+        let terms = format!("{}{FOLDER}/{}/{TERMS_FILE}", changes.prefix, folder.name);
+        changes.differences.iter().any(|one| one.path == terms && one.after.is_some())
+    });
+    folders
+}
+
+/// The standing approvals that are in force under the rules `before`, and no longer under those `after`.
+pub(super) fn ended_by(after: &Trusted, before: &Trusted, now: Instant) -> Vec<String> {
+    let holds = |folder: &StandingFolder, rules: &Trusted| {
+        Standing::open(folder, rules, now).is_ok_and(|one| one.check(rules, &[], now).is_ok())
+    };
+    let ended = after.standing.iter().filter(|one| holds(one, before) && !holds(one, after));
+    ended.map(|folder| folder.name.clone()).collect()
+}
+
+/// A proposed standing approval that would not be in force after the merge.
+pub(super) fn find_idle(
+    proposed: &[StandingFolder],
+    trusted: &Trusted,
+    now: Instant,
+) -> Option<(String, StandingError)> {
+    proposed.iter().find_map(|folder| {
+        let standing = Standing::open(folder, trusted, now);
+        let error = standing.and_then(|standing| standing.check(trusted, &[], now)).err()?;
+        Some((folder.name.clone(), error))
+    })
+}

@@ -1,0 +1,101 @@
+//! Takes back what the built-in rules guess from an application's settings, where the plan has the
+//! objects that were built from them.
+
+use std::collections::BTreeSet;
+
+use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::effect::{Certainty, Class};
+use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
+use countersign_risk::rules::references::type_name;
+use countersign_risk::rules::{Match, Subject};
+
+use super::marks::{self, Listed};
+use super::reason;
+
+/// The members of `spec` whose whole effect a build shows. Others, such as `suspend`, `decryption`
+/// or `syncPolicy`, change what the controller does with the objects.
+const BUILT_FIELDS: [(&str, &str); 11] = [
+    (
+        "Kustomization",
+        "path sourceRef targetNamespace namePrefix nameSuffix components ignoreMissingComponents \
+         patches patchesStrategicMerge patchesJson6902 images postBuild commonMetadata",
+    ),
+    (
+        "HelmRelease",
+        "chart chartRef values valuesFrom postRenderers commonMetadata releaseName \
+         targetNamespace storageNamespace",
+    ),
+    (
+        "ResourceSet",
+        "inputs inputsFrom inputStrategy resources resourcesTemplate steps commonMetadata",
+    ),
+    ("ResourceSetInputProvider", "defaultValues"),
+    ("FluxInstance", "sync"),
+    ("Application", "source sources destination"),
+    ("ApplicationSet", "generators template templatePatch goTemplate goTemplateOptions"),
+    ("GitRepository", "url ref ignore include sparseCheckout"),
+    ("OCIRepository", "url ref ignore layerSelector"),
+    ("HelmRepository", "url type"),
+    ("HelmChart", "chart version sourceRef valuesFiles"),
+];
+
+/// The rule that guesses for a field which no other rule is about.
+const UNKNOWN_FIELD_RULE: &str = "unknown.update";
+
+fn is_built(kind: &str, path: &Pointer) -> bool {
+    let field = path.as_str().strip_prefix("/spec/").and_then(|rest| rest.split('/').next());
+    let fields = BUILT_FIELDS.iter().filter(|(name, _)| *name == kind);
+    fields.flat_map(|(_, fields)| fields.split_whitespace()).any(|built| Some(built) == field)
+}
+
+fn is_guess(rule: &Match<'_>, kind: &str, listed: Listed) -> bool {
+    let is_about_build = match rule.rule.split_once('.') {
+        // The claim that these values are about may be one that only the cluster gets.
+        Some(("helm", _)) => listed != Listed::Conditional || rule.class < Class::DataLoss,
+        // A flag is about the setting itself, such as a version that is no longer pinned.
+        Some(("flux" | "argo", _)) => rule.flags.is_empty(),
+        // The project's own rules always count.
+        Some(_) | None => false,
+    };
+    is_about_build && is_built(kind, &rule.path)
+}
+
+pub(super) fn drop_guesses(change: &ChangeView<'_>, listed: Listed, assessment: &mut Assessment) {
+    let (kind, type_name) = (change.id.kind.as_str(), type_name(&change.id));
+    let evaluation = change.rules.evaluate(&Subject::new(&type_name, change.before, change.after));
+    let (guesses, others): (Vec<_>, Vec<_>) =
+        evaluation.matches.iter().partition(|rule| is_guess(rule, kind, listed));
+    let has_rule = |matches: &[&Match<'_>], reason: &Reason| {
+        matches.iter().any(|matched| matched.rule == reason.rule)
+    };
+    let unexamined = evaluation.unexamined.iter().filter(|path| !marks::is_mark(path));
+    let unexamined: Vec<_> = unexamined.filter(|path| !is_built(kind, path)).collect();
+    let has_unknown_field = unexamined.iter().any(|path| !path.as_str().starts_with("/metadata/"));
+    assessment.unexamined &= !unexamined.is_empty();
+    assessment.reasons.retain(|reason| match reason.rule.as_str() {
+        UNKNOWN_FIELD_RULE => has_unknown_field,
+        // The built objects have the same settings, and are judged for them.
+        rule if rule.starts_with("setting.") && is_built(kind, &reason.path) => false,
+        _ => !has_rule(&guesses, reason) || has_rule(&others, reason),
+    });
+
+    // A rule that is written in Rust may have set the same flag as a guess.
+    let is_from_file =
+        |reason: &Reason| has_rule(&others, reason) || reason.rule.starts_with("unknown.");
+    if assessment.reasons.iter().all(is_from_file) {
+        let kept: BTreeSet<_> = others.iter().flat_map(|rule| rule.flags).collect();
+        for flag in guesses.iter().flat_map(|rule| rule.flags).filter(|flag| !kept.contains(flag)) {
+            assessment.flags.remove(flag);
+        }
+    }
+
+    let says = "what that does to its objects is in this plan";
+    let least = reason(Class::Mutating, Certainty::Certain, "gitops.built", says);
+    let worst = assessment.reasons.iter().map(|reason| (reason.class, reason.certainty)).max();
+    (assessment.class, assessment.certainty) =
+        worst.into_iter().fold((least.class, least.certainty), Ord::max);
+    let mut edited = evaluation.matches.iter().map(|rule| &rule.path).chain(&evaluation.unexamined);
+    if edited.any(|path| is_built(kind, path)) {
+        assessment.reasons.push(least);
+    }
+}

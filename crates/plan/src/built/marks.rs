@@ -1,0 +1,136 @@
+//! The annotations by which a build tells what happens to an object beyond its diff.
+
+use countersign_core::document::ids::Pointer;
+use countersign_risk::objects::object_fields::annotation;
+use serde_json::Value;
+
+/// Marks an application or source whose objects are all in the plan. See [`Listed`].
+pub const OBJECTS_LISTED: &str = "countersign.invalid/objects-listed";
+/// Marks the old side of an object that a controller may delete. See [`Cause`].
+pub const CAUSE: &str = "countersign.invalid/cause";
+/// Beside a cause, the application that it is about, as `Kind namespace/name`. The new side has the
+/// new owner.
+pub const OWNER: &str = "countersign.invalid/owner";
+/// All marks. A build renames annotations of these names that the manifests have themselves.
+pub const ALL: [&str; 3] = [OBJECTS_LISTED, CAUSE, OWNER];
+
+/// Whether a field is a mark.
+pub fn is_mark(path: &Pointer) -> bool {
+    let name = path.as_str().strip_prefix("/metadata/annotations/");
+    name.is_some_and(|name| ALL.contains(&name.replace("~1", "/").as_str()))
+}
+
+/// The application in an object's [`OWNER`] mark.
+pub fn owner(object: &Value) -> &str {
+    annotation(object, OWNER)
+}
+
+/// How much of an application's effect the other changes of a plan show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listed {
+    /// Also all that goes if the application is deleted.
+    WithDescendants,
+    /// All that an edit of the application changes.
+    Changes,
+    /// The edit changes no built object, but the chart may render others in a cluster.
+    Conditional,
+}
+
+impl Listed {
+    /// The value of the annotation.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::WithDescendants => "true",
+            Self::Changes => "changes",
+            Self::Conditional => "conditional",
+        }
+    }
+
+    pub(super) fn of(object: &Value) -> Option<Self> {
+        let all = [Self::WithDescendants, Self::Changes, Self::Conditional];
+        all.into_iter().find(|listed| listed.as_str() == annotation(object, OBJECTS_LISTED))
+    }
+}
+
+/// Why a controller may delete an object, where the diff does not tell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Cause {
+    /// It leaves an owner that prunes, for another one.
+    Moved,
+    /// Its owner may be deleted and created again.
+    OwnerRecreated,
+    /// Its release gets another name or namespace.
+    Reinstalled,
+    /// The chart of its release gets another name.
+    ChartRenamed,
+    /// Its owner deploys to another cluster.
+    OtherCluster,
+    /// The setting that would keep it comes with its removal.
+    GuardTooLate,
+    /// The controller's root is pointed at a place that lacks it.
+    RootSwitched,
+    /// The folder that the controller's root points at is removed, so the controller stops.
+    RootMissing,
+    /// Only the old side can be built.
+    Unbuilt,
+}
+
+impl Cause {
+    const ALL: [Self; 9] = [
+        Self::Moved,
+        Self::OwnerRecreated,
+        Self::Reinstalled,
+        Self::ChartRenamed,
+        Self::OtherCluster,
+        Self::GuardTooLate,
+        Self::RootSwitched,
+        Self::RootMissing,
+        Self::Unbuilt,
+    ];
+
+    /// The value of the annotation.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Moved => "moved",
+            Self::OwnerRecreated => "owner-recreated",
+            Self::Reinstalled => "reinstalled",
+            Self::ChartRenamed => "chart-renamed",
+            Self::OtherCluster => "other-cluster",
+            Self::GuardTooLate => "guard-too-late",
+            Self::RootSwitched => "root-switched",
+            Self::RootMissing => "root-missing",
+            Self::Unbuilt => "unbuilt",
+        }
+    }
+
+    /// The cause that the old side of a change is marked with.
+    pub fn of(before: &Value) -> Option<Self> {
+        let written = annotation(before, CAUSE);
+        Self::ALL.into_iter().find(|cause| cause.as_str() == written)
+    }
+
+    /// Whether the object is only missing from the new build, so that its deletion is no fact.
+    pub fn lacks_build(self) -> bool {
+        matches!(self, Self::Unbuilt | Self::RootMissing)
+    }
+
+    pub(super) fn rule(self) -> String {
+        format!("gitops.{}", self.as_str())
+    }
+
+    pub(super) fn says(self) -> &'static str {
+        match self {
+            Self::Moved => "the old owner may delete it before the new one takes it over",
+            Self::OwnerRecreated => "that owner may be deleted and created again",
+            Self::Reinstalled => "Flux uninstalls a release that gets another name or namespace",
+            Self::ChartRenamed => "Flux uninstalls a release whose chart gets another name",
+            Self::OtherCluster => "it is created anew in another cluster, without its data",
+            Self::GuardTooLate => "its owner may see this commit before it stops pruning",
+            Self::RootSwitched => "the root is pointed at a folder or source that lacks it",
+            Self::RootMissing => "a root that is then set by hand prunes whatever its folder lacks",
+            Self::Unbuilt => {
+                "no deletion is known: its application cannot be built, so it may or may not stay"
+            }
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Assesses what a build of Flux or Argo CD knows beyond the objects.
+//!
+//! The build writes it into the files that the check compares, so a plan cannot claim it: as
+//! `records`, which are objects that no cluster has, and as `marks`, which are annotations.
+
+mod guesses;
+pub mod marks;
+pub mod records;
+
+use std::sync::Arc;
+
+use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::effect::{Certainty, Class, Facts, Step};
+use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
+use countersign_risk::objects::class;
+use serde_json::Value;
+
+use self::marks::{Cause, Listed};
+
+static NULL: Value = Value::Null;
+
+/// Corrects the assessments of an entry point's changes, which are in the order of `changes`.
+pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &mut [Assessment]) {
+    let mut recreated = Vec::new();
+    for (change, assessment) in changes.iter().zip(assessments) {
+        if change.actions.is_empty() {
+            continue;
+        }
+        if let Some(record) = records::assess(change) {
+            *assessment = record;
+            continue;
+        }
+        match Listed::of(change.before) {
+            Some(_) if change.after.is_null() => *assessment = removed_application(),
+            Some(listed) => guesses::drop_guesses(change, listed, assessment),
+            None => {}
+        }
+        match Cause::of(change.before) {
+            Some(cause) if change.after.is_null() => explain_deletion(cause, assessment),
+            Some(cause) => recreated.push((change, cause, assessment)),
+            None => {}
+        }
+    }
+    // They are classified together, because they go together.
+    let deletions: Vec<_> = recreated.iter().map(|(change, ..)| as_deletion(change)).collect();
+    let deletions = class::classify(&deletions, facts);
+    for ((change, cause, assessment), deletion) in recreated.into_iter().zip(deletions) {
+        let is_listed = Listed::of(change.before) == Some(Listed::WithDescendants);
+        add_recreation(cause, if is_listed { removed_application() } else { deletion }, assessment);
+    }
+}
+
+/// An assessment with one reason.
+fn assessment(class: Class, certainty: Certainty, rule: &str, says: &str) -> Assessment {
+    let reasons = vec![reason(class, certainty, rule, says)];
+    Assessment { class, certainty, flags: Default::default(), reasons, unexamined: false }
+}
+
+fn reason(class: Class, certainty: Certainty, rule: &str, says: &str) -> Reason {
+    Reason { rule: rule.into(), class, certainty, path: Pointer::default(), says: says.into() }
+}
+
+fn removed_application() -> Assessment {
+    let says = "the plan lists what goes with it";
+    assessment(Class::Mutating, Certainty::Certain, "gitops.removed", says)
+}
+
+fn as_deletion<'a>(change: &ChangeView<'a>) -> ChangeView<'a> {
+    let difference = Arc::default();
+    ChangeView { actions: &[Step::Delete], after: &NULL, difference, ..change.clone() }
+}
+
+/// Puts the cause first. Policies still get the class of the deletion.
+fn explain_deletion(cause: Cause, assessment: &mut Assessment) {
+    if cause != Cause::RootSwitched {
+        doubt(assessment);
+    }
+    if cause.lacks_build() {
+        // These sentences tell of a deletion as a fact.
+        assessment.reasons.iter_mut().for_each(|reason| reason.says.clear());
+    }
+    let first = reason(assessment.class, assessment.certainty, &cause.rule(), cause.says());
+    assessment.reasons.insert(0, first);
+}
+
+/// Adds what the deletion of an object would do, although Git still has it.
+fn add_recreation(cause: Cause, mut deletion: Assessment, assessment: &mut Assessment) {
+    // The marks are no change of the object.
+    assessment.reasons.retain(|reason| !marks::is_mark(&reason.path));
+    doubt(&mut deletion);
+    assessment.reasons.splice(0..0, deletion.reasons);
+    let worst = assessment.reasons.iter().map(|reason| (reason.class, reason.certainty)).max();
+    let least = (deletion.class, deletion.certainty).max((Class::Mutating, Certainty::Unknown));
+    (assessment.class, assessment.certainty) = worst.unwrap_or(least).max(least);
+    assessment.unexamined |= deletion.unexamined;
+    assessment.reasons.insert(0, reason(least.0, least.1, &cause.rule(), cause.says()));
+}
+
+/// Nothing about a deletion is certain if the deletion is not.
+fn doubt(assessment: &mut Assessment) {
+    assessment.certainty = assessment.certainty.min(Certainty::Unknown);
+    for reason in &mut assessment.reasons {
+        reason.certainty = reason.certainty.min(Certainty::Unknown);
+    }
+}

@@ -1,0 +1,126 @@
+//! The objects by which a build describes itself. No cluster has them.
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{Certainty, Class, Flag};
+use countersign_risk::objects::assessment::{Assessment, ChangeView};
+use countersign_risk::objects::object_fields::text;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{assessment, reason};
+use crate::check::source::effect_unknown;
+
+/// Why something cannot be built, by a part of the reason that the build gives. That reason quotes
+/// manifests, so it cannot be one of our sentences.
+const CAUSES: [(&str, &str); 8] = [
+    ("is not an allowed source", "a source is not allowed"),
+    ("cannot be downloaded", "a download fails"),
+    ("plugin", "it needs a plugin"),
+    ("is not in Git", "it uses something that is not in Git"),
+    ("is not set", "a variable is not set"),
+    ("does not exist", "a file is missing"),
+    ("is not valid YAML", "a file is not valid YAML"),
+    ("cannot build it", "Kustomize or Helm fails"),
+];
+
+/// The kinds of records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Record {
+    /// An application, or a part of it, cannot be built.
+    UnknownEffect,
+    /// An object leaves Git and stays in the cluster.
+    Ownership,
+    /// Binds the inputs of a build whose result also depends on the cluster.
+    BuildInputs,
+    /// Binds what an application downloads.
+    RemoteSources,
+}
+
+impl Record {
+    /// `None` for any other object.
+    pub fn of(id: &ResourceId) -> Option<Self> {
+        match (id.group.as_str(), id.kind.as_str()) {
+            _ if edited_file::is_unknown_effect(id) => Some(Self::UnknownEffect),
+            ("countersign.invalid", "Ownership") => Some(Self::Ownership),
+            ("countersign.invalid", "BuildInputs") => Some(Self::BuildInputs),
+            ("countersign.invalid", "RemoteSources") => Some(Self::RemoteSources),
+            _ => None,
+        }
+    }
+}
+
+/// A cause of an unknown effect that has a next step of its own. The member `cause` of the record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum UnknownCause {
+    /// A values file that the target names is not in the repository, as for a removed environment.
+    MissingTargetValues,
+}
+
+impl UnknownCause {
+    /// The cause in one side of an `UnknownEffect`.
+    pub fn of(record: &Value) -> Option<Self> {
+        Self::deserialize(record.get("cause")?).ok()
+    }
+}
+
+/// The downloads in one side of a `RemoteSources` that the other side lacks, by address and version.
+pub fn downloads_only_in<'v>(side: &'v Value, other: &Value) -> Vec<(&'v String, &'v Value)> {
+    let downloads = side.get("sources").and_then(Value::as_object).into_iter().flatten();
+    let in_other = |name: &str| other.get("sources").and_then(|sources| sources.get(name));
+    downloads.filter(|(name, download)| in_other(name) != Some(download)).collect()
+}
+
+/// `None` for any other object.
+pub(super) fn assess(change: &ChangeView<'_>) -> Option<Assessment> {
+    let class = if change.before.is_null() { Class::Additive } else { Class::Mutating };
+    let certain = |rule, says| assessment(class, Certainty::Certain, rule, says);
+    Some(match Record::of(&change.id)? {
+        Record::UnknownEffect => assess_unknown_effect(change),
+        Record::Ownership => {
+            certain("gitops.left-behind", "the object stays in the cluster, unmanaged")
+        }
+        Record::BuildInputs => {
+            let says = "the result also depends on the cluster";
+            assessment(class, Certainty::Unknown, "gitops.conditional", says)
+        }
+        Record::RemoteSources if has_new_unpinned_download(change) => Assessment {
+            flags: [Flag::UnpinnedImage].into(),
+            ..certain("gitops.unpinned", "the controller may download others")
+        },
+        Record::RemoteSources => certain("gitops.pinned", "records what is downloaded"),
+    })
+}
+
+fn has_new_unpinned_download(change: &ChangeView<'_>) -> bool {
+    let mut new = downloads_only_in(change.after, change.before).into_iter();
+    new.any(|(_, download)| download.get("pinned") != Some(&Value::Bool(true)))
+}
+
+fn assess_unknown_effect(change: &ChangeView<'_>) -> Assessment {
+    let mut unknown = effect_unknown();
+    if change.before.get("uninstalled").is_some() {
+        unknown.class = Class::DataLoss;
+        let says = "Flux uninstalls the release, and not all of its objects are known";
+        unknown.reasons =
+            vec![reason(unknown.class, unknown.certainty, "gitops.uninstalled", says)];
+        return unknown;
+    }
+    let (side, when) = if change.after.is_null() {
+        (change.before, "its old version could not be built")
+    } else {
+        (change.after, "it cannot be built")
+    };
+    let given = text(side, "/reason");
+    let says = if given.contains("is deployed twice") || given.contains("goes to several clusters")
+    {
+        "effect unknown: one object is deployed in several versions or clusters".to_owned()
+    } else if let Some((_, cause)) = CAUSES.iter().find(|(part, _)| given.contains(part)) {
+        format!("effect unknown: {when}, because {cause}")
+    } else {
+        format!("effect unknown: {when}")
+    };
+    unknown.reasons.iter_mut().for_each(|reason| reason.says.clone_from(&says));
+    unknown
+}

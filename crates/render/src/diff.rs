@@ -1,0 +1,202 @@
+//! Compares what a target deploys at two commits or trees.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::thread;
+
+use countersign_core::document::ids::Label;
+use countersign_project::config::Config;
+use countersign_project::git::ObjectId;
+
+use crate::builds::Recipe;
+use crate::folder::FolderTarget;
+use crate::gitops::{Comparison, Destinations, Engine, EntryPoint};
+use crate::{BUILD_INPUTS_FILE, Builds, Manifests, Reads, RenderError};
+
+/// How a change affects one target.
+#[derive(Clone, Debug, Default)]
+pub struct BuildDiff {
+    /// The files before the change; none if that side fails. Files that are the same on both sides
+    /// may be left out of both.
+    pub before: Manifests,
+    /// The files after the change, like `before`.
+    pub after: Manifests,
+    /// All that either side could read, also if it fails.
+    pub reads: Reads,
+    /// Why a kustomization or chart cannot be built. An application of Flux or Argo CD that fails
+    /// is an `UnknownEffect` among the files instead.
+    pub failure: Option<BuildFailure>,
+    /// What programs and servers said about applications that cannot be built. Untrusted text.
+    pub notes: Vec<String>,
+}
+
+/// A side of a change that the files themselves keep from being built.
+#[derive(Clone, Debug)]
+pub struct BuildFailure {
+    /// For display only: programs word it differently. Untrusted text.
+    pub reason: String,
+    /// Whether the old side builds.
+    pub before_builds: bool,
+    /// Whether the new side builds.
+    pub after_builds: bool,
+}
+
+/// The two sides of a change.
+struct Change<'c> {
+    before: &'c ObjectId,
+    after: &'c ObjectId,
+    paths: &'c [String],
+}
+
+impl BuildDiff {
+    /// Whether either side could read a path, which is given from the repository root.
+    pub fn reads(&self, path: &str) -> bool {
+        self.reads.reads(path)
+    }
+
+    /// The built files that differ, each with its path and its old and new text.
+    pub fn differences(&self) -> impl Iterator<Item = (&String, Option<&String>, Option<&String>)> {
+        let (before, after) = (&self.before.files, &self.after.files);
+        let paths: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+        let sides = paths.into_iter().map(|path| (path, before.get(path), after.get(path)));
+        sides.filter(|(_, before, after)| before != after)
+    }
+}
+
+impl Change<'_> {
+    fn touches(&self, reads: &Reads) -> bool {
+        self.paths.iter().any(|path| reads.reads(path))
+    }
+}
+
+impl Builds {
+    /// Builds a target at two commits or trees; `None` if nothing that it reads has changed.
+    ///
+    /// # Errors
+    /// A fault of this machine, or [`RenderError::Unsupported`] for the new chart of a Helm release
+    /// in a cluster, which no plan could apply.
+    pub fn compare(
+        &self,
+        config: &Config,
+        environment: &Label,
+        target: &Label,
+        before: &ObjectId,
+        after: &ObjectId,
+    ) -> Result<Option<BuildDiff>, RenderError> {
+        let recipe = self.recipe(config, environment, target)?;
+        let paths = self.changed_paths(before, after)?;
+        if paths.is_empty() {
+            return Ok(None);
+        }
+        let engine = self.engine(config)?;
+        let change = Change { before, after, paths: &paths };
+        let diff = match recipe {
+            Recipe::Folder(folder) => self.compare_folder(&engine, &folder, &change)?,
+            Recipe::Applications(entry, destinations) => {
+                self.announce(target);
+                compare_applications(&engine, &entry, &destinations, &change)?
+            }
+        };
+        if diff.as_ref().is_some_and(|diff| !diff.after.files.is_empty()) {
+            self.record_renderer(config, environment, target);
+        }
+        Ok(diff)
+    }
+
+    fn compare_folder(
+        &self,
+        engine: &Engine,
+        folder: &FolderTarget,
+        change: &Change<'_>,
+    ) -> Result<Option<BuildDiff>, RenderError> {
+        let old_sources = engine.collect(&folder.job, change.before)?;
+        let new_sources = engine.collect(&folder.job, change.after)?;
+        let mut reads = old_sources.reads.clone();
+        reads.extend(new_sources.reads.paths().cloned());
+        if !change.touches(&reads) {
+            return Ok(None);
+        }
+        let (old, new) = thread::scope(|scope| {
+            let old = scope.spawn(|| self.build_folder(engine, folder, &old_sources));
+            let new = self.build_folder(engine, folder, &new_sources);
+            (old.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), new)
+        });
+        let new = match new {
+            Err(error @ RenderError::Unsupported { .. }) => return Err(error),
+            new => separate_faults(new)?,
+        };
+        let old = match old {
+            // The plan of a release has the whole chart, so it does not need the old one.
+            Err(RenderError::Unsupported { .. }) => Ok(Manifests::default()),
+            old => separate_faults(old)?,
+        };
+        let reason = match (&old, &new) {
+            (_, Err(error)) if error.hint().is_empty() => Some(error.to_string()),
+            (_, Err(error)) => Some(format!("{error} ({})", error.hint())),
+            (Err(error), Ok(_)) => Some(format!("before this change, {error}")),
+            (Ok(_), Ok(_)) => None,
+        };
+        if reason.is_some() {
+            // Nobody knows how far the program got, or what it looked for in vain.
+            reads.extend(old_sources.nearby().chain(new_sources.nearby()).cloned());
+        }
+        let (before_builds, after_builds) = (old.is_ok(), new.is_ok());
+        let mut diff = BuildDiff {
+            before: old.unwrap_or_default(),
+            after: new.unwrap_or_default(),
+            reads,
+            failure: reason.map(|reason| BuildFailure { reason, before_builds, after_builds }),
+            notes: Vec::new(),
+        };
+        // The record stands in for objects that only a cluster gets. Beside a visible change it
+        // would only make requests for the same chart conflict.
+        if diff.failure.is_some() || diff.differences().any(|(path, ..)| path != BUILD_INPUTS_FILE)
+        {
+            diff.before.files.remove(BUILD_INPUTS_FILE);
+            diff.after.files.remove(BUILD_INPUTS_FILE);
+        }
+        Ok(Some(diff))
+    }
+}
+
+/// The outer error is a fault of this machine, and the inner one a fault of the files.
+fn separate_faults(
+    built: Result<Arc<Manifests>, RenderError>,
+) -> Result<Result<Manifests, RenderError>, RenderError> {
+    match built {
+        Err(error) if !error.is_in_sources() => Err(error),
+        built => Ok(built.map(Arc::unwrap_or_clone)),
+    }
+}
+
+fn compare_applications(
+    engine: &Engine,
+    entry: &EntryPoint,
+    destinations: &Destinations,
+    change: &Change<'_>,
+) -> Result<Option<BuildDiff>, RenderError> {
+    let old = engine.discover(entry, change.before)?;
+    let configured = engine.discover(entry, change.after)?;
+    let new = engine.follow_root(&old, &configured)?;
+    let Comparison { mut before, mut after, notes } = engine.compare(&old, &new, destinations)?;
+    before.hidden_values = old.secret_values_from(change.paths);
+    after.hidden_values = new.secret_values_from(change.paths);
+    let mut reads = old.reads(destinations);
+    reads.extend(new.reads(destinations).paths().cloned());
+    if !Arc::ptr_eq(&new, &configured) {
+        // Later requests are compared with what the configured entry point deploys.
+        reads.extend(configured.reads(destinations).paths().cloned());
+    }
+    let mut diff = BuildDiff { before, after, reads, failure: None, notes: Vec::from_iter(notes) };
+    if change.touches(&diff.reads) {
+        return Ok(Some(diff));
+    }
+    if diff.differences().next().is_none() {
+        return Ok((!diff.notes.is_empty()).then_some(diff));
+    }
+    // The objects differ, so a path matters that seemed not to. It is one that some application read.
+    let all = [old.all_reads(), new.all_reads()];
+    let causes = change.paths.iter().filter(|path| all.iter().any(|reads| reads.reads(path)));
+    diff.reads.extend(causes.cloned());
+    Ok(Some(diff))
+}

@@ -1,0 +1,70 @@
+//! Reads a folder of plain manifests as Argo CD does.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::jsonnet;
+use crate::gitops::engine::Engine;
+use crate::gitops::failure::{Built, Failure};
+use crate::gitops::inputs::Inputs;
+use crate::gitops::kustomize::Place;
+use crate::gitops::output::{Output, parse_documents};
+use crate::gitops::pattern::{Wildcard, glob};
+use crate::gitops::tree::{Files, relative};
+use crate::gitops::value::Fields;
+
+pub(in crate::gitops) fn build(
+    engine: &Engine,
+    Place { tree, folder }: Place<'_>,
+    options: &Value,
+    inputs: &mut Inputs,
+) -> Built<Arc<Output>> {
+    let pattern = |name| {
+        // For Argo CD, `**/` does not match the folder itself.
+        let text = Some(options.text(name)).filter(|text| !text.is_empty());
+        text.map(|text| glob(&text.replace("**", "*"), Wildcard::AcrossFolders)).transpose()
+    };
+    let (include, exclude, recurse) =
+        (pattern("include")?, pattern("exclude")?, options.is_true("recurse"));
+    if recurse {
+        tree.report_submodules(folder, inputs);
+    }
+    let mut files = Files::new();
+    for (path, _) in tree.entries(folder) {
+        let name = relative(path, folder);
+        if (name.contains('/') && !recurse)
+            || exclude.as_ref().is_some_and(|one| one.is_match(name))
+            || include.as_ref().is_some_and(|one| !one.is_match(name))
+        {
+            continue;
+        }
+        if name.ends_with(".jsonnet") {
+            let libraries = [vec![folder], options.texts("jsonnet/libs")].concat();
+            jsonnet::record_imports(engine, tree, path, &libraries, inputs)?;
+            inputs.gaps.insert(Failure::new("it needs Jsonnet"));
+        } else if [".yaml", ".yml", ".json"].iter().any(|end| name.ends_with(end)) {
+            let file = inputs.file(tree, path);
+            files.extend(inputs.tolerate(file).map(|blob| (path.clone(), blob)));
+        }
+    }
+    inputs.paths.retain(|path| !engine.is_plan_file(path));
+    engine.step(&("directory", &files), |_| {
+        engine.load(files.values())?;
+        let mut objects = Vec::new();
+        for (path, blob) in &files {
+            let bytes = engine.bytes(blob)?;
+            let text = String::from_utf8_lossy(bytes);
+            match parse_documents(path, bytes) {
+                _ if text.contains("+argocd:skip-file-rendering") => {}
+                Ok(found) => objects.extend(found),
+                Err(failure) if text.contains("kind") || text.contains(['\\', '\0']) => {
+                    return Err(failure);
+                }
+                Err(_not_a_manifest) => {}
+            }
+        }
+        objects.retain(|one| one.value.has("kind") && one.value.has("metadata"));
+        Ok(objects)
+    })
+}

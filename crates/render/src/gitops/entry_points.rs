@@ -1,0 +1,294 @@
+//! Finds the entry points of a repository: folders with applications that nothing else deploys.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use countersign_manifest::document::effect::Renderer;
+use countersign_manifest::kustomization::{is_within, split};
+use countersign_manifest::object;
+use countersign_project::config::{HelmOptions, TargetPath};
+use countersign_project::git::ObjectId;
+
+use super::RenderError;
+use super::application::Kind;
+use super::cache::Memo;
+use super::discover::{Deployment, EntryPoint};
+use super::download::address;
+use super::engine::Engine;
+use super::failure::Built;
+use super::inputs::Inputs;
+use super::kustomize::Place;
+use super::tree::{Tree, ancestors, join, locate, relative};
+use super::unknown::declares_applications;
+use super::value::Fields;
+
+/// An entry point, with the result of building it without downloads.
+#[derive(Debug)]
+pub struct ProposedEntryPoint {
+    /// The entry point.
+    pub entry: EntryPoint,
+    /// The clusters that it deploys to, besides its own.
+    pub destinations: BTreeSet<String>,
+    /// The number of applications that were built completely.
+    pub built: usize,
+    /// The number of applications that need a download.
+    pub remote: usize,
+    /// The other applications, each with the reason why it cannot be built.
+    pub failed: Vec<String>,
+}
+
+/// The settings that a repository needs.
+#[derive(Debug, Default)]
+pub struct Survey {
+    /// Sorted by path.
+    pub entry_points: Vec<ProposedEntryPoint>,
+    /// The URLs by which the manifests seem to mean this repository.
+    pub repositories: Vec<String>,
+    /// The prefixes of all other URLs that they use.
+    pub sources: BTreeSet<String>,
+    /// The plugins of Argo CD that the repository defines, and that only run `kustomize build`.
+    pub kustomize_plugins: BTreeSet<String>,
+    /// Other Git repositories that applications deploy from, and that were not downloaded.
+    pub unread_repositories: BTreeSet<String>,
+    /// Other repositories with applications that deploy folders of this one.
+    pub application_repositories: BTreeSet<String>,
+    /// Folders with applications that were not chosen, each with the reason.
+    pub rejected: BTreeMap<String, String>,
+    /// The files and whole folders that the entry points read, from the repository root.
+    pub reached: BTreeSet<String>,
+}
+
+/// A folder that has applications.
+struct Candidate {
+    controller: Renderer,
+    /// If another entry point reads all of these files, it deploys the folder.
+    marks: BTreeSet<String>,
+}
+
+impl Deployment {
+    fn deploys(&self, candidate: &Candidate) -> bool {
+        let reads = |file: &String| {
+            let mut built = self.nodes.iter().filter(|node| node.output.is_some());
+            built.any(|node| {
+                ancestors(file).any(|path| !path.is_empty() && node.inputs.paths.contains(path))
+            })
+        };
+        candidate.marks.iter().all(reads)
+    }
+
+    /// Whether a Flux Kustomization has a folder above this one, and so chose to leave it out.
+    fn omits(&self, folder: &str) -> bool {
+        let paths = self
+            .nodes
+            .iter()
+            .filter_map(|node| locate("", node.application.spec().text("path")).ok());
+        paths.into_iter().any(|path| !path.is_empty() && is_within(folder, &path))
+    }
+
+    /// Why it is no entry point: it is a patch or a template, or needs values from elsewhere.
+    fn defect(&self) -> Option<String> {
+        let (root, others) = self.nodes.split_first()?;
+        let works = others.iter().any(|one| {
+            let has_source = [
+                "sourceRef",
+                "source/repoURL",
+                "sources",
+                "sourceHydrator",
+                "generators",
+                "chart/spec/sourceRef",
+                "chartRef",
+            ];
+            has_source.iter().any(|field| one.application.spec().has(field))
+                && (one.output.is_some() || !one.inputs.paths.contains(""))
+        });
+        let gap = self.nodes.iter().find_map(|node| node.inputs.gaps.first());
+        let reason = gap.map_or("it deploys no application", |gap| &gap.reason);
+        (!works && root.inputs.unavailable.is_empty()).then(|| reason.to_owned())
+    }
+}
+
+impl Engine {
+    /// Finds and builds the entry points. `settings.repositories` are guesses, such as the URL of
+    /// the remote `origin`.
+    ///
+    /// # Errors
+    /// [`RenderError`].
+    pub fn survey(mut self, commit: &ObjectId) -> Result<Survey, RenderError> {
+        let found = self.local_tree(commit).and_then(|tree| self.choose(&tree));
+        self.conclude(found)
+    }
+
+    fn choose(&mut self, tree: &Arc<Tree>) -> Built<Survey> {
+        let mut candidates = Vec::from_iter(self.candidates(tree)?);
+        // Building the likely ones first makes most of the others unnecessary.
+        candidates.sort_by_key(|(folder, _)| {
+            let words = ["cluster", "flux", "bootstrap", "root", "app-of-app"];
+            let is_likely =
+                folder.split('/').take(2).any(|name| words.iter().any(|word| name.contains(word)));
+            (!is_likely, !folder.starts_with("clusters"), folder.matches('/').count())
+        });
+        let mut survey =
+            Survey { kustomize_plugins: self.declare_kustomize_plugins(tree), ..Survey::default() };
+        let mut chosen: Vec<(EntryPoint, Arc<Deployment>, &Candidate)> = Vec::new();
+        for (folder, candidate) in &candidates {
+            if chosen.iter().any(|(_, other, _)| other.deploys(candidate)) {
+                continue;
+            } else if chosen.iter().any(|(_, other, _)| other.omits(folder)) {
+                survey.rejected.insert(folder.clone(), "the folder above it leaves it out".into());
+                continue;
+            }
+            for entry in self.variants(tree, folder, candidate.controller) {
+                let mut deployment = self.settle(&entry, tree)?;
+                if survey.repositories.is_empty() && self.learn_own_url(&deployment, &mut survey) {
+                    deployment = self.settle(&entry, tree)?;
+                }
+                if let Some(reason) = deployment.defect() {
+                    survey.rejected.insert(folder.clone(), reason);
+                    continue;
+                }
+                chosen
+                    .retain(|(other, _, its)| other.path == entry.path || !deployment.deploys(its));
+                chosen.push((entry, deployment, candidate));
+            }
+        }
+        chosen.sort_by(|a, b| a.0.path.cmp(&b.0.path));
+        for (entry, deployment, _) in chosen {
+            let urls = deployment.nodes.iter().flat_map(|node| &node.inputs.unavailable);
+            survey.sources.extend(urls.filter_map(|url| address::owner_prefix(url)));
+            survey
+                .reached
+                .extend(deployment.nodes.iter().flat_map(|node| node.inputs.paths.clone()));
+            survey.unread_repositories.extend(self.unread_repositories(&deployment));
+            survey.application_repositories.extend(deployment.application_repositories());
+            survey.entry_points.push(summarize(entry, &deployment));
+        }
+        Ok(Survey { repositories: self.setup.settings.repositories.clone(), ..survey })
+    }
+
+    /// Adopts the URL whose paths exist here most often, unless more applications use a known one.
+    fn learn_own_url(&mut self, deployment: &Deployment, survey: &mut Survey) -> bool {
+        let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
+        for url in deployment.nodes.iter().flat_map(|node| &node.inputs.aliases) {
+            *counts.entry(url).or_default() += 1;
+        }
+        let others = deployment.nodes.iter().skip(1);
+        let local =
+            others.filter(|one| one.inputs.gaps.is_empty() && !one.inputs.paths.is_empty()).count();
+        let best = counts.into_iter().max_by_key(|(_, count)| *count);
+        let best = best.filter(|(url, count)| *count > local && !url.is_empty());
+        let Some((url, _)) = best else { return false };
+        let known = &mut self.setup.settings.repositories;
+        if !known.iter().any(|one| address::is_same_repository(one, url)) {
+            known.push(countersign_project::git::redact_urls(url));
+        }
+        survey.repositories.clone_from(known);
+        self.overlays = Memo::default();
+        true
+    }
+
+    /// One entry point, or for a chart one for each `values-NAME.yaml`.
+    fn variants(&self, tree: &Tree, folder: &str, controller: Renderer) -> Vec<EntryPoint> {
+        let project = self.setup.prefix.trim_end_matches('/');
+        let path = Some(relative(folder, project)).filter(|path| !path.is_empty()).unwrap_or(".");
+        let Ok(path) = TargetPath::try_from(path.to_owned()) else { return Vec::new() };
+        let is_values = |file: &&String| {
+            let name = relative(file, folder);
+            name.starts_with("values-") && !name.contains('/') && object::is_manifest_name(name)
+        };
+        let files = tree.entries(folder).map(|(file, _)| file).filter(is_values);
+        let mut values: Vec<_> =
+            files.map(|file| vec![relative(file, project).to_owned()]).collect();
+        if values.is_empty() || !tree.contains(&join(folder, "Chart.yaml")) {
+            values = vec![Vec::new()];
+        }
+        let helm =
+            values.into_iter().map(|values| HelmOptions { values, ..HelmOptions::default() });
+        helm.map(|helm| EntryPoint { controller, path: path.clone(), namespace: None, helm })
+            .collect()
+    }
+
+    /// The files of the project that declare applications, with their controllers.
+    fn declarations<'t>(&self, tree: &'t Tree) -> Built<BTreeMap<&'t String, Renderer>> {
+        let files = tree.files.iter().filter(|(path, _)| {
+            path.starts_with(&self.setup.prefix)
+                && object::is_manifest_name(path)
+                && !self.is_plan_file(path)
+                && !path.split('/').any(|name| name.starts_with('.'))
+        });
+        self.load(files.clone().map(|(_, blob)| blob))?;
+        let (mut found, mut releases) = (BTreeMap::new(), BTreeMap::new());
+        for (path, bytes) in files.filter_map(|(path, blob)| Some((path, blob.loaded()?))) {
+            let text = String::from_utf8_lossy(bytes);
+            if text.contains("argoproj.io/v1alpha1") && declares_applications(bytes) {
+                found.insert(path, Renderer::Argocd);
+            } else if ["kustomize.toolkit.", "fluxcd.controlplane.io/"]
+                .iter()
+                .any(|group| text.contains(group))
+                && declares_applications(bytes)
+            {
+                found.insert(path, Renderer::Flux);
+            } else if text.contains("apiVersion: helm.toolkit.fluxcd.io/") {
+                releases.insert(path, Renderer::Flux);
+            }
+        }
+        Ok(if found.is_empty() { releases } else { found })
+    }
+
+    /// The charts, outermost kustomizations and plain folders that have applications.
+    fn candidates(&self, tree: &Tree) -> Built<BTreeMap<String, Candidate>> {
+        let mut reads = BTreeMap::new();
+        for path in tree.files.keys().filter(|path| path.starts_with(&self.setup.prefix)) {
+            let ((folder, name), mut inputs) = (split(path), Inputs::default());
+            if object::is_kustomization_name(name) {
+                self.record_listed(Place { tree, folder }, &mut inputs);
+                reads.insert(path, inputs.paths);
+            }
+        }
+        let included =
+            reads.iter().flat_map(|(own, paths)| paths.iter().filter(move |one| one != own));
+        let included: BTreeSet<&String> = included.collect();
+        let mut found = BTreeMap::new();
+        for (file, controller) in self.declarations(tree)? {
+            let charts = ancestors(file).map(|folder| join(folder, "Chart.yaml"));
+            let outermost =
+                reads.iter().filter(|(own, all)| all.contains(file) && !included.contains(*own));
+            let mut marks: Vec<String> = outermost.map(|(own, _)| (*own).clone()).collect();
+            marks.extend(charts.filter(|chart| tree.contains(chart)).last());
+            if marks.is_empty() && tree.kustomization(split(file).0).is_none() {
+                marks.push(file.clone());
+            }
+            for mark in marks {
+                // `flux bootstrap` puts its own files into a subfolder of the entry point.
+                let folder = split(&mark).0;
+                let folder = if tree.contains(&join(folder, "gotk-sync.yaml")) {
+                    split(folder).0
+                } else {
+                    folder
+                };
+                let new = Candidate { controller, marks: BTreeSet::new() };
+                found.entry(folder.to_owned()).or_insert(new).marks.insert(mark);
+            }
+        }
+        Ok(found)
+    }
+}
+
+fn summarize(entry: EntryPoint, deployment: &Deployment) -> ProposedEntryPoint {
+    let (destinations, built, remote, failed) = Default::default();
+    let mut found = ProposedEntryPoint { entry, destinations, built, remote, failed };
+    for node in &deployment.nodes {
+        let application = &node.application;
+        found
+            .destinations
+            .extend(Some(application.destination.clone()).filter(|one| !one.is_empty()));
+        match node.inputs.gaps.first() {
+            None => found.built += usize::from(application.kind != Kind::EntryPoint),
+            Some(_) if !node.inputs.unavailable.is_empty() => found.remote += 1,
+            Some(gap) => {
+                let line = format!("{}: {}: {}", application.id(), gap.reason, gap.detail);
+                found.failed.push(line.trim_end_matches([':', ' ']).to_owned());
+            }
+        }
+    }
+    found
+}

@@ -1,0 +1,104 @@
+//! Rewrites the built objects that no plan could hold, as is done for those of an application. All
+//! other objects keep their text.
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::emit;
+use serde_json::Value;
+
+use super::has_varying_value;
+use crate::gitops::RenderError;
+use crate::gitops::helm::{is_test, mask_value};
+use crate::gitops::output::{parse_output, secret_values};
+use crate::gitops::placement::{hide_secret_values, name_generated};
+use crate::gitops::value::Fields;
+
+/// Output that a plan can hold.
+#[derive(Default)]
+pub(super) struct Plannable {
+    pub(super) text: String,
+    /// The values that were taken out of its Secrets.
+    pub(super) hidden_values: BTreeSet<String>,
+    /// Whether hooks of `helm test` were left out because they differ between runs.
+    pub(super) lacks_tests: bool,
+}
+
+/// Rewrites the output of one job.
+pub(super) struct Rewriter {
+    /// The value for fields that differ between runs.
+    pub(super) placeholder: String,
+    /// Whether every Secret gets a digest in place of its values, and not only a generated one.
+    pub(super) hides_secrets: bool,
+}
+
+impl Rewriter {
+    /// `second` is the output of another run.
+    pub(super) fn rewrite(
+        &self,
+        first: &[u8],
+        second: Option<&[u8]>,
+    ) -> Result<Plannable, RenderError> {
+        let second = second.filter(|second| *second != first);
+        if let Some(text) =
+            str::from_utf8(first).ok().filter(|text| second.is_none() && self.can_keep(text))
+        {
+            return Ok(Plannable { text: text.to_owned(), ..Plannable::default() });
+        }
+        let (text, documents) = parse_output(first)?;
+        let others = second.map(parse_output).transpose()?.map(|(_, documents)| documents);
+        if others.as_ref().is_some_and(|others| others.len() != documents.len()) {
+            return Err(RenderError::Nondeterministic("the list of objects".to_owned()));
+        }
+        let mut output = Plannable::default();
+        let mut copied_until = 0;
+        for (position, document) in documents.iter().enumerate() {
+            let other = others.as_ref().and_then(|others| others.get(position));
+            let other = other.map_or(&document.value, |other| &other.value);
+            // Most tests have random names, so each edit would seem to replace them.
+            let is_left_out = *other != document.value && is_test(other);
+            let mut object = document.value.clone();
+            if !is_left_out {
+                self.rewrite_object(&mut object, other, &mut output.hidden_values)?;
+                if object == document.value {
+                    continue;
+                }
+            }
+            output.text.push_str(text.get(copied_until..document.span.start).unwrap_or_default());
+            copied_until = document.span.end;
+            output.lacks_tests |= is_left_out;
+            if !is_left_out {
+                output.text.push_str(&format!("---\n{}", emit::document(&object)));
+            }
+        }
+        output.text.push_str(text.get(copied_until..).unwrap_or_default());
+        Ok(output)
+    }
+
+    /// Whether it is clear without parsing that no object needs a change.
+    fn can_keep(&self, text: &str) -> bool {
+        let may_need_hiding =
+            has_varying_value(text) || (self.hides_secrets && text.contains("Secret"));
+        !may_need_hiding && !text.contains("generateName")
+    }
+
+    fn rewrite_object(
+        &self,
+        object: &mut Value,
+        other: &Value,
+        hidden_values: &mut BTreeSet<String>,
+    ) -> Result<(), RenderError> {
+        if !mask_value(object, other, &self.placeholder) {
+            let [kind, _, name] = other.identity();
+            return Err(RenderError::Nondeterministic(format!("{kind} {name}")));
+        }
+        // A plan cannot change a secret value, and a placeholder changes with each edit.
+        if self.hides_secrets || has_varying_value(&object.to_string()) {
+            hidden_values.extend(secret_values(object));
+            hide_secret_values(object);
+        }
+        if object.has("metadata/generateName") {
+            name_generated(object);
+        }
+        Ok(())
+    }
+}

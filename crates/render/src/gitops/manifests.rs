@@ -1,0 +1,333 @@
+//! Turns applications into the files of one target, and compares two commits.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_manifest::emit;
+use countersign_project::config::{Config, DirectoryTarget};
+use serde_json::{Value, json};
+
+use super::RenderError;
+use super::application::Kind;
+use super::discover::{Deployment, Node};
+use super::engine::{Engine, in_parallel};
+use super::failure::Built;
+use super::marking::Marker;
+use super::output::{Scopes, is_cluster_secret};
+use super::ownership::Transition;
+use super::placement::{Placed, path_of, unique_name};
+use super::reads::Reads;
+use super::tree::ancestors;
+use super::value::{Fields, digest, merge};
+
+/// What a target deploys.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Manifests {
+    /// The text of each object by file path, one object per file.
+    pub files: BTreeMap<String, String>,
+    /// The values that were taken out of its Secrets, which the diff of a source must not show either.
+    pub hidden_values: BTreeSet<String>,
+}
+
+/// The clusters of an entry point that belong to a target, by name or server.
+#[derive(Clone, Debug)]
+pub enum Destinations {
+    /// This one.
+    Only(String),
+    /// The controller's own, and all others but these.
+    Except(Vec<String>),
+}
+
+/// What a target deploys before and after a change.
+#[derive(Debug, Default)]
+pub struct Comparison {
+    /// An object that the change leaves behind is an `Ownership` here.
+    pub before: Manifests,
+    /// Like `before`, it has no files if no application changes.
+    pub after: Manifests,
+    /// What programs and servers said about the affected applications that cannot be built.
+    pub notes: BTreeSet<String>,
+}
+
+/// Files by path, with the applications that deploy them.
+pub(super) type Layout<'d> = BTreeMap<String, (Placed, Vec<&'d Node>)>;
+
+impl Destinations {
+    /// The destinations of a configured target.
+    pub fn of(target: &DirectoryTarget, config: &Config) -> Self {
+        let claimed =
+            config.targets_of_entry_point(target).filter_map(|one| one.destination.clone());
+        target.destination.clone().map_or_else(|| Self::Except(claimed.collect()), Self::Only)
+    }
+}
+
+impl Deployment {
+    fn select(&self, wanted: &Destinations) -> Vec<&Node> {
+        let selected = self.nodes.iter().filter(|node| {
+            let is_it =
+                |one| *self.cluster_names.get(one).unwrap_or(one) == node.application.destination;
+            match wanted {
+                // What a gap hides may be deployed to any cluster.
+                Destinations::Only(one) => is_it(one) || node.hides_applications(),
+                Destinations::Except(others) => !others.iter().any(is_it),
+            }
+        });
+        selected.collect()
+    }
+
+    /// The ids of the applications that are `known` together with all that they deploy in turn.
+    pub(super) fn fully_known(&self, known: &[&Node]) -> BTreeSet<String> {
+        let known: BTreeSet<*const Node> =
+            known.iter().map(|node| std::ptr::from_ref(*node)).collect();
+        let mut ids: BTreeSet<String> = self.nodes.iter().map(|one| one.application.id()).collect();
+        for node in self.nodes.iter().filter(|node| !known.contains(&std::ptr::from_ref(*node))) {
+            let above =
+                std::iter::successors(Some(node), |one| self.nodes.get(one.application.parent?));
+            above.for_each(|one| _ = ids.remove(&one.application.id()));
+        }
+        ids
+    }
+
+    /// The values of the Secrets that may come from these paths: those of the applications that read
+    /// one, and of the applications below them.
+    pub fn secret_values_from(&self, paths: &[String]) -> BTreeSet<String> {
+        let above: BTreeSet<&str> = paths.iter().flat_map(|path| ancestors(path)).collect();
+        // Parents come before their children.
+        let mut is_affected: Vec<bool> = Vec::with_capacity(self.nodes.len());
+        for Node { application, inputs, .. } in &self.nodes {
+            let parent = application.parent.and_then(|position| is_affected.get(position));
+            let reads_one = inputs.paths.iter().any(|path| above.contains(path.as_str()));
+            is_affected.push(reads_one || parent == Some(&true));
+        }
+        let affected = self.nodes.iter().zip(is_affected).filter(|(_, is_affected)| *is_affected);
+        secret_values_of(&affected.map(|(node, _)| node).collect::<Vec<_>>())
+    }
+
+    /// The paths that any application reads, whichever cluster it deploys to.
+    pub fn all_reads(&self) -> Reads {
+        let mut reads = Reads::default();
+        reads.extend(self.nodes.iter().flat_map(|node| &node.inputs.paths).cloned());
+        reads
+    }
+
+    /// The paths that decide what some clusters get: those of their applications, and of the
+    /// applications that deploy these or their settings.
+    pub fn reads(&self, wanted: &Destinations) -> Reads {
+        let mut open = self.select(wanted);
+        let mut seen: BTreeSet<*const Node> =
+            open.iter().copied().map(std::ptr::from_ref).collect();
+        let mut others: Vec<&Node> =
+            self.nodes.iter().filter(|node| !seen.contains(&std::ptr::from_ref(*node))).collect();
+        let mut reads = Reads::default();
+        while let Some(node) = open.pop() {
+            reads.add(&node.inputs, &self.tree);
+            let parent = node.application.parent.and_then(|position| self.nodes.get(position));
+            let providers = others.extract_if(.., |other| other.provides_for(node));
+            open.extend(
+                providers.chain(parent).filter(|one| seen.insert(std::ptr::from_ref(*one))),
+            );
+        }
+        reads
+    }
+}
+
+impl Node {
+    fn hides_applications(&self) -> bool {
+        !self.inputs.gaps.is_empty()
+            && self.application.destination.is_empty()
+            && (self.application.kind == Kind::ApplicationSet || self.inputs.paths.contains(""))
+    }
+
+    /// Whether it deploys a source, values or a cluster's Secret that `user` is built with.
+    fn provides_for(&self, user: &Self) -> bool {
+        let Some(output) = self.output.as_ref() else { return false };
+        if self.application.destination != user.application.home {
+            return false;
+        }
+        if user.application.kind == Kind::ApplicationSet {
+            return output.controls.iter().any(is_cluster_secret);
+        }
+        let settings = output.settings.iter().map(|names| names.each_ref().map(String::as_str));
+        settings.chain(output.controls.iter().map(Fields::identity)).any(
+            |[kind, namespace, name]| {
+                let default = self.application.default_namespace();
+                let namespace = if namespace.is_empty() { default } else { namespace };
+                user.inputs.values.contains_key(&format!("{kind} {namespace}/{name}"))
+            },
+        )
+    }
+
+    /// Differs if its files may.
+    fn fingerprint(&self) -> String {
+        let Self { application: one, output, inputs, bound, cause: _ } = self;
+        let output = output.as_ref().map(|output| &output.digest);
+        digest(&(
+            one.id(),
+            &one.destination,
+            one.default_namespace(),
+            output,
+            bound,
+            self.reason(),
+            &inputs.conditional,
+            &inputs.downloads,
+        ))
+    }
+
+    fn reason(&self) -> String {
+        let reasons: BTreeSet<&str> =
+            self.inputs.gaps.iter().map(|gap| gap.reason.as_str()).collect();
+        Vec::from_iter(reasons).join("; ")
+    }
+
+    /// The objects that bind what it downloads, and what cannot be built.
+    fn records(&self) -> Vec<Placed> {
+        let (id, mut found) = (self.application.id(), Vec::new());
+        if !self.inputs.gaps.is_empty() {
+            let mut fields =
+                json!({"reason": format!("{id}: {}", self.reason()), "sources": self.bound});
+            if let Some(cause) = self.cause {
+                merge(&mut fields, &json!({"cause": cause}));
+            }
+            found.push(record("UnknownEffect", &id, &fields));
+        }
+        if !self.inputs.conditional.is_empty() {
+            let fields = json!({"digest": format!("sha256:{}", digest(&self.inputs.conditional))});
+            found.push(record("BuildInputs", &id, &fields));
+        }
+        if let Some(output) = self.output.as_ref().filter(|_| !self.inputs.downloads.is_empty()) {
+            // With the digest of the output, it is part of every plan that changes the application.
+            let fields = json!({"sources": self.inputs.downloads, "output": format!("sha256:{}", output.digest)});
+            found.push(record("RemoteSources", &id, &fields));
+        }
+        found
+    }
+}
+
+/// An object that exists only in plans.
+pub(super) fn record(kind: &str, about: &str, fields: &Value) -> Placed {
+    let name = unique_name(&about.to_lowercase().replace([' ', '/'], "."));
+    let mut value =
+        json!({"apiVersion": "countersign.invalid/v1", "kind": kind, "metadata": {"name": name}});
+    merge(&mut value, fields);
+    Placed { path: path_of(&value), text: emit::document(&value), is_chart_crd: false }
+}
+
+fn scopes(nodes: &[&Node]) -> Scopes {
+    nodes
+        .iter()
+        .filter_map(|node| node.output.as_ref())
+        .flat_map(|one| one.scopes.clone())
+        .collect()
+}
+
+fn secret_values_of(nodes: &[&Node]) -> BTreeSet<String> {
+    let outputs = nodes.iter().filter_map(|node| node.output.as_ref());
+    outputs.flat_map(|output| &output.secret_values).cloned().collect()
+}
+
+fn texts(layout: Layout<'_>) -> BTreeMap<String, String> {
+    layout.into_iter().map(|(path, (placed, _))| (path, placed.text)).collect()
+}
+
+impl Engine {
+    /// Everything that a target deploys.
+    ///
+    /// # Errors
+    /// [`RenderError`].
+    pub fn manifests(
+        &self,
+        deployment: &Deployment,
+        wanted: &Destinations,
+    ) -> Result<Manifests, RenderError> {
+        let nodes = deployment.select(wanted);
+        let layout = self.conclude(self.lay_out(&nodes, &scopes(&nodes)))?;
+        Ok(Manifests { files: texts(layout), hidden_values: secret_values_of(&nodes) })
+    }
+
+    /// Compares what a target deploys at two commits.
+    ///
+    /// # Errors
+    /// [`RenderError`].
+    pub fn compare(
+        &self,
+        before: &Deployment,
+        after: &Deployment,
+        wanted: &Destinations,
+    ) -> Result<Comparison, RenderError> {
+        let mut found = Comparison::default();
+        if before.nodes.iter().chain(&after.nodes).all(|node| node.inputs.paths.is_empty()) {
+            found.notes.insert("An entry point has no manifests; check its `path`.".to_owned());
+        }
+        let (old, new) = (before.select(wanted), after.select(wanted));
+        let mut known: BTreeSet<String> = old.iter().map(|node| node.fingerprint()).collect();
+        let changed: Vec<_> =
+            new.iter().filter(|node| !known.remove(&node.fingerprint())).collect();
+        let transition = self.conclude(Transition::new(self, before, after))?;
+        let marker = Marker::new(&transition, &old, self.setup.signs_sources);
+        if changed.is_empty() && known.is_empty() && !marker.finds_recreation() {
+            return Ok(found);
+        }
+        for node in changed {
+            let gaps = node.inputs.gaps.iter().filter(|gap| !gap.detail.is_empty());
+            found.notes.extend(
+                gaps.map(|gap| {
+                    format!("{}: {}: {}", node.application.id(), gap.reason, gap.detail)
+                }),
+            );
+        }
+        // A definition that is added must not seem to move the objects of its kind.
+        let mut old =
+            self.conclude(self.lay_out(&old, &scopes(&[new.as_slice(), &old].concat())))?;
+        let mut new = self.conclude(self.lay_out(&new, &scopes(&new)))?;
+        self.conclude(marker.mark(&mut old, &mut new))?;
+        (found.before.files, found.after.files) = (texts(old), texts(new));
+        Ok(found)
+    }
+
+    fn lay_out<'d>(&self, nodes: &[&'d Node], scopes: &Scopes) -> Built<Layout<'d>> {
+        let placed = in_parallel(nodes, |node| {
+            let namespace = node.application.default_namespace();
+            node.output.as_ref().map(|output| self.place(output, namespace, scopes)).transpose()
+        });
+        let mut all: Vec<_> = nodes.iter().copied().zip(placed).collect();
+        // The entry point only matters until an application takes its objects over.
+        all.sort_by_cached_key(|(node, _)| {
+            (node.application.kind == Kind::EntryPoint, node.application.id())
+        });
+        let mut layout = Layout::new();
+        for (node, placed) in all {
+            for file in placed?.unwrap_or_default().into_iter().chain(node.records()) {
+                add(&mut layout, file, node);
+            }
+        }
+        Ok(layout)
+    }
+}
+
+/// Adds a file. A plan has one version of each object, so any other is bound as an unknown effect.
+fn add<'d>(layout: &mut Layout<'d>, mut file: Placed, node: &'d Node) {
+    let (id, cluster) = (node.application.id(), &node.application.destination);
+    let Some((known, owners)) = layout.get_mut(&file.path) else {
+        layout.insert(file.path.clone(), (file, vec![node]));
+        return;
+    };
+    let is_same_cluster = owners.iter().all(|one| one.application.destination == *cluster);
+    owners.push(node);
+    if is_same_cluster && known.text == file.text {
+        return;
+    }
+    let name = file.path.trim_start_matches("_cluster/").trim_end_matches(".yaml").to_owned();
+    let reason = match is_same_cluster {
+        true => format!("{id}: {name} is deployed twice, with different content"),
+        false => {
+            format!("{id}: {name} goes to several clusters; give each a target with `destination`")
+        }
+    };
+    let fields = json!({"reason": reason, "sources": {&name: file.text}});
+    for number in 2_usize.. {
+        file = record("UnknownEffect", &format!("{id} {name} {number}"), &fields);
+        if !layout.contains_key(&file.path) {
+            break;
+        }
+    }
+    layout.insert(file.path.clone(), (file, vec![node]));
+}

@@ -1,0 +1,265 @@
+//! Writes into the two sides of a comparison what their diff does not show: which objects are left
+//! behind, which may be deleted although Git has them, and whose effect the other changes tell.
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::emit;
+use countersign_plan::built::marks::{self, CAUSE, Cause, Listed, OBJECTS_LISTED, OWNER};
+use serde_json::{Value, json};
+
+use super::application::Kind;
+use super::discover::Node;
+use super::failure::Built;
+use super::manifests::{Layout, record};
+use super::ownership::{Fate, Risk, Transition};
+use super::placement::Placed;
+use super::value::{Fields, items_mut, parse};
+
+/// Marks the files of one target.
+pub(super) struct Marker<'t, 'd> {
+    transition: &'t Transition<'d>,
+    /// The old applications of the target.
+    selected: &'t [&'d Node],
+    /// Those of them that may be deleted or installed anew, by address.
+    recreated: BTreeSet<*const Node>,
+    /// The ids of those whose objects are all in the target's files, with all that they deploy in turn.
+    fully_known: BTreeSet<String>,
+    /// Without `sign-sources`, an edited application is not marked, as in the plans that exist.
+    marks_edits: bool,
+}
+
+/// Renames the annotations of a manifest that would pass for marks.
+pub(super) fn rename_false_marks(object: &mut Value) {
+    for name in marks::ALL {
+        if object.at("metadata/annotations").get(name).is_some() {
+            let annotations = object.slot("metadata/annotations");
+            let value = annotations.delete(name);
+            annotations.put(&format!("given.{name}"), value);
+        }
+    }
+    // A plan has each item of a list as an object.
+    items_mut(object, "items").iter_mut().for_each(rename_false_marks);
+}
+
+fn read(file: &Placed) -> Built<Value> {
+    parse(&file.path, file.text.as_bytes())
+}
+
+fn add_marks(file: &mut Placed, marks: &[(&str, &str)]) -> Built<()> {
+    if !marks.is_empty() {
+        let mut object = read(file)?;
+        marks
+            .iter()
+            .for_each(|(name, value)| object.slot("metadata/annotations").put(name, *value));
+        file.text = emit::document(&object);
+    }
+    Ok(())
+}
+
+fn is_kept_definition(file: &Placed, owner: &Node) -> bool {
+    file.is_chart_crd && owner.application.kind == Kind::HelmRelease
+}
+
+impl<'t, 'd> Marker<'t, 'd> {
+    pub(super) fn new(
+        transition: &'t Transition<'d>,
+        selected: &'t [&'d Node],
+        marks_edits: bool,
+    ) -> Self {
+        let recreated = selected.iter().filter(|node| transition.may_be_recreated(node));
+        let recreated = recreated.copied().map(std::ptr::from_ref).collect();
+        let mut known = selected.to_vec();
+        known.retain(|node| {
+            node.inputs.gaps.is_empty() && (marks_edits || node.inputs.conditional.is_empty())
+        });
+        let fully_known = transition.before.fully_known(&known);
+        Self { transition, selected, recreated, fully_known, marks_edits }
+    }
+
+    /// Whether objects are at risk even if no application of the target builds anything else.
+    pub(super) fn finds_recreation(&self) -> bool {
+        !self.recreated.is_empty()
+    }
+
+    pub(super) fn mark(&self, old: &mut Layout<'d>, new: &mut Layout<'d>) -> Built<()> {
+        for (path, (file, owners)) in old.iter_mut().filter(|(_, (file, _))| !file.is_record()) {
+            match new.get_mut(path) {
+                Some((new_file, new_owners)) => {
+                    self.mark_kept(file, owners, new_file, new_owners)?
+                }
+                None => self.mark_removed(file, owners)?,
+            }
+        }
+        for node in self.selected.iter().filter(|node| self.hides_uninstalled_objects(node)) {
+            let id = node.application.id();
+            let reason = format!("{id}: it is uninstalled, because its chart gets another name");
+            let fields = json!({"reason": reason, "uninstalled": true});
+            let file = record("UnknownEffect", &format!("{id} uninstall"), &fields);
+            old.insert(file.path.clone(), (file, vec![node]));
+        }
+        Ok(())
+    }
+
+    /// Other causes are edits of the HelmRelease, which risk rules see. This one may be its source's.
+    fn hides_uninstalled_objects(&self, node: &Node) -> bool {
+        !node.inputs.gaps.is_empty()
+            && self.transition.reinstallation(node) == Some(Cause::ChartRenamed)
+    }
+
+    /// Marks an object that only the old side has.
+    fn mark_removed(&self, file: &mut Placed, owners: &[&Node]) -> Built<()> {
+        let object = read(file)?;
+        let (mut reasons, mut risk) = (Vec::new(), None);
+        for owner in owners {
+            match self.transition.fate(&object, owner) {
+                _ if self.transition.is_root_missing => {
+                    risk = risk.or_else(|| Some(Risk::new(Cause::RootMissing, owner)));
+                }
+                _ if is_kept_definition(file, owner) => {
+                    reasons.push("Helm does not delete what is in `crds`".to_owned());
+                }
+                Fate::LeftBehind(reason) => reasons.push(reason),
+                Fate::AtRisk(found) => risk = risk.or(Some(found)),
+                Fate::Deleted if self.transition.after.is_root_switched => {
+                    risk = risk.or_else(|| Some(Risk::new(Cause::RootSwitched, owner)));
+                }
+                Fate::Deleted => {}
+            }
+        }
+        if reasons.len() == owners.len() {
+            let name = object.identity().join(" ").replace("  ", " ");
+            let fields = json!({"leftBehind": name, "reason": reasons.join("; ")});
+            file.text = record("Ownership", &name, &fields).text;
+            return Ok(());
+        }
+        let mut marks = Vec::new();
+        if let Some(Risk { cause, owner }) = &risk {
+            marks.extend([(CAUSE, cause.as_str()), (OWNER, owner.as_str())]);
+        }
+        // A root application that prunes itself still has a build, but takes all of that with it.
+        let id = application_id(&object, owners);
+        let is_built_anew = self.transition.after.nodes.iter().any(|new| new.has_id(&object, &id));
+        if self.fully_known.contains(&id) && !is_built_anew {
+            marks.push((OBJECTS_LISTED, Listed::WithDescendants.as_str()));
+        }
+        add_marks(file, &marks)
+    }
+
+    /// Marks an object that both sides have.
+    fn mark_kept(
+        &self,
+        file: &mut Placed,
+        owners: &[&Node],
+        new_file: &mut Placed,
+        new_owners: &[&Node],
+    ) -> Built<()> {
+        let still_has = |owner: &Node| {
+            let successors = self.transition.successors(owner);
+            successors.iter().any(|new| new_owners.iter().any(|other| std::ptr::eq(*new, *other)))
+        };
+        let is_undisturbed = |owner: &&Node| {
+            still_has(owner) && !self.recreated.contains(&std::ptr::from_ref(*owner))
+        };
+        // The path has the object's group. Other objects, such as large definitions, are not parsed.
+        let is_of_controller =
+            ["fluxcd.", "argoproj.io"].iter().any(|group| file.path.contains(group));
+        let marks_edit = self.marks_edits && is_of_controller && file.text != new_file.text;
+        if owners.iter().all(is_undisturbed) && !marks_edit {
+            return Ok(());
+        }
+        let object = read(file)?;
+        let mut deleting = owners.iter().filter(|owner| !is_kept_definition(file, owner));
+        let risk = deleting.find_map(|owner| match still_has(owner) {
+            true => self.transition.recreation_risk(&object, owner),
+            false => self.transition.move_risk(&object, owner),
+        });
+        if risk.is_none() && !marks_edit {
+            return Ok(());
+        }
+        let new_owner = new_owners.first().map(|owner| owner.application.id()).unwrap_or_default();
+        let (mut old_marks, mut new_marks) = (Vec::new(), Vec::new());
+        if let Some(Risk { cause, owner }) = &risk {
+            old_marks.extend([(CAUSE, cause.as_str()), (OWNER, owner.as_str())]);
+            new_marks.push((OWNER, new_owner.as_str()));
+        }
+        if let Some(listed) = self.listed(&object, owners) {
+            let is_whole =
+                risk.is_some() && self.fully_known.contains(&application_id(&object, owners));
+            let listed = if is_whole { Listed::WithDescendants } else { listed };
+            old_marks.push((OBJECTS_LISTED, listed.as_str()));
+            new_marks.push((OBJECTS_LISTED, listed.as_str()));
+        }
+        add_marks(file, &old_marks)?;
+        add_marks(new_file, &new_marks)
+    }
+
+    /// Whether everything that is built with an application or source is built on both sides.
+    fn listed(&self, object: &Value, owners: &[&Node]) -> Option<Listed> {
+        let Transition { before, after, .. } = self.transition;
+        let (group, kind) = object.group_kind();
+        if !group.contains("fluxcd.") && group != "argoproj.io" {
+            return None;
+        }
+        if kind == "FluxInstance" {
+            // Whatever the new root cannot build is marked as such.
+            return after.is_root_switched.then_some(Listed::Changes);
+        }
+        let id = application_id(object, owners);
+        let [_, namespace, name] = object.identity();
+        let reference = format!("{kind} {namespace}/{name}");
+        let is_built_with_it =
+            |node: &&Node| node.has_id(object, &id) || node.inputs.values.contains_key(&reference);
+        let users: Vec<&Node> = before.nodes.iter().filter(is_built_with_it).collect();
+        let mut new_users = after.nodes.iter().filter(is_built_with_it);
+        if users.is_empty() || new_users.any(|new| !new.inputs.gaps.is_empty()) {
+            return None;
+        }
+        let mut listed = Listed::Changes;
+        for old in users {
+            if !old.inputs.gaps.is_empty() {
+                return None;
+            }
+            for new in self.transition.successors(old) {
+                if !new.inputs.gaps.is_empty() || edits_what_is_not_built(old, new) {
+                    return None;
+                }
+                if !old.inputs.conditional.is_empty() && old.output_digest() == new.output_digest()
+                {
+                    listed = Listed::Conditional;
+                }
+            }
+        }
+        Some(listed)
+    }
+}
+
+/// Whether an application changes in a way that only the clusters could show the effect of.
+fn edits_what_is_not_built(old: &Node, new: &Node) -> bool {
+    let differs = |field| old.application.spec().at(field) != new.application.spec().at(field);
+    let has_unknown_clusters = old.inputs.assumes_clusters || new.inputs.assumes_clusters;
+    let has_unknown_values =
+        !old.inputs.conditional.is_empty() || !new.inputs.conditional.is_empty();
+    old.application.destination != new.application.destination
+        || (has_unknown_clusters && differs("generators"))
+        || (has_unknown_values && differs("postBuild/substituteFrom"))
+}
+
+/// The id that an object has if it is an application.
+fn application_id(object: &Value, owners: &[&Node]) -> String {
+    let [kind, namespace, name] = object.identity();
+    match owners.first().map_or("", |owner| &owner.application.destination) {
+        "" => format!("{kind} {namespace}/{name}"),
+        home => format!("{kind} {namespace}/{name} in {home}"),
+    }
+}
+
+impl Node {
+    /// Compares the names first, because that is cheap.
+    fn has_id(&self, object: &Value, id: &str) -> bool {
+        self.application.name() == object.text("metadata/name") && self.application.id() == id
+    }
+
+    pub(super) fn output_digest(&self) -> Option<&String> {
+        self.output.as_ref().map(|output| &output.digest)
+    }
+}

@@ -1,0 +1,54 @@
+//! The build engine: runs Kustomize and Helm on the files of a Git tree.
+//!
+//! `folder` builds one kustomization or chart. For Flux and Argo CD, `discover` follows the
+//! applications from a cluster's entry point, `flux` and `argocd` translate each into runs of
+//! `kustomize` and `helm`, and `manifests` turns the results into the files of a target. `ownership`
+//! says what the controllers delete between two commits. Only `download` uses the network. A build
+//! is named by the digest of its inputs, so it runs once.
+
+mod application;
+mod argocd;
+mod cache;
+mod capabilities;
+mod context;
+mod discover;
+mod download;
+mod engine;
+mod entry_points;
+mod error;
+mod failure;
+mod flux;
+mod folder;
+mod helm;
+mod inputs;
+mod kustomize;
+mod last_sync;
+mod manifests;
+mod marking;
+mod output;
+mod ownership;
+mod pattern;
+mod placement;
+mod program;
+mod prune;
+mod reads;
+mod root;
+mod survey_hints;
+mod tree;
+mod unknown;
+mod value;
+
+pub use discover::{Deployment, EntryPoint};
+pub use download::FailedDownload;
+pub use download::address::{is_same_repository, source_prefix};
+pub use engine::{Engine, Setup};
+pub use entry_points::{ProposedEntryPoint, Survey};
+pub use error::RenderError;
+pub use folder::BUILD_INPUTS_FILE;
+pub(crate) use folder::{FolderJob, FolderSources, has_varying_value};
+pub use manifests::{Comparison, Destinations, Manifests};
+pub(crate) use output::parse_output;
+pub use output::secret_values;
+pub(crate) use placement::make_plannable;
+pub use program::missing_program;
+pub use reads::Reads;

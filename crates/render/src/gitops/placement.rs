@@ -1,0 +1,132 @@
+//! Gives each built object its namespace, its file and its text in a plan.
+
+use countersign_manifest::{emit, object, secret_values};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::engine::Engine;
+use super::failure::Built;
+use super::marking::rename_false_marks;
+use super::output::{Object, Output, Scopes};
+use super::value::{Fields, digest, normalize, start, strings_mut, unknown};
+
+/// The annotation that takes the place of a Secret's values.
+const SECRET_DIGEST: &str = "countersign.invalid/digest";
+
+/// One object as a file.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Placed {
+    /// Differs exactly if the object's identity does.
+    pub(super) path: String,
+    pub(super) text: String,
+    pub(super) is_chart_crd: bool,
+}
+
+impl Placed {
+    /// Whether it describes the build, and is in no cluster.
+    pub(super) fn is_record(&self) -> bool {
+        self.text.starts_with("apiVersion: countersign.invalid/")
+    }
+}
+
+impl Engine {
+    pub(super) fn place(
+        &self,
+        output: &Output,
+        namespace: &str,
+        scopes: &Scopes,
+    ) -> Built<Vec<Placed>> {
+        let used: Vec<_> = output.custom_kinds.iter().map(|kind| scopes.get(kind)).collect();
+        let is_exact = self.setup.signs_sources;
+        let entry = self.entry(&digest(&(&output.key, namespace, used, is_exact)), "files");
+        let place = |Object { mut value, is_chart_crd, .. }| {
+            rename_false_marks(&mut value);
+            set_identity(&mut value, namespace, scopes);
+            hide_secret_values(&mut value);
+            if !is_exact {
+                quote_large_integers(&mut value);
+            }
+            Placed { path: path_of(&value), text: emit::document(&value), is_chart_crd }
+        };
+        self.cached(&entry, || Ok(self.objects(output)?.into_iter().map(place).collect()))
+    }
+}
+
+fn set_identity(value: &mut Value, default: &str, scopes: &Scopes) {
+    let (group, kind) = value.group_kind();
+    let is_cluster_scoped = object::is_cluster_scoped(group, kind)
+        .or_else(|| scopes.get(&format!("{kind}.{group}")).copied())
+        // Without a definition, go by the convention of `ClusterIssuer` and `GatewayClass`.
+        .unwrap_or((kind.starts_with("Cluster") && kind != "Cluster") || kind.ends_with("Class"));
+    let metadata = value.slot("metadata");
+    if is_cluster_scoped {
+        metadata.delete("namespace");
+    } else if metadata.text("namespace").is_empty() {
+        metadata.put("namespace", default);
+    }
+    name_generated(value);
+}
+
+/// Names an object whose name the cluster generates.
+pub(super) fn name_generated(value: &mut Value) {
+    let metadata = value.slot("metadata");
+    if metadata.text("name").is_empty() {
+        metadata.put("name", format!("{}{}", metadata.text("generateName"), unknown("suffix")));
+    }
+}
+
+/// Empties the values of a Secret. Its digest shows when one changes.
+pub(super) fn hide_secret_values(value: &mut Value) {
+    if !object::holds_secret_values(value) {
+        return;
+    }
+    let whole = format!("sha256:{}", digest(value));
+    secret_values::redact(value);
+    for text in strings_mut(value) {
+        if secret_values::is_placeholder(&Value::from(text.as_str())) {
+            text.clear();
+        }
+    }
+    value.slot("metadata/annotations").put(SECRET_DIGEST, whole);
+}
+
+/// Plans with `rules` 2 cannot hold integers beyond 2^53, which the schemas of some CRDs have as limits.
+fn quote_large_integers(value: &mut Value) {
+    const MAX_SAFE: f64 = 9_007_199_254_740_991.0;
+    match value {
+        Value::Number(number) if number.as_f64().is_none_or(|number| number.abs() > MAX_SAFE) => {
+            *value = Value::from(number.to_string());
+        }
+        Value::Array(items) => items.iter_mut().for_each(quote_large_integers),
+        Value::Object(members) => members.values_mut().for_each(quote_large_integers),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+/// Rewrites an object that no build has printed, so that a plan can hold it.
+pub(crate) fn make_plannable(object: &mut Value) {
+    hide_secret_values(object);
+    if object.has("metadata/generateName") {
+        name_generated(object);
+    }
+    quote_large_integers(object);
+}
+
+/// The text as a name, with a digest if that loses anything.
+pub(super) fn unique_name(text: &str) -> String {
+    let name = normalize(&start(text, 100));
+    if name == text { name } else { format!("{name}-{}", start(&digest(&text), 8)) }
+}
+
+pub(super) fn path_of(value: &Value) -> String {
+    let (group, kind) = value.group_kind();
+    let folder = match value.text("metadata/namespace") {
+        "" => "_cluster".to_owned(),
+        namespace => unique_name(namespace),
+    };
+    let kind = match object::is_cluster_scoped(group, kind) {
+        Some(_) => kind.to_lowercase(),
+        None => unique_name(&format!("{}.{group}", kind.to_lowercase())),
+    };
+    format!("{folder}/{kind}-{}.yaml", unique_name(value.text("metadata/name")))
+}

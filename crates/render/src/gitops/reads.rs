@@ -1,0 +1,66 @@
+//! The paths of the repository that a target's deployment depends on.
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::kustomization::split;
+
+use super::helm::is_side_values_file;
+use super::inputs::Inputs;
+use super::tree::{Tree, ancestors, join, relative};
+
+/// Files and whole folders, from the repository root. The empty path is the whole repository.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reads(BTreeSet<String>);
+
+impl Reads {
+    /// Whether `path` is one of the files, or in one of the folders.
+    pub fn reads(&self, path: &str) -> bool {
+        ancestors(path).any(|above| self.0.contains(above))
+    }
+
+    /// The files and folders, sorted.
+    pub fn paths(&self) -> impl Iterator<Item = &String> {
+        self.0.iter()
+    }
+
+    /// Adds what a build has read from `tree`.
+    pub(super) fn add(&mut self, inputs: &Inputs, tree: &Tree) {
+        for path in &inputs.paths {
+            // What was left out of a build may use any file of a chart.
+            if inputs.gaps.is_empty() && inputs.charts_without_files.contains(path) {
+                self.add_chart(path, tree);
+            } else {
+                self.0.insert(path.clone());
+            }
+        }
+    }
+
+    /// Adds a chart without the values files beside it. Those that a release names are recorded
+    /// by that release.
+    fn add_chart(&mut self, folder: &str, tree: &Tree) {
+        self.0.extend(["templates", "charts", "crds"].map(|name| join(folder, name)));
+        for (path, _) in tree.entries(folder) {
+            if !is_side_values_file(relative(path, folder)) && !self.reads(path) {
+                self.0.insert(path.clone());
+            }
+        }
+    }
+
+    /// Adds the files by which Argo CD and Flux change what they build from `folder`. Call it last.
+    pub(super) fn add_deployer_files(&mut self, folder: &str, tree: &Tree) {
+        let overrides = tree.entries(folder).map(|(path, _)| path).filter(|path| {
+            let (parent, name) = split(path);
+            parent == folder && name.starts_with(".argocd-source") && name.ends_with(".yaml")
+        });
+        let folders: BTreeSet<&str> = self.0.iter().flat_map(|path| ancestors(path)).collect();
+        let ignore_files = folders.into_iter().map(|folder| join(folder, ".sourceignore"));
+        let ignore_files: Vec<String> = ignore_files.filter(|path| tree.contains(path)).collect();
+        self.0.extend(overrides.cloned().chain(ignore_files));
+    }
+}
+
+impl Extend<String> for Reads {
+    fn extend<I: IntoIterator<Item = String>>(&mut self, paths: I) {
+        self.0.extend(paths);
+    }
+}

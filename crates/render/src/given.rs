@@ -1,0 +1,103 @@
+//! Reads manifests that somebody else has built, so that they compare like those that we build.
+
+use std::collections::BTreeMap;
+
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::{Limits, bookkeeping, emit, object, read, text};
+use serde_json::Value;
+
+use crate::gitops::make_plannable;
+use crate::{Manifests, RenderError, objects};
+
+/// The member that a Secret has while its digest is taken.
+const SALT: &str = "countersign.invalid/salt";
+
+/// The objects of any number of files.
+#[derive(Debug)]
+pub struct GivenObjects {
+    salt: String,
+    /// The text of each object, by its id.
+    texts: BTreeMap<String, String>,
+}
+
+impl GivenObjects {
+    /// `salt` is a secret that both sides of a comparison share. These Secrets may not be in Git, so
+    /// their digests must not allow guessing.
+    pub fn new(salt: &str) -> Self {
+        Self { salt: salt.to_owned(), texts: BTreeMap::new() }
+    }
+
+    /// Adds the objects of a file, without the fields that an API server keeps for itself.
+    ///
+    /// # Errors
+    /// The file has something that is no object, or an object that is there already.
+    pub fn add_file(&mut self, bytes: &[u8], limits: &Limits) -> Result<(), Problem> {
+        let decoded = text::decode(bytes)?;
+        let documents = read::documents(decoded.content(), limits).map_err(first_problem)?;
+        for document in documents.into_iter().filter(|document| !document.value.is_null()) {
+            let items = object::into_list_items(document.value).unwrap_or_else(|one| vec![one]);
+            for item in items {
+                self.add_object(item)
+                    .map_err(|message| Problem::new(message).at(document.line, 1))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn add_object(&mut self, mut value: Value) -> Result<(), String> {
+        if object::is_kustomization(&value) {
+            return Err("this is a kustomization; compare what `kustomize build` prints".to_owned());
+        }
+        bookkeeping::remove_all(&mut value);
+        let salt = object::holds_secret_values(&value).then_some(self.salt.as_str());
+        if let Some((salt, members)) = salt.zip(value.as_object_mut()) {
+            members.insert(SALT.to_owned(), salt.into());
+        }
+        make_plannable(&mut value);
+        if let Some(members) = value.as_object_mut() {
+            members.remove(SALT);
+        }
+        let resource = objects::resource_of(&value, 0).map_err(
+            |_| "this is no Kubernetes object: it lacks `apiVersion`, `kind` or `metadata.name`",
+        )?;
+        match self.texts.insert(resource.id().to_string(), emit::document(&value)) {
+            None => Ok(()),
+            Some(_) => Err(format!("{} is there twice", object::display_id(&resource.id()))),
+        }
+    }
+
+    /// Whether no object was added.
+    pub fn is_empty(&self) -> bool {
+        self.texts.is_empty()
+    }
+
+    /// One file for each object, as a build has them.
+    ///
+    /// # Errors
+    /// [`RenderError`].
+    pub fn into_manifests(self) -> Result<Manifests, RenderError> {
+        let stream: String = self.texts.values().map(|text| format!("---\n{text}")).collect();
+        Ok(Manifests { files: objects::split(stream.as_bytes())?, ..Manifests::default() })
+    }
+}
+
+/// The documents of a file, with a digest in place of the values of each Secret. Comments are lost.
+///
+/// # Errors
+/// The file is no YAML.
+pub fn without_secret_values(bytes: &[u8]) -> Result<String, Problem> {
+    let documents =
+        read::documents(text::utf8(bytes)?, &Limits::default()).map_err(first_problem)?;
+    let mut stream = String::new();
+    for document in documents.into_iter().filter(|document| !document.value.is_null()) {
+        for mut item in object::into_list_items(document.value).unwrap_or_else(|one| vec![one]) {
+            make_plannable(&mut item);
+            stream.push_str(&format!("---\n{}", emit::document(&item)));
+        }
+    }
+    Ok(stream)
+}
+
+fn first_problem(problems: Vec<Problem>) -> Problem {
+    problems.into_iter().next().unwrap_or_else(|| Problem::new("not YAML"))
+}

@@ -1,0 +1,41 @@
+//! Validates the objects that a plan writes against their schemas. A cluster does this itself, but
+//! errors in a folder of manifests would go unnoticed until deployment.
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::document::effect::TargetIdentity;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::object;
+use serde_json::Value;
+
+use crate::schema::{self, Mismatch};
+
+/// Starts the placeholder for a field that a chart renders differently each time.
+pub const VARYING_VALUE: &str = "unknown--varies-";
+
+/// All schema violations that the plan introduces.
+pub fn mismatches(plan: &PlanDocument) -> Vec<(ResourceId, Problem)> {
+    // Other targets validate what they are sent.
+    if plan.effect.target.folder().is_none() {
+        return Vec::new();
+    }
+    let is_built = matches!(plan.effect.target, TargetIdentity::Directory { render: Some(_), .. });
+    let changes = plan.effect.changes.iter().filter(|change| !change.after.is_null());
+    let found = changes.flat_map(|change| {
+        let mut all = schema::introduced(&change.before, &change.after);
+        // A new or edited file may be incomplete on purpose, as the base of an overlay is.
+        if !change.before.is_null() && plan.proposal.edit().is_none() {
+            all.extend(schema::pods::introduced(&change.before, &change.after));
+        }
+        // The deployer gets a real value where a build has a placeholder.
+        all.retain(|mismatch| {
+            let value = change.after.pointer(mismatch.pointer.as_str()).and_then(Value::as_str);
+            !(is_built && value.is_some_and(|text| text.starts_with(VARYING_VALUE)))
+        });
+        all.into_iter().map(|Mismatch { pointer, message, hint }| {
+            let message = format!("{message}, in {}", object::display_id(&change.id));
+            (change.id.clone(), Problem::new(message).at_pointer(pointer).hint(hint))
+        })
+    });
+    found.collect()
+}

@@ -1,0 +1,144 @@
+//! The risk assessment of one change. Its reasons are derived on demand, never stored.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use countersign_core::document::ids::{Pointer, ResourceId, at};
+use countersign_manifest::document::effect::{Certainty, Class, Flag, Preview, Step};
+use countersign_manifest::document::operation::{Propagation, ResourceRef};
+use serde::Serialize;
+use serde_json::Value;
+
+use super::class::ObjectDiff;
+use super::facts::Side;
+use crate::rules::RuleSet;
+
+/// The input to the classification rules: only the observed fields of one change.
+#[derive(Clone, Debug)]
+pub struct ChangeView<'a> {
+    /// The object's ID.
+    pub id: ResourceId,
+    /// The object, with its version.
+    pub resource: &'a ResourceRef,
+    /// `[create] [update] [delete] [delete,create] []`.
+    pub actions: &'a [Step],
+    /// How `after` was determined.
+    pub preview: &'a Preview,
+    /// The current object, or null if it does not exist.
+    pub before: &'a Value,
+    /// The resulting object, or null if it is deleted.
+    pub after: &'a Value,
+    /// The diff between `before` and `after`.
+    pub difference: Arc<ObjectDiff<'a>>,
+    /// Fields whose values the target decides at apply time.
+    pub unknown: &'a [Pointer],
+    /// The UID of the current object. Empty if it does not exist or the UID is unknown.
+    pub uid: &'a str,
+    /// For a deletion, how it propagates to dependents.
+    pub propagation: Option<Propagation>,
+    /// The rule files of the plan.
+    pub rules: &'a RuleSet,
+}
+
+impl<'a> ChangeView<'a> {
+    /// The object before or after the change; null where it does not exist.
+    pub(crate) fn on(&self, side: Side) -> &'a Value {
+        match side {
+            Side::Before => self.before,
+            Side::After => self.after,
+        }
+    }
+
+    /// Whether the value at a pointer is added, removed or changed.
+    pub fn differs(&self, pointer: &str) -> bool {
+        at(self.before, pointer) != at(self.after, pointer)
+    }
+}
+
+/// Why a change has its class or a flag.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Reason {
+    /// Stable id of the rule, such as `workload.rolls`.
+    pub rule: String,
+    /// The class that the rule assigns.
+    pub class: Class,
+    /// How certain the class is.
+    pub certainty: Certainty,
+    /// The pointer that changed; empty for the object as a whole.
+    pub path: Pointer,
+    /// A short explanation, such as `restarts its pods`. Empty if the class needs none.
+    pub says: String,
+}
+
+/// The rule for a field below one that a rule file lists as harmless.
+pub(crate) const PRESUMED_RULE: &str = "custom.presumed";
+
+/// The rule for a masked value that decides something.
+pub const HIDDEN_RULE: &str = "hidden.value";
+
+/// The explanation of the one restart that clients notice, which its class does not tell from others.
+pub(crate) const ONLY_POD_DOWN: &str = "its only pod is down while it restarts";
+
+/// How the names of the rules begin that stand in where no rule knows a kind or a field.
+const FALLBACK_RULES: [&str; 3] = ["unknown.", "definition.", "file.delete"];
+
+/// The result of classifying one change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Assessment {
+    /// The worst possible effect.
+    pub class: Class,
+    /// How certain the class is.
+    pub certainty: Certainty,
+    /// Security-relevant facts.
+    pub flags: BTreeSet<Flag>,
+    /// The reasons, most severe first.
+    pub reasons: Vec<Reason>,
+    /// Whether no rule examined the change, or some of its fields. The class is then a guess.
+    pub unexamined: bool,
+}
+
+impl Assessment {
+    /// The fallback when nothing is known: the worst class, with unknown certainty.
+    pub fn unknown() -> Self {
+        Self {
+            class: Class::DataLoss,
+            certainty: Certainty::Unknown,
+            flags: BTreeSet::new(),
+            reasons: Vec::new(),
+            unexamined: true,
+        }
+    }
+
+    /// Whether the class is a guess, because no rule knows what the platform does with the kind or a
+    /// field. That is less than [`unexamined`](Self::unexamined), which also counts values that only
+    /// a program understands, such as a variable.
+    pub fn is_guess(&self) -> bool {
+        let is_fallback =
+            |reason: &Reason| FALLBACK_RULES.iter().any(|start| reason.rule.starts_with(start));
+        self.unexamined && (self.reasons.is_empty() || self.reasons.iter().any(is_fallback))
+    }
+
+    /// Whether the class is unknown for another reason than a field that is presumed to be harmless.
+    pub fn is_in_doubt(&self) -> bool {
+        let doubts = self.reasons.iter().filter(|reason| reason.certainty == Certainty::Unknown);
+        let mut doubts = doubts.filter(|reason| reason.class == self.class).peekable();
+        let is_presumed = doubts.peek().is_some()
+            && doubts.all(|reason| reason.rule == PRESUMED_RULE)
+            && self.reasons.iter().all(|reason| reason.rule != HIDDEN_RULE);
+        self.certainty == Certainty::Unknown && !is_presumed
+    }
+
+    /// Whether a workload has no pod while it restarts.
+    pub fn stops_only_pod(&self) -> bool {
+        self.reasons.iter().any(|reason| reason.says == ONLY_POD_DOWN)
+    }
+
+    /// Records that something about the change could not be read.
+    pub fn mark_uncertain(&mut self) {
+        if self.class > Class::None {
+            self.certainty = Certainty::Unknown;
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! What the changes of a plan do together. A right, a route or an open port that only moves to
+//! another object is neither lost nor new. Each index is built when a rule first needs it.
+
+pub(super) mod grants;
+pub(super) mod network_policies;
+pub(super) mod routes;
+pub(super) mod successors;
+
+use std::collections::BTreeSet;
+use std::sync::OnceLock;
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::{Edge, Facts};
+
+use self::grants::Grants;
+use self::network_policies::NetworkPolicies;
+use self::routes::Routes;
+use self::successors::Successors;
+use super::aliases::{ADDITIVE, CERTAIN, MUTATING};
+use super::change_kind::ChangeKind;
+use super::rule_context::{Findings, RuleContext};
+use crate::objects::assessment::ChangeView;
+use crate::objects::facts::{Side, edge_types};
+use crate::objects::object_fields::{annotation, containers, label, list, template, text};
+use crate::rules::quote;
+
+/// The indexes of one plan.
+pub(crate) struct NetEffect<'a> {
+    cases: &'a [ChangeView<'a>],
+    facts: &'a Facts,
+    successors: OnceLock<Successors>,
+    grants: OnceLock<Grants>,
+    routes: OnceLock<Routes>,
+    network_policies: OnceLock<NetworkPolicies>,
+    /// The namespaces in which an image or a chart gets another version.
+    releases: OnceLock<BTreeSet<String>>,
+}
+
+impl<'a> NetEffect<'a> {
+    pub(super) fn new(cases: &'a [ChangeView<'a>], facts: &'a Facts) -> Self {
+        Self {
+            cases,
+            facts,
+            successors: OnceLock::new(),
+            grants: OnceLock::new(),
+            routes: OnceLock::new(),
+            network_policies: OnceLock::new(),
+            releases: OnceLock::new(),
+        }
+    }
+
+    /// The other name of an object that is deleted and created again with the same content.
+    pub(super) fn other_name(&self, id: &ResourceId) -> Option<&ResourceId> {
+        self.successors.get_or_init(|| Successors::new(self.cases)).other_name(id)
+    }
+
+    pub(super) fn grants(&self) -> &Grants {
+        self.grants.get_or_init(|| Grants::new(self.cases, self.facts))
+    }
+
+    pub(super) fn routes(&self) -> &Routes {
+        self.routes.get_or_init(|| Routes::new(self.cases, self.facts))
+    }
+
+    pub(super) fn network_policies(&self) -> &NetworkPolicies {
+        self.network_policies.get_or_init(|| NetworkPolicies::new(self.cases))
+    }
+
+    /// Whether a change comes with another version of its program. A workload shows that itself. Any
+    /// other object may belong to each image and chart of its namespace.
+    pub(super) fn has_release(&self, change: &ChangeView<'_>) -> bool {
+        if template(&change.id.group, &change.id.kind, change.after).is_some() {
+            return is_release(change);
+        }
+        let releases = self.releases.get_or_init(|| {
+            let released = self.cases.iter().filter(|case| is_release(case));
+            released.map(|case| case.id.namespace.clone()).collect()
+        });
+        releases.contains(&change.id.namespace)
+    }
+
+    /// The deleted objects of a kind.
+    pub(super) fn deletions(
+        &self,
+        kind: &'a str,
+    ) -> impl Iterator<Item = &'a ChangeView<'a>> + use<'a> {
+        self.cases.iter().filter(move |case| case.after.is_null() && case.id.kind == kind)
+    }
+
+    /// The edges of one type that start in a namespace.
+    pub(super) fn edges_in(
+        &self,
+        namespace: &'a str,
+        row: &'a str,
+    ) -> impl Iterator<Item = &'a Edge> + use<'a> {
+        let edges = self.facts.edges.iter();
+        edges.filter(move |edge| {
+            edge.from.namespace == namespace && edge_types::type_of(&edge.by) == row
+        })
+    }
+}
+
+/// Whether an update has another chart, or another image for a container that stays.
+fn is_release(change: &ChangeView<'_>) -> bool {
+    if change.before.is_null() || change.after.is_null() {
+        return false;
+    }
+    let [old_chart, chart] = [change.before, change.after]
+        .map(|object| (label(object, "helm.sh/chart"), text(object, "/spec/chart/spec/version")));
+    let [old_pod, pod] = [change.before, change.after].map(|object| {
+        template(&change.id.group, &change.id.kind, object).unwrap_or(&serde_json::Value::Null)
+    });
+    let has_new_image = containers(pod).any(|new| {
+        let earlier = match list(old_pod, "/spec/containers") {
+            [only] if list(pod, "/spec/containers") == std::slice::from_ref(new) => Some(only),
+            _ => containers(old_pod).find(|old| old.get("name") == new.get("name")),
+        };
+        earlier.is_some_and(|old| old.get("image") != new.get("image"))
+    });
+    old_chart != chart || has_new_image
+}
+
+/// Classifies a creation or deletion that other changes of the plan make up for. Returns whether
+/// this is one.
+pub(super) fn classify_if_balanced(context: &RuleContext<'_>, out: &mut Findings) -> bool {
+    // The side on which other objects have to do what this one does on the other.
+    let absent_on = match context.verb {
+        ChangeKind::Delete => Side::After,
+        ChangeKind::Create => Side::Before,
+        ChangeKind::Update | ChangeKind::Replace | ChangeKind::NoOp => return false,
+    };
+    let is_deleted = absent_on == Side::After;
+    if is_deleted && let Some(says) = describe_redundancy(context) {
+        out.add(MUTATING, CERTAIN, "plan.redundant", says);
+        return true;
+    }
+    let other_name = context.plan().other_name(&context.case.id);
+    let is_renamed = other_name.is_some() && successors::is_renamable(context.case);
+    let is_balanced = is_renamed
+        || grants::is_balanced(context, absent_on)
+        || routes::is_balanced(context, absent_on)
+        || network_policies::is_balanced(context, absent_on);
+    if !is_balanced {
+        return false;
+    }
+    let says = match (other_name.map(|id| quote::name(&id.name)), is_deleted) {
+        (Some(name), true) => format!("is renamed to {name}, which does the same"),
+        (Some(name), false) => format!("takes the place of {name}"),
+        (None, true) => "other objects do the same".to_owned(),
+        (None, false) => "does what other objects of this plan did".to_owned(),
+    };
+    out.add(if is_deleted { MUTATING } else { ADDITIVE }, CERTAIN, "plan.same-effect", says);
+    true
+}
+
+/// Why nothing changes without a deleted object, if that is so.
+fn describe_redundancy(context: &RuleContext<'_>) -> Option<String> {
+    if let Some(edge) = context.outgoing(edge_types::TWIN).next() {
+        return Some(format!("{} stays, and does the same", quote::object(&edge.to)));
+    }
+    let canary =
+        |name| annotation(context.before(), &format!("nginx.ingress.kubernetes.io/canary{name}"));
+    let is_idle = context.kind() == "Ingress"
+        && canary("") == "true"
+        && matches!(canary("-weight"), "" | "0")
+        && canary("-by-header").is_empty()
+        && canary("-by-cookie").is_empty();
+    is_idle.then(|| "as a canary with weight 0, it gets no requests".to_owned())
+}

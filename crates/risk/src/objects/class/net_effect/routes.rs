@@ -1,0 +1,319 @@
+//! Where Ingresses and Gateway API routes send each request, before and after a plan.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::Facts;
+use serde_json::Value;
+
+use super::successors::effective_annotations;
+use crate::objects::assessment::ChangeView;
+use crate::objects::class::rule_context::RuleContext;
+use crate::objects::facts::{Side, edge_types};
+use crate::objects::object_fields::{annotation, list, members, number, strings, text};
+use crate::rules::quote;
+
+const CLASS_ANNOTATION: &str = "kubernetes.io/ingress.class";
+
+/// More combinations of parent, host and match than the API allows in one route.
+const MAX_ENTRANCES: usize = 20_000;
+
+/// Filters that leave a request with its backend and its path.
+const PASSIVE_FILTERS: [&str; 4] =
+    ["CORS", "RequestHeaderModifier", "RequestMirror", "ResponseHeaderModifier"];
+
+/// Requests that are routed alike.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::objects::class) struct Entrance {
+    /// The class of an Ingress, or the Gateway and listener of a route.
+    pub(in crate::objects::class) parent: String,
+    /// Empty for every host.
+    host: String,
+    path: String,
+    /// Whether `path` also matches what lies below it.
+    is_prefix: bool,
+    /// The other requirements of a match, such as headers, as JSON.
+    conditions: String,
+}
+
+impl Entrance {
+    /// `shop.example/api`
+    pub(in crate::objects::class) fn describe(&self) -> String {
+        // A regular expression cannot be quoted, but its plain start can.
+        let start = self.path.split(['(', '[', '^', '$', '?']).next().unwrap_or_default();
+        let rest = if start.len() < self.path.len() { "... (a pattern)" } else { "" };
+        format!("{}{rest}", quote::name(&format!("{}{start}", self.host)))
+    }
+
+    /// The entrances that can get these requests, the most specific first.
+    fn fallbacks(&self) -> impl Iterator<Item = Self> {
+        let mut paths = vec![(self.path.as_str(), self.is_prefix), (&self.path, true)];
+        let above = self.path.rmatch_indices('/').filter_map(|(at, _)| self.path.get(..at.max(1)));
+        paths.extend(above.map(|path| (path, true)));
+        let wildcard = self.host.split_once('.').map(|(_, domain)| format!("*.{domain}"));
+        let hosts = [Some(self.host.clone()), wildcard, Some(String::new())].into_iter().flatten();
+        hosts.flat_map(move |host| {
+            paths.clone().into_iter().map(move |(path, is_prefix)| Self {
+                host: host.clone(),
+                path: path.to_owned(),
+                is_prefix,
+                ..self.clone()
+            })
+        })
+    }
+}
+
+/// A backend, with the filters that change what it is asked.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::objects::class) struct Destination {
+    /// `namespace/name:port`. Empty for a redirection.
+    pub(in crate::objects::class) backend: String,
+    /// Its kind and the filters, as text.
+    treatment: String,
+}
+
+/// For each entrance its destinations, and whether they get traffic.
+#[derive(Default)]
+pub(in crate::objects::class) struct RoutingTable(
+    pub(in crate::objects::class) BTreeMap<Entrance, BTreeMap<Destination, bool>>,
+);
+
+impl RoutingTable {
+    /// The destinations of the requests of `entrance`.
+    pub(in crate::objects::class) fn route(
+        &self,
+        entrance: &Entrance,
+    ) -> Option<&BTreeMap<Destination, bool>> {
+        entrance.fallbacks().find_map(|fallback| self.0.get(&fallback))
+    }
+
+    /// Whether all `destinations` that get traffic also get it here.
+    pub(in crate::objects::class) fn serves(
+        &self,
+        entrance: &Entrance,
+        destinations: &BTreeMap<Destination, bool>,
+    ) -> bool {
+        self.route(entrance).is_some_and(|own| {
+            destinations.iter().all(|(one, is_live)| !is_live || own.get(one) == Some(&true))
+        })
+    }
+
+    fn add(
+        &mut self,
+        entrance: Entrance,
+        destinations: impl IntoIterator<Item = (Destination, bool)>,
+    ) {
+        let known = self.0.entry(entrance).or_default();
+        for (destination, is_live) in destinations {
+            *known.entry(destination).or_default() |= is_live;
+        }
+    }
+}
+
+pub(in crate::objects::class) fn is_route(id: &ResourceId) -> bool {
+    (id.group == "networking.k8s.io" && id.kind == "Ingress")
+        || (id.group == "gateway.networking.k8s.io" && id.kind.ends_with("Route"))
+}
+
+/// The routing of a plan's changes.
+#[derive(Default)]
+pub(in crate::objects::class) struct Routes {
+    /// The routes that treat requests alike, joined. See [`family`].
+    shared: BTreeMap<(Side, String), RoutingTable>,
+    /// The number behind `namespace/service:port-name`.
+    port_numbers: BTreeMap<(Side, String), String>,
+}
+
+impl Routes {
+    pub(super) fn new(cases: &[ChangeView<'_>], facts: &Facts) -> Self {
+        let mut routes = Self::default();
+        for edge in facts.edges.iter().filter(|edge| edge.to.kind == "Service") {
+            let Some((name, number)) = edge_types::port_number(&edge.by) else { continue };
+            let port = format!("{}/{}:{name}", edge.to.namespace, edge.to.name);
+            for side in Side::BOTH.into_iter().filter(|side| side.has(edge)) {
+                routes.port_numbers.insert((side, port.clone()), number.to_owned());
+            }
+        }
+        for case in cases.iter().filter(|case| is_route(&case.id)) {
+            for side in Side::BOTH {
+                let table = routes.table(case, side).unwrap_or_default();
+                let shared = routes.shared.entry((side, family(case, side))).or_default();
+                table.0.into_iter().for_each(|(entrance, all)| shared.add(entrance, all));
+            }
+        }
+        routes
+    }
+
+    /// The routing on `side` of all changed objects that are like this one on the other side.
+    pub(in crate::objects::class) fn shared(
+        &self,
+        change: &ChangeView<'_>,
+        side: Side,
+    ) -> Option<&RoutingTable> {
+        self.shared.get(&(side, family(change, side.other())))
+    }
+
+    /// The routing of one object; `None` if it is too large to compare.
+    pub(in crate::objects::class) fn table(
+        &self,
+        change: &ChangeView<'_>,
+        side: Side,
+    ) -> Option<RoutingTable> {
+        let (object, namespace) = (change.on(side), change.id.namespace.as_str());
+        if change.id.kind == "Ingress" {
+            Some(self.ingress_table(object, namespace, side))
+        } else {
+            gateway_route_table(object, namespace)
+        }
+    }
+
+    fn ingress_table(&self, ingress: &Value, namespace: &str, side: Side) -> RoutingTable {
+        let mut table = RoutingTable::default();
+        let mut add = |host: &str, path: &Value, backend: &Value| {
+            let service = format!("{namespace}/{}", text(backend, "/service/name"));
+            let name = text(backend, "/service/port/name");
+            let port = number(backend, "/service/port/number").map(|port| port.to_string());
+            let known = || self.port_numbers.get(&(side, format!("{service}:{name}"))).cloned();
+            let port = port.or_else(known).unwrap_or_else(|| name.to_owned());
+            let other = members(backend, "").filter(|(key, _)| *key != "service");
+            let treatment = other.map(|(_, value)| value.to_string()).collect();
+            let entrance = Entrance {
+                parent: ingress_class(ingress).to_owned(),
+                host: host.to_owned(),
+                path: non_empty(text(path, "/path"), "/").to_owned(),
+                is_prefix: text(path, "/pathType") != "Exact",
+                conditions: String::new(),
+            };
+            table.add(
+                entrance,
+                [(Destination { backend: format!("{service}:{port}"), treatment }, true)],
+            );
+        };
+        for rule in list(ingress, "/spec/rules") {
+            for path in list(rule, "/http/paths") {
+                add(text(rule, "/host"), path, path.get("backend").unwrap_or(&Value::Null));
+            }
+        }
+        if let Some(backend) = ingress.pointer("/spec/defaultBackend") {
+            add("", &Value::Null, backend);
+        }
+        table
+    }
+}
+
+pub(in crate::objects) fn ingress_class(ingress: &Value) -> &str {
+    non_empty(annotation(ingress, CLASS_ANNOTATION), text(ingress, "/spec/ingressClassName"))
+}
+
+fn non_empty<'t>(text: &'t str, default: &'t str) -> &'t str {
+    if text.is_empty() { default } else { text }
+}
+
+/// Routes can stand in for each other if they agree in all that the tables leave out: annotations,
+/// certificates and filters. Controllers of clouds give each Ingress an address of its own.
+fn family(change: &ChangeView<'_>, side: Side) -> String {
+    let (id, object) = (&change.id, change.on(side));
+    let class = ingress_class(object);
+    let has_own_address = ["alb", "gce"].iter().any(|cloud| class.starts_with(cloud))
+        && annotation(object, "alb.ingress.kubernetes.io/group.name").is_empty();
+    let filters = list(object, "/spec/rules").iter().flat_map(|rule| list(rule, "/filters"));
+    let filters: BTreeSet<String> = filters.map(Value::to_string).collect();
+    let settings = (effective_annotations(object), object.pointer("/spec/tls"), filters);
+    let place = (&id.kind, &id.namespace, has_own_address.then_some(&id.name));
+    serde_json::to_string(&(place, settings)).unwrap_or_default()
+}
+
+fn gateway_route_table(route: &Value, namespace: &str) -> Option<RoutingTable> {
+    let mut parents: Vec<String> = list(route, "/spec/parentRefs")
+        .iter()
+        .map(|parent| parent_name(parent, namespace))
+        .collect();
+    let mut hosts: Vec<&str> = strings(route, "/spec/hostnames").collect();
+    if parents.is_empty() {
+        parents.push(String::new());
+    }
+    if hosts.is_empty() {
+        hosts.push("");
+    }
+    let (mut table, mut size) = (RoutingTable::default(), 0_usize);
+    for rule in list(route, "/spec/rules") {
+        let destinations = rule_destinations(rule, namespace);
+        let matches = match list(rule, "/matches") {
+            [] => std::slice::from_ref(&Value::Null),
+            matches => matches,
+        };
+        let counts = [parents.len(), hosts.len(), matches.len()];
+        size = size.saturating_add(counts.into_iter().fold(1, usize::saturating_mul));
+        if size > MAX_ENTRANCES {
+            return None;
+        }
+        for wanted in matches {
+            for (parent, host) in parents.iter().flat_map(|p| hosts.iter().map(move |h| (p, h))) {
+                // Of two rules with the same match, the first gets all requests.
+                let entrance = entrance_of_match(wanted, parent, host);
+                if !table.0.contains_key(&entrance) {
+                    table.add(entrance, destinations.clone());
+                }
+            }
+        }
+    }
+    Some(table)
+}
+
+/// `namespace/gateway`, with the listener and port if the reference has them.
+fn parent_name(parent: &Value, namespace: &str) -> String {
+    let namespace = non_empty(text(parent, "/namespace"), namespace);
+    let kind = Some(text(parent, "/kind")).filter(|kind| *kind != "Gateway").unwrap_or_default();
+    let port = number(parent, "/port").map(|port| port.to_string()).unwrap_or_default();
+    let parts = [kind, namespace, text(parent, "/name"), text(parent, "/sectionName"), &port];
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/")
+}
+
+fn entrance_of_match(wanted: &Value, parent: &str, host: &str) -> Entrance {
+    let path_type = non_empty(text(wanted, "/path/type"), "PathPrefix");
+    let is_pattern = !matches!(path_type, "PathPrefix" | "Exact");
+    let others = members(wanted, "").filter(|(key, _)| *key != "path" || is_pattern);
+    Entrance {
+        parent: parent.to_owned(),
+        host: host.to_owned(),
+        path: non_empty(text(wanted, "/path/value"), "/").to_owned(),
+        is_prefix: path_type == "PathPrefix",
+        conditions: others.map(|(key, value)| format!("{key}={value}")).collect(),
+    }
+}
+
+fn rule_destinations(rule: &Value, namespace: &str) -> Vec<(Destination, bool)> {
+    let active_filters = |holder: &Value| -> String {
+        let all = list(holder, "/filters").iter();
+        all.filter(|filter| !PASSIVE_FILTERS.contains(&text(filter, "/type")))
+            .map(Value::to_string)
+            .collect()
+    };
+    let backends = list(rule, "/backendRefs");
+    if backends.is_empty() {
+        return vec![(
+            Destination { backend: String::new(), treatment: active_filters(rule) },
+            true,
+        )];
+    }
+    let destination = |backend: &Value| {
+        let namespace = non_empty(text(backend, "/namespace"), namespace);
+        let (name, port) = (text(backend, "/name"), number(backend, "/port").unwrap_or_default());
+        let kind = non_empty(text(backend, "/kind"), "Service");
+        let treatment = format!("{kind}{}{}", active_filters(rule), active_filters(backend));
+        let backend_name = format!("{namespace}/{name}:{port}");
+        (Destination { backend: backend_name, treatment }, number(backend, "/weight") != Some(0))
+    };
+    backends.iter().map(destination).collect()
+}
+
+/// Whether other routes of the plan serve all that a new or deleted one does.
+pub(super) fn is_balanced(context: &RuleContext<'_>, absent_on: Side) -> bool {
+    if !is_route(&context.case.id) {
+        return false;
+    }
+    let routes = context.plan().routes();
+    let own = routes.table(context.case, absent_on.other()).unwrap_or_default();
+    let Some(others) = routes.shared(context.case, absent_on) else { return false };
+    !own.0.is_empty() && own.0.iter().all(|(entrance, all)| others.serves(entrance, all))
+}

@@ -1,0 +1,242 @@
+//! Rules for roles, bindings and ServiceAccounts: permissions that are gained or lost.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::effect::Flag;
+use serde_json::Value;
+
+use super::rbac_diff::{AddedPermissions, added_permissions};
+use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::net_effect::grants;
+use crate::objects::class::net_effect::network_policies::selector_covers;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::facts::properties::{binding_subjects, bound_role};
+use crate::objects::facts::{Side, edge_types};
+use crate::objects::object_fields::{labels, list, members, text};
+use crate::rules::quote;
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    match (context.group(), context.kind()) {
+        ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => check_role(context, out),
+        ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
+            check_binding(context, out)
+        }
+        ("", "ServiceAccount") => check_service_account(context, out),
+        _ => {}
+    }
+}
+
+fn flag_new_permissions(widened: AddedPermissions, rule: &str, out: &mut Findings) {
+    if let Some(permission) = widened.escalation {
+        out.flag(Flag::Escalation, rule, format!("may {permission}, which is enough to take over"));
+        out.flags(&[Flag::Privilege]);
+    } else if let Some(permission) = widened.first {
+        out.flag(Flag::Privilege, rule, format!("allows more, such as to {permission}"));
+    }
+}
+
+fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
+    let (before, after) = (list(context.before(), "/rules"), list(context.after(), "/rules"));
+    let bound = context
+        .incoming(edge_types::GRANTS)
+        .any(|edge| !edge.optional && (edge.before || edge.after));
+    check_aggregation_selectors(context, out);
+    match context.verb {
+        ChangeKind::Create => {
+            flag_new_permissions(added_permissions(&[], after), "role.widened", out)
+        }
+        ChangeKind::Update => {
+            if context.before().get("aggregationRule").is_some() && context.differs("/rules") {
+                out.add(
+                    MUTATING,
+                    CERTAIN,
+                    "role.aggregated",
+                    "its controller overwrites the rules",
+                );
+            } else if let Some(lost) = added_permissions(after, before).first
+                && bound
+                && !grants::holders_have_it(context, Side::After)
+            {
+                out.add(
+                    OUTAGE,
+                    POSSIBLE,
+                    "role.narrowed",
+                    format!("accounts bound to this role can no longer {lost}"),
+                );
+            }
+            if !grants::holders_have_it(context, Side::Before) {
+                flag_new_permissions(added_permissions(before, after), "role.widened", out);
+            }
+            check_aggregation(context, after, out);
+        }
+        ChangeKind::Delete if bound => {
+            out.add(
+                OUTAGE,
+                POSSIBLE,
+                "role.deleted",
+                "accounts bound to this role lose its permissions",
+            );
+        }
+        ChangeKind::Replace => {
+            flag_new_permissions(added_permissions(before, after), "role.widened", out)
+        }
+        ChangeKind::Delete | ChangeKind::NoOp => {}
+    }
+}
+
+/// Flags selectors that may aggregate more roles into this one. The cluster fills in their rules, so
+/// they are assumed to allow escalation.
+fn check_aggregation_selectors(context: &RuleContext<'_>, out: &mut Findings) {
+    let selectors = |object| list(object, "/aggregationRule/clusterRoleSelectors");
+    let (before, after) = (selectors(context.before()), selectors(context.after()));
+    if after.iter().any(|new| !before.iter().any(|old| selector_covers(old, new))) {
+        let rule = "role.aggregated";
+        out.flag(Flag::Privilege, rule, "gains the rules of the roles that it selects");
+        out.flag(Flag::Escalation, rule, "the selected roles may allow enough to take over");
+    }
+}
+
+/// Checks labels that aggregate this role's rules into other roles.
+fn check_aggregation(context: &RuleContext<'_>, rules: &[Value], out: &mut Findings) {
+    let put = |object| -> BTreeSet<&str> {
+        let own = labels(object).into_iter().flatten();
+        own.map(|(key, _)| key.as_str())
+            .filter(|key| key.starts_with("rbac.authorization.k8s.io/aggregate-to-"))
+            .collect()
+    };
+    let (old, new) = (put(context.before()), put(context.after()));
+    let gained = context.incoming(edge_types::AGGREGATES).any(|edge| edge.after && !edge.before);
+    let lost = context.incoming(edge_types::AGGREGATES).any(|edge| edge.before && !edge.after);
+    if gained || !new.is_subset(&old) {
+        flag_new_permissions(added_permissions(&[], rules), "role.aggregated", out);
+    }
+    if lost || !old.is_subset(&new) {
+        out.add(
+            OUTAGE,
+            POSSIBLE,
+            "role.unaggregated",
+            "accounts bound to the role that aggregates it lose its permissions",
+        );
+    }
+}
+
+fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
+    let id = &context.case.id;
+    let (old, new) =
+        (binding_subjects(id, context.before()), binding_subjects(id, context.after()));
+    let is_held = |object, subject: &String, side| {
+        grants::of_subject(id, object, subject)
+            .is_some_and(|grant| grants::is_held(context, &grant, side))
+    };
+    let role = |object| quote::name(text(object, "/roleRef/name"));
+    let is_rebound = context.differs("/roleRef");
+    let mut lost = old.iter().filter(|subject| is_rebound || !new.contains(*subject));
+    if let Some(subject) = lost.find(|subject| !is_held(context.before(), subject, Side::After)) {
+        let says =
+            format!("{} loses the role {}", describe_subject(subject), role(context.before()));
+        out.add(OUTAGE, POSSIBLE, "binding.subject-removed", says);
+    }
+    let added = new.iter().filter(|subject| is_rebound || !old.contains(*subject));
+    let added: Vec<&String> =
+        added.filter(|subject| !is_held(context.after(), subject, Side::Before)).collect();
+    let Some(first) = added.first() else { return };
+    let rule = "binding.widened";
+    let gives = format!("gives {} the role {}", describe_subject(first), role(context.after()));
+    let to_masters = added.iter().any(|subject| subject.ends_with(" system:masters"));
+    out.flags(&[Flag::Privilege]);
+    match describe_escalation(context) {
+        Some(cause) => out.flag(Flag::Escalation, rule, format!("{gives}, {cause}")),
+        None if to_masters => out.flag(Flag::Escalation, rule, "binds the group system:masters"),
+        None => out.flag(Flag::Privilege, rule, gives),
+    }
+    let is_open = |subject: &&&String| {
+        subject.split_once(' ').is_some_and(|(_, name)| {
+            matches!(name, "system:unauthenticated" | "system:anonymous" | "system:authenticated")
+                || name.starts_with("system:serviceaccounts")
+        })
+    };
+    if let Some(subject) = added.iter().find(is_open) {
+        out.flag(
+            Flag::Exposure,
+            rule,
+            format!("opens the role to all of {}", describe_subject(subject)),
+        );
+    }
+}
+
+fn describe_subject(subject: &str) -> String {
+    let (kind, name) = subject.split_once(' ').unwrap_or_default();
+    format!("{} {}", quote::name(kind), quote::name(name.trim_start_matches('/')))
+}
+
+/// Why the bound role allows privilege escalation, if it does. An unreadable role is assumed to.
+fn describe_escalation(context: &RuleContext<'_>) -> Option<String> {
+    let unseen =
+        || Some("whose rules cannot be seen here and may be enough to take over".to_owned());
+    let Some(role) = bound_role(&context.case.id, context.after()) else { return unseen() };
+    if role.kind == "ClusterRole"
+        && matches!(role.name.as_str(), "cluster-admin" | "admin" | "edit")
+    {
+        return Some("which can read Secrets and run pods".to_owned());
+    }
+    if role.kind == "ClusterRole" && role.name.starts_with("system:") {
+        return Some(
+            "which is one of Kubernetes' own roles and may be enough to take over".to_owned(),
+        );
+    }
+    let Some(rules) = grants::rules_of(context, &role, Side::After) else { return unseen() };
+    added_permissions(&[], rules).escalation.map(|permission| format!("which may {permission}"))
+}
+
+fn check_service_account(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.after().is_null() {
+        return;
+    }
+    let cloud = |key: &str| {
+        matches!(key, "eks.amazonaws.com/role-arn" | "iam.gke.io/gcp-service-account")
+            || key.starts_with("azure.workload.identity/")
+    };
+    let [old, new] = [context.before(), context.after()].map(|object| -> BTreeMap<&str, &str> {
+        let all = members(object, "/metadata/annotations").filter(|(key, _)| cloud(key));
+        all.map(|(key, value)| (key, value.as_str().unwrap_or_default())).collect()
+    });
+    if old != new {
+        out.flag(
+            Flag::Identity,
+            "account.cloud-role",
+            if new.is_empty() { "" } else { "its pods act under another cloud identity" },
+        );
+    }
+    for key in old.keys().chain(new.keys()) {
+        out.mark_examined(Pointer::default().join("metadata").join("annotations").join(key));
+    }
+    if let Some((key, role)) =
+        old.iter().find(|(key, role)| new.get(*key) != Some(role) && !key.ends_with("expiration"))
+    {
+        let role = quote::name(
+            role.rsplit(':').next().and_then(|name| name.split('@').next()).unwrap_or(role),
+        );
+        let class = if new.contains_key(key) { DISRUPTIVE } else { OUTAGE };
+        out.add(
+            class,
+            POSSIBLE,
+            "account.cloud-role-lost",
+            format!("its new pods lose the cloud identity {role}"),
+        );
+    }
+    let off =
+        |object: &Value| object.get("automountServiceAccountToken") == Some(&Value::Bool(false));
+    if context.verb != ChangeKind::Create && off(context.before()) && !off(context.after()) {
+        out.flag(Flag::Identity, "account.automount", "its pods get its token");
+    }
+    let pulls = |object| {
+        list(object, "/imagePullSecrets").iter().map(|s| text(s, "/name")).collect::<BTreeSet<_>>()
+    };
+    if context.verb == ChangeKind::Update
+        && !pulls(context.before()).is_subset(&pulls(context.after()))
+    {
+        out.add(OUTAGE, POSSIBLE, "account.pull-secret", "its new pods may not get their images");
+    }
+}

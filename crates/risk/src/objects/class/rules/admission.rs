@@ -1,0 +1,215 @@
+//! Rules for webhooks, admission policies and aggregated APIs, which affect what the API server
+//! accepts and whether it can respond.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_manifest::document::effect::{Flag, Known};
+use serde_json::Value;
+
+use crate::objects::class::aliases::{ADDITIVE, CERTAIN, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::net_effect::network_policies::selector_covers;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::facts::edge_types;
+use crate::objects::object_fields::{id, list, strings, text};
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    match (context.group(), context.kind()) {
+        (
+            "admissionregistration.k8s.io",
+            "ValidatingWebhookConfiguration" | "MutatingWebhookConfiguration",
+        ) => check_webhooks(context, out),
+        (
+            "admissionregistration.k8s.io",
+            "ValidatingAdmissionPolicy" | "MutatingAdmissionPolicy",
+        ) => check_policy(context, out),
+        ("admissionregistration.k8s.io", kind) if kind.ends_with("Binding") => {
+            check_binding(context, out)
+        }
+        ("apiregistration.k8s.io", "APIService") => check_api_service(context, out),
+        _ => {}
+    }
+}
+
+/// Whether the Service in a `clientConfig` exists. A URL backend is assumed to exist.
+pub(super) fn backend_exists(context: &RuleContext<'_>, service: Option<&Value>) -> Known {
+    let Some(service) = service else { return Known::Yes };
+    let to = id("", "Service", text(service, "/namespace"), text(service, "/name"));
+    context.exists_after(edge_types::CALLBACK, &to)
+}
+
+fn fails_closed(webhook: &Value) -> bool {
+    text(webhook, "/failurePolicy") != "Ignore"
+}
+
+fn check_webhooks(context: &RuleContext<'_>, out: &mut Findings) {
+    let named = |object| -> BTreeMap<&str, &Value> {
+        list(object, "/webhooks").iter().map(|hook| (text(hook, "/name"), hook)).collect()
+    };
+    let (before, after) = (named(context.before()), named(context.after()));
+    if after.is_empty() && context.after().is_null() {
+        return;
+    }
+    for (name, hook) in &after {
+        let old = before.get(name).copied();
+        if context.verb == ChangeKind::Update && old == Some(*hook) {
+            continue;
+        }
+        check_fail_closed(context, old, hook, out);
+        if old.is_some_and(|old| is_loosened(old, hook)) {
+            out.loosens("webhook.loosened", "some writes are no longer checked by this webhook");
+        }
+    }
+    if before.keys().any(|name| !after.contains_key(name)) {
+        out.loosens("webhook.loosened", "some writes are no longer checked by this webhook");
+    }
+}
+
+/// A webhook that fails closed can block every write that it matches.
+fn check_fail_closed(
+    context: &RuleContext<'_>,
+    old: Option<&Value>,
+    hook: &Value,
+    out: &mut Findings,
+) {
+    if !fails_closed(hook) || list(hook, "/rules").is_empty() {
+        if context.verb == ChangeKind::Create {
+            out.add(ADDITIVE, CERTAIN, "webhook.ignored", "");
+        }
+        return;
+    }
+    let says = "every write that it matches fails, because its Service is not there";
+    match backend_exists(context, hook.pointer("/clientConfig/service")) {
+        Known::No => out.add(OUTAGE, CERTAIN, "webhook.no-backend", says),
+        Known::Unread => out.add(OUTAGE, UNKNOWN, "webhook.no-backend", says),
+        Known::Yes => {}
+    }
+    let wider = old.is_none_or(|old| {
+        !fails_closed(old)
+            || !expand_rules(hook).is_subset(&expand_rules(old))
+            || !selects_all_of(old, hook)
+            || ["clientConfig", "matchConditions", "matchPolicy"]
+                .iter()
+                .any(|member| old.get(member) != hook.get(member))
+    });
+    if wider {
+        out.add(
+            OUTAGE,
+            POSSIBLE,
+            "webhook.closed",
+            "all writes that it matches fail while its webhook is down, even those that would repair it",
+        );
+    }
+}
+
+fn is_loosened(old: &Value, new: &Value) -> bool {
+    fails_closed(old) && !fails_closed(new)
+        || !expand_rules(old).is_subset(&expand_rules(new))
+        || !selects_all_of(new, old)
+        || old.get("matchConditions") != new.get("matchConditions")
+}
+
+/// Whether the selectors of one webhook match all that those of another do.
+fn selects_all_of(wide: &Value, narrow: &Value) -> bool {
+    ["namespaceSelector", "objectSelector"].iter().all(|member| {
+        let [all, some] = [wide, narrow].map(|hook| hook.get(member).unwrap_or(&Value::Null));
+        selector_covers(all, some)
+    })
+}
+
+/// Expands a webhook's rules into (group, version, resource, operation, scope) tuples.
+fn expand_rules(hook: &Value) -> BTreeSet<[&str; 5]> {
+    let mut found = BTreeSet::new();
+    for rule in list(hook, "/rules") {
+        let scope = text(rule, "/scope");
+        for group in strings(rule, "/apiGroups") {
+            for version in strings(rule, "/apiVersions") {
+                for resource in strings(rule, "/resources") {
+                    for verb in strings(rule, "/operations") {
+                        found.insert([group, version, resource, verb, scope]);
+                    }
+                }
+            }
+        }
+    }
+    found
+}
+
+fn check_policy(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.verb != ChangeKind::Update || !context.touches("/spec/**") {
+        return;
+    }
+    let bound = context.incoming(edge_types::BINDS).any(|edge| edge.after);
+    if bound && text(context.after(), "/spec/failurePolicy") != "Ignore" {
+        out.add(OUTAGE, POSSIBLE, "admission.stricter", "writes that it matches may be refused");
+    }
+    let rules = |object| -> BTreeSet<String> {
+        ["/spec/validations", "/spec/mutations", "/spec/matchConstraints/resourceRules"]
+            .iter()
+            .flat_map(|at| list(object, at))
+            .map(Value::to_string)
+            .collect()
+    };
+    let ignored = text(context.before(), "/spec/failurePolicy") != "Ignore"
+        && text(context.after(), "/spec/failurePolicy") == "Ignore";
+    let narrower =
+        context.touches("/spec/matchConstraints/**") || context.touches("/spec/matchConditions/**");
+    if ignored || narrower || !rules(context.before()).is_subset(&rules(context.after())) {
+        out.flag(
+            Flag::GuardRemoved,
+            "admission.loosened",
+            "some writes may no longer be checked by it",
+        );
+    }
+}
+
+/// Whether a binding can deny requests. A binding of a mutating policy is always enforced.
+fn denies(context: &RuleContext<'_>, object: &Value) -> bool {
+    if object.is_null() {
+        return false;
+    }
+    let mutating = context.kind().starts_with("Mutating");
+    mutating || list(object, "/spec/validationActions").iter().any(|a| a.as_str() == Some("Deny"))
+}
+
+fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
+    let (old, new) = (denies(context, context.before()), denies(context, context.after()));
+    let touched = match context.verb {
+        ChangeKind::Create | ChangeKind::Replace => true,
+        ChangeKind::Update => context.touches("/spec/**"),
+        ChangeKind::Delete | ChangeKind::NoOp => false,
+    };
+    if new && touched {
+        out.add(OUTAGE, POSSIBLE, "admission.bound", "writes that it matches may be refused");
+    }
+    if context.verb == ChangeKind::Update && old && touched {
+        let narrower =
+            context.touches("/spec/matchResources/**") || context.differs("/spec/policyName");
+        if !new || narrower {
+            out.flag(
+                Flag::GuardRemoved,
+                "admission.loosened",
+                "some writes may no longer be checked by it",
+            );
+        }
+    }
+}
+
+fn check_api_service(context: &RuleContext<'_>, out: &mut Findings) {
+    let service = |object: &'_ Value| object.pointer("/spec/service").is_some_and(|s| !s.is_null());
+    if context.verb.deletes() {
+        if service(context.before()) {
+            out.add(OUTAGE, CERTAIN, "api.deleted", "its API is no longer served");
+        }
+        return;
+    }
+    if !service(context.after()) {
+        return;
+    }
+    let says = "while its Service is not there, no namespace can be deleted";
+    match backend_exists(context, context.after().pointer("/spec/service")) {
+        Known::No => out.add(OUTAGE, POSSIBLE, "api.no-backend", says),
+        Known::Unread => out.add(OUTAGE, UNKNOWN, "api.no-backend", says),
+        Known::Yes => {}
+    }
+}

@@ -1,0 +1,159 @@
+//! Rules for tightening or relaxing node taints, quotas, limit ranges and disruption budgets.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_manifest::subset::quantity_in_nanos;
+use serde_json::Value;
+
+use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::facts::edge_types;
+use crate::objects::object_fields::{list, members, text};
+use crate::rules::{cause, quote};
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.verb != ChangeKind::Update {
+        return;
+    }
+    match (context.group(), context.kind()) {
+        ("", "Node") => check_taints(context, out),
+        ("", "ResourceQuota") => check_quota(context, out),
+        ("", "LimitRange") => check_limit_range(context, out),
+        ("policy", "PodDisruptionBudget") => check_disruption_budget(context, out),
+        _ => {}
+    }
+}
+
+fn check_taints(context: &RuleContext<'_>, out: &mut Findings) {
+    let evicting = |object| -> BTreeSet<(&str, &str)> {
+        list(object, "/spec/taints")
+            .iter()
+            .filter(|taint| text(taint, "/effect") == "NoExecute")
+            .map(|taint| (text(taint, "/key"), text(taint, "/value")))
+            .collect()
+    };
+    if !evicting(context.after()).is_subset(&evicting(context.before())) {
+        out.add(
+            DISRUPTIVE,
+            CERTAIN,
+            "node.evicts",
+            "pods that do not tolerate the taint are evicted",
+        );
+    }
+}
+
+/// Compares the new limit with the old one. Returns `None` if they are not comparable.
+fn compare_limits(before: &Value, after: &Value) -> Option<Ordering> {
+    match (before, after) {
+        (Value::String(a), Value::String(b)) if a.ends_with('%') && b.ends_with('%') => {
+            let percent = |text: &str| text.trim_end_matches('%').parse::<i64>().ok();
+            Some(percent(b)?.cmp(&percent(a)?))
+        }
+        _ => Some(quantity_in_nanos(after)?.cmp(&quantity_in_nanos(before)?)),
+    }
+}
+
+/// The first limit that is tightened and the first that is relaxed, each with its values.
+/// Incomparable values count as both.
+#[derive(Default)]
+struct LimitChanges {
+    tighter: Option<String>,
+    looser: Option<String>,
+}
+
+impl LimitChanges {
+    /// `upper` is true for an upper limit, where a smaller value is tighter.
+    fn compare(&mut self, name: &str, sides: [Option<&Value>; 2], upper: bool) {
+        let (is_tighter, is_looser) = match sides {
+            [old, new] if old == new => return,
+            [Some(old), Some(new)] => match compare_limits(old, new) {
+                Some(Ordering::Equal) => return,
+                Some(order) => (order.is_lt() == upper, order.is_lt() != upper),
+                None => (true, true),
+            },
+            [old, _] => (old.is_none(), old.is_some()),
+        };
+        let values = cause::change(sides).unwrap_or_else(|| "changed".to_owned());
+        let change = format!("{}: {values}", quote::name(name));
+        self.tighter = self.tighter.take().or(is_tighter.then(|| change.clone()));
+        self.looser = self.looser.take().or(is_looser.then_some(change));
+    }
+
+    fn report(self, rule: &str, says: &str, out: &mut Findings) {
+        if let Some(change) = self.tighter {
+            out.add(OUTAGE, POSSIBLE, rule, format!("{says} ({change})"));
+        }
+        if let Some(change) = self.looser {
+            out.loosens(rule, format!("lets pods use more ({change})"));
+        }
+    }
+}
+
+fn check_quota(context: &RuleContext<'_>, out: &mut Findings) {
+    let hard = |object| members(object, "/spec/hard").collect::<BTreeMap<_, _>>();
+    let (before, after) = (hard(context.before()), hard(context.after()));
+    let keys: BTreeSet<&str> = before.keys().chain(after.keys()).copied().collect();
+    let mut bounds = LimitChanges::default();
+    for key in keys {
+        bounds.compare(key, [before.get(key).copied(), after.get(key).copied()], true);
+    }
+    bounds.report("quota.hard", "new pods that exceed the quota are refused", out);
+}
+
+fn check_limit_range(context: &RuleContext<'_>, out: &mut Findings) {
+    let read = |object, member: &str| -> BTreeMap<String, &Value> {
+        let mut found = BTreeMap::new();
+        for limit in list(object, "/spec/limits") {
+            let kind = text(limit, "/type");
+            found.extend(
+                members(limit, member).map(|(key, value)| (format!("{kind}/{key}"), value)),
+            );
+        }
+        found
+    };
+    let mut bounds = LimitChanges::default();
+    for (member, upper) in [("/max", true), ("/maxLimitRequestRatio", true), ("/min", false)] {
+        let (before, after) = (read(context.before(), member), read(context.after(), member));
+        let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+        for key in keys {
+            bounds.compare(
+                &format!("{key}{member}"),
+                [before.get(key).copied(), after.get(key).copied()],
+                upper,
+            );
+        }
+    }
+    bounds.report(
+        "limits.range",
+        "new pods whose resources are outside this range are refused",
+        out,
+    );
+}
+
+fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
+    let mut bounds = LimitChanges::default();
+    for (name, upper) in [("minAvailable", false), ("maxUnavailable", true)] {
+        let sides = [context.before(), context.after()].map(|side| side.get("spec")?.get(name));
+        bounds.compare(name, sides, upper);
+    }
+    if let Some(change) = bounds.looser {
+        out.loosens(
+            "budget.looser",
+            format!("may let more of its pods be evicted at once ({change})"),
+        );
+    } else if context.differs("/spec/selector") {
+        out.loosens("budget.looser", "protects other pods than before from eviction");
+    }
+    let allows_none = |budget: &Value| {
+        let value = |name| budget.get("spec").and_then(|spec| quote::scalar(spec.get(name)?));
+        matches!(value("maxUnavailable").as_deref(), Some("0" | "0%"))
+            || value("minAvailable").as_deref() == Some("100%")
+    };
+    let is_told = context.incoming(edge_types::EVICTION_BLOCKED).next().is_some();
+    if allows_none(context.after()) && !allows_none(context.before()) && !is_told {
+        let says = "lets none of its pods be evicted, so node drains hang";
+        out.add(DISRUPTIVE, POSSIBLE, "budget.blocks", says);
+    }
+}

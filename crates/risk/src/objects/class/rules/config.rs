@@ -1,0 +1,113 @@
+//! Rules for ConfigMaps and Secrets: deleted objects or keys that are still referenced.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_manifest::document::effect::{Certainty, Class, Edge, Flag};
+use serde_json::Value;
+
+use crate::objects::class::aliases::{DATA_LOSS, DISRUPTIVE, OUTAGE, POSSIBLE};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::facts::{DATA_FIELDS, edge_types, removed_keys};
+use crate::objects::object_fields::{controller, members, text};
+use crate::rules::quote;
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    let row = match (context.group(), context.kind()) {
+        ("", "ConfigMap") => edge_types::CONFIG,
+        ("", "Secret") => edge_types::SECRET,
+        _ => return,
+    };
+    let id = &context.case.id;
+    if id.kind == "ConfigMap"
+        && (id.namespace.as_str(), id.name.as_str()) == ("kube-system", "aws-auth")
+        && !super::cluster_settings::admits_nobody_new(context)
+    {
+        out.flag(
+            Flag::Escalation,
+            "config.aws-auth",
+            "decides which AWS identities may use the cluster",
+        );
+    }
+    let needed = |edge: &&Edge| edge.after && !edge.optional;
+    match context.verb {
+        ChangeKind::Delete => {
+            // Kubernetes recreates the root CA ConfigMap immediately.
+            let root = id.kind == "ConfigMap" && id.name == "kube-root-ca.crt";
+            let whole = |edge: &&Edge| edge_types::part(&edge.by).is_empty();
+            if !root && let Some(edge) = context.incoming(row).filter(whole).find(needed) {
+                let user = quote::object(&edge.from);
+                let says = format!("{user} still needs it, so its pods cannot start again");
+                out.add(OUTAGE, POSSIBLE, "config.needed", says);
+            }
+            if id.kind == "Secret" {
+                let (class, certainty, says) = classify_secret_deletion(context);
+                out.add(class, certainty, "secret.deleted", says);
+            }
+        }
+        ChangeKind::Update => {
+            let removed = removed_keys(context.case);
+            let part = |edge: &&Edge| removed.contains(edge_types::part(&edge.by));
+            if let Some(edge) = context.incoming(row).filter(part).find(needed) {
+                let key = quote::name(edge_types::part(&edge.by));
+                let says = format!(
+                    "{} still needs the key {key}, so its pods cannot start again",
+                    quote::object(&edge.from)
+                );
+                out.add(OUTAGE, POSSIBLE, "config.key-needed", says);
+            }
+            check_variables(context, out);
+            if id.kind == "ConfigMap" {
+                super::cluster_settings::check(context, out);
+            }
+            if context.incoming(edge_types::RELOAD).any(|edge| edge.after) {
+                out.add(
+                    DISRUPTIVE,
+                    POSSIBLE,
+                    "config.reloads",
+                    "a controller may restart the pods that read it",
+                );
+            }
+        }
+        ChangeKind::Create | ChangeKind::Replace | ChangeKind::NoOp => {}
+    }
+}
+
+/// Pods that take all keys as variables start without a removed one. If its value moves to another
+/// key, it is still needed, and only a new version of the program can know the new name.
+fn check_variables(context: &RuleContext<'_>, out: &mut Findings) {
+    let Some(reader) = context.incoming(edge_types::VARIABLES).next() else { return };
+    let values =
+        |object| DATA_FIELDS.iter().flat_map(move |field| members(object, &format!("/{field}")));
+    let old: BTreeMap<&str, &Value> = values(context.before()).collect();
+    let added: BTreeSet<Option<&str>> = values(context.after())
+        .filter(|(key, _)| !old.contains_key(key))
+        .map(|(_, value)| value.as_str())
+        .collect();
+    let removed = removed_keys(context.case);
+    let renamed = removed
+        .iter()
+        .find(|key| old.get(**key).is_some_and(|value| added.contains(&value.as_str())));
+    let Some(key) = renamed.or(removed.first()) else { return };
+    let class = if renamed.is_some() && context.change_for(&reader.from).is_none() {
+        OUTAGE
+    } else {
+        DISRUPTIVE
+    };
+    let user = quote::object(&reader.from);
+    let says = format!("{user} loses the variable {} at its next start", quote::name(key));
+    out.add(class, POSSIBLE, "config.variable-removed", says);
+}
+
+/// Classifies the deletion of a Secret by its type and owner.
+fn classify_secret_deletion(context: &RuleContext<'_>) -> (Class, Certainty, &'static str) {
+    let before = context.before();
+    match text(before, "/type") {
+        "kubernetes.io/service-account-token" => (OUTAGE, POSSIBLE, "its token no longer works"),
+        "helm.sh/release.v1" => {
+            (DATA_LOSS, POSSIBLE, "Helm can no longer roll back to this revision")
+        }
+        _ if controller(before).is_some() => (DISRUPTIVE, POSSIBLE, "its controller recreates it"),
+        _ => (DATA_LOSS, POSSIBLE, "its values are lost, unless they are stored elsewhere"),
+    }
+}

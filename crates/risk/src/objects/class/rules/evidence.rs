@@ -1,0 +1,124 @@
+//! Lowers the warnings that the other objects of a folder show to be unfounded.
+
+use countersign_manifest::document::effect::Class;
+
+use crate::objects::class::aliases::{ADDITIVE, DISRUPTIVE, MUTATING};
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::facts::{Evidence, edge_types};
+use crate::rules::quote;
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    for edge in context.outgoing(edge_types::EVIDENCE) {
+        let Some(evidence) = Evidence::from_edge(edge) else { continue };
+        let says = describe(evidence, &quote::object(&edge.to));
+        // A project may use a built-in product name, and its own rules are never lowered.
+        let mut rules = answered_rules(evidence).to_vec();
+        rules.retain(|rule| !context.case.rules.is_own(rule));
+        out.lower(&rules, remaining_class(context, evidence), &says);
+    }
+}
+
+/// Whether the folder has this evidence about the change.
+pub(super) fn is_shown(context: &RuleContext<'_>, evidence: Evidence) -> bool {
+    context.outgoing(edge_types::EVIDENCE).any(|edge| Evidence::from_edge(edge) == Some(evidence))
+}
+
+/// The rules whose doubt the evidence settles. All other findings stand.
+fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
+    match evidence {
+        Evidence::OnlyNewPods => &[
+            "cilium.default-deny-egress",
+            "cilium.default-deny-ingress",
+            "cilium.denies",
+            "cilium.denies-listed",
+            "horizontalpodautoscaler.create",
+            "istio.first-policy",
+            "istio.registry-only",
+            "istio.strict",
+            "keda.idles-at-zero",
+            "keda.starts-at-zero",
+            "limitrange.create",
+            "mesh.denies",
+            "resourcequota.create",
+        ],
+        Evidence::AlreadyRestricted => {
+            &["cilium.default-deny-egress", "cilium.default-deny-ingress", "istio.first-policy"]
+        }
+        Evidence::SelectsNothing => &["cilium.policy-deleted", "policy.narrowed"],
+        Evidence::WithinQuota => &["quota.hard", "resourcequota.create"],
+        Evidence::WithinRange => {
+            &["kubernetes.default-limit-cut", "limitrange.create", "limits.range"]
+        }
+        Evidence::EnoughReplicas => &["horizontalpodautoscaler.create"],
+        Evidence::CompliantPods => &["namespace.enforce"],
+        Evidence::UsersAdmitted => &[
+            "argo.project-narrowed",
+            "argo.source-removed",
+            "external-secrets.namespace-removed",
+            "external-secrets.store-restricted",
+            "istio.hidden",
+            "traffic.way-gone",
+        ],
+        Evidence::ListenersKept => &["traffic.way-gone"],
+        Evidence::Unnamed => &[
+            "argo.project-deleted",
+            "cert-manager.issuer-deleted",
+            "external-secrets.secret-deleted",
+            "external-secrets.store-deleted",
+            "gatewayclass.delete",
+            "ingressclass.delete",
+            "other-operators.sealed-deleted",
+            "priorityclass.delete",
+            "runtimeclass.delete",
+            "serviceaccount.delete",
+            "storageclass.delete",
+        ],
+        Evidence::DefaultMoves => {
+            &["kubernetes.default-class-gained", "kubernetes.default-class-lost"]
+        }
+    }
+}
+
+fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
+    // What belongs to the whole cluster often has users in other repositories.
+    if evidence == Evidence::Unnamed && context.case.id.namespace.is_empty() {
+        DISRUPTIVE
+    } else if context.before().is_null() {
+        ADDITIVE
+    } else {
+        MUTATING
+    }
+}
+
+fn describe(evidence: Evidence, witness: &str) -> String {
+    match evidence {
+        Evidence::OnlyNewPods => format!("applies only to new workloads, such as {witness}"),
+        Evidence::AlreadyRestricted => {
+            format!("only allows more, since {witness} already denies the rest")
+        }
+        Evidence::SelectsNothing => "selected no workload of this folder".to_owned(),
+        Evidence::WithinQuota => {
+            "leaves room for the workloads of this folder, also during a rollout".to_owned()
+        }
+        Evidence::WithinRange => {
+            "refuses no container of this folder, and lowers none of their limits".to_owned()
+        }
+        Evidence::EnoughReplicas => format!("keeps at least the pods that {witness} has"),
+        Evidence::CompliantPods => {
+            "the workloads of this folder meet its new Pod Security level".to_owned()
+        }
+        Evidence::UsersAdmitted => format!(
+            "still serves all its users in this folder, such as {witness}; users elsewhere were not examined"
+        ),
+        Evidence::ListenersKept => {
+            format!("{witness} still serves its requests, or redirects them to HTTPS")
+        }
+        Evidence::Unnamed => {
+            "no object of this folder names it any more; users elsewhere were not examined"
+                .to_owned()
+        }
+        Evidence::DefaultMoves => format!(
+            "swaps the role of the default with {witness}; existing claims keep their class"
+        ),
+    }
+}

@@ -1,0 +1,74 @@
+//! Rules for the order of the routes of a VirtualService. The first that matches gets a request.
+//!
+//! Source: Istio documentation, "Virtual Service".
+
+use serde_json::Value;
+
+use crate::objects::class::aliases::{OUTAGE, POSSIBLE};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::object_fields::{list, members, text};
+use crate::rules::quote;
+
+/// Each route is compared with all before it, so only this many are.
+const MAX_ROUTES: usize = 500;
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if (context.group(), context.kind()) != ("networking.istio.io", "VirtualService")
+        || context.verb != ChangeKind::Update
+    {
+        return;
+    }
+    let [old, new] = [context.before(), context.after()].map(|side| list(side, "/spec/http"));
+    let known = shadowed(old);
+    let was_served = |wanted: &&Value| {
+        !known.contains(wanted) && old.iter().any(|route| matches(route).contains(wanted))
+    };
+    if let Some(hidden) = shadowed(new).into_iter().find(was_served) {
+        let requests = quote::word(path(hidden)).unwrap_or("a later one");
+        let says = format!("an earlier route takes all requests for {requests}");
+        out.add(OUTAGE, POSSIBLE, "mesh.route-shadowed", says);
+    }
+    let takes_all = |routes: &[Value]| routes.iter().flat_map(matches).any(is_catch_all);
+    if takes_all(old) && !takes_all(new) {
+        let says = "no route takes the requests that match no other, so they get a 404";
+        out.add(OUTAGE, POSSIBLE, "mesh.default-route-lost", says);
+    }
+}
+
+/// The matches of a route, with null for one that takes all requests.
+fn matches(route: &Value) -> &[Value] {
+    match list(route, "/match") {
+        [] => std::slice::from_ref(&Value::Null),
+        matches => matches,
+    }
+}
+
+/// The start of the paths that a match takes, if it asks for nothing else.
+fn plain_prefix(wanted: &Value) -> Option<&str> {
+    if members(wanted, "").any(|(field, _)| !matches!(field, "uri" | "name")) {
+        return None;
+    }
+    wanted.get("uri").map_or(Some("/"), |uri| uri.get("prefix")?.as_str())
+}
+
+fn is_catch_all(wanted: &Value) -> bool {
+    plain_prefix(wanted) == Some("/")
+}
+
+fn path(wanted: &Value) -> &str {
+    let paths = ["/uri/prefix", "/uri/exact"].map(|at| text(wanted, at));
+    paths.into_iter().find(|path| !path.is_empty()).unwrap_or_default()
+}
+
+/// The matches that get no request, because an earlier route takes them all.
+fn shadowed(routes: &[Value]) -> Vec<&Value> {
+    let (mut taken, mut hidden) = (Vec::new(), Vec::new());
+    for route in routes.iter().take(MAX_ROUTES) {
+        hidden.extend(matches(route).iter().filter(|wanted| {
+            taken.iter().any(|prefix| *prefix == "/" || path(wanted).starts_with(*prefix))
+        }));
+        taken.extend(matches(route).iter().filter_map(plain_prefix));
+    }
+    hidden
+}

@@ -1,0 +1,202 @@
+//! Rules for Gateways, the backends of routes, and endpoints: traffic that is cut off or allowed.
+
+use std::collections::BTreeSet;
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::{Flag, Known};
+use serde_json::Value;
+
+use crate::objects::class::aliases::{CERTAIN, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::facts::edge_types;
+use crate::objects::facts::references::{self, managed_by};
+use crate::objects::object_fields::{controller, id, label, list, members, text};
+use crate::rules::pattern::glob;
+use crate::rules::{cause, quote};
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    match (context.group(), context.kind()) {
+        ("networking.k8s.io", "Ingress") => check_backends(context, out),
+        ("gateway.networking.k8s.io", "Gateway") => check_listeners(context, out),
+        ("gateway.networking.k8s.io", "ReferenceGrant") => check_reference_grant(context, out),
+        ("gateway.networking.k8s.io", kind) if kind.ends_with("Route") => {
+            check_backends(context, out)
+        }
+        ("discovery.k8s.io", "EndpointSlice") | ("", "Endpoints") => check_endpoints(context, out),
+        _ => {}
+    }
+}
+
+fn check_listeners(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.verb != ChangeKind::Update {
+        return;
+    }
+    let [before, after] =
+        [context.before(), context.after()].map(|side| list(side, "/spec/listeners"));
+    let name = |listener| quote::name(text(listener, "/name"));
+    for old in before.iter().filter(|listener| !after.contains(listener)) {
+        let new = after.iter().find(|new| new.get("name") == old.get("name"));
+        if let Some(loss) = describe_listener_loss(old, new) {
+            let says = format!("its listener {} {loss}", name(old));
+            out.add(OUTAGE, POSSIBLE, "traffic.way-gone", says);
+        }
+    }
+    if let Some(listener) = after.iter().find(|listener| !before.contains(listener)) {
+        let says = format!("is reached through the listener {}", name(listener));
+        out.flag(Flag::Exposure, "traffic.way-added", says);
+    }
+}
+
+/// How a listener stops serving what it did; `None` if it only serves more.
+fn describe_listener_loss(old: &Value, new: Option<&Value>) -> Option<String> {
+    let Some(new) = new else {
+        return Some("is gone, and its routes are no longer served".to_owned());
+    };
+    for field in ["hostname", "port", "protocol"] {
+        let sides = [old, new].map(|side| side.get(field));
+        let is_wildcard = field == "hostname"
+            && old.get(field).is_some()
+            && glob(text(new, "/hostname"), text(old, "/hostname"));
+        if old.get(field) != new.get(field) && new.get(field).is_some() && !is_wildcard {
+            let values = cause::change(sides).unwrap_or_default();
+            return Some(format!("no longer serves its clients ({field}: {values})"));
+        }
+    }
+    let [old_scope, scope] =
+        [old, new].map(|side| match text(side, "/allowedRoutes/namespaces/from") {
+            "" => ("Same", None),
+            from => (from, side.pointer("/allowedRoutes/namespaces/selector")),
+        });
+    let kinds = |side| list(side, "/allowedRoutes/kinds");
+    if (old_scope != scope && scope.0 != "All") || kinds(old) != kinds(new) {
+        let from = quote::name(scope.0);
+        return Some(format!(
+            "admits other routes (namespaces: {from}), and drops those that it no longer admits"
+        ));
+    }
+    let certificates = |side| list(side, "/tls/certificateRefs");
+    let keeps_certificates = certificates(old).iter().all(|one| certificates(new).contains(one));
+    let others = |side| {
+        members(side, "/tls")
+            .filter(|(key, value)| *key != "certificateRefs" && *value != "Terminate")
+    };
+    (!keeps_certificates || !others(old).eq(others(new)))
+        .then(|| "changes its certificate or TLS settings, which clients may refuse".to_owned())
+}
+
+/// Checks for backends that will not exist after the plan is applied.
+fn check_backends(context: &RuleContext<'_>, out: &mut Findings) {
+    let moved = match context.verb {
+        ChangeKind::Update => context.touches("/spec/**"),
+        ChangeKind::Replace => true,
+        // A new route without a backend breaks no existing traffic.
+        ChangeKind::Create | ChangeKind::Delete | ChangeKind::NoOp => false,
+    };
+    if !moved {
+        return;
+    }
+    let wanted: BTreeSet<(ResourceId, &str)> =
+        references::extract(&context.case.id, context.after())
+            .into_iter()
+            .filter(|link| matches!(link.edge_type, edge_types::BACKEND | edge_types::BACKEND_PORT))
+            .map(|link| (id(link.to.0, link.to.1, link.to.2, link.to.3), link.part))
+            .collect();
+    let rule = "traffic.backend";
+    for (service, port) in &wanted {
+        match context.exists_after(edge_types::BACKEND, service) {
+            Known::No => {
+                let says =
+                    format!("leads to Service {}, which is not there", quote::name(&service.name));
+                out.add(OUTAGE, POSSIBLE, rule, says);
+            }
+            Known::Unread => {
+                out.add(OUTAGE, UNKNOWN, rule, "may lead to a Service that is not there")
+            }
+            Known::Yes if !port.is_empty() && !has_port(context, service, port) => {
+                let (service, port) = (quote::object(service), quote::name(port));
+                out.add(
+                    OUTAGE,
+                    POSSIBLE,
+                    rule,
+                    format!("leads to port {port}, which {service} lacks"),
+                );
+            }
+            Known::Yes => {}
+        }
+    }
+}
+
+fn has_port(context: &RuleContext<'_>, service: &ResourceId, port: &str) -> bool {
+    match context.change_for(service) {
+        Some(case) => list(case.after, "/spec/ports").iter().any(|p| text(p, "/name") == port),
+        None => context
+            .outgoing(edge_types::BACKEND_PORT)
+            .any(|edge| edge.after && edge.to == *service && edge_types::part(&edge.by) == port),
+    }
+}
+
+fn check_reference_grant(context: &RuleContext<'_>, out: &mut Findings) {
+    if context.verb != ChangeKind::Update {
+        return;
+    }
+    // An entry without a name covers those with one.
+    let has_all = |wide: &Value, narrow: &Value| {
+        let covers = |wide: &Value, narrow: &Value| {
+            members(wide, "").all(|(key, value)| narrow.get(key) == Some(value))
+        };
+        ["/spec/from", "/spec/to"].iter().all(|at| {
+            list(narrow, at).iter().all(|one| list(wide, at).iter().any(|other| covers(other, one)))
+        })
+    };
+    if !has_all(context.after(), context.before()) {
+        let (class, says) = match context.outgoing(edge_types::PERMITS).next() {
+            Some(edge) if edge.after => (
+                MUTATING,
+                "grants less, and still all that the routes of this folder use".to_owned(),
+            ),
+            Some(edge) => {
+                let user = quote::object(&edge.to);
+                (OUTAGE, format!("{user} may no longer use its backend or certificate here"))
+            }
+            None => {
+                let says = "routes in other namespaces may lose their backends or certificates";
+                (OUTAGE, says.to_owned())
+            }
+        };
+        out.add(class, POSSIBLE, "grant.narrowed", says);
+    }
+    if !has_all(context.before(), context.after()) {
+        let says = "lets objects of other namespaces use more of this one";
+        out.flag(Flag::Privilege, "grant.widened", says);
+    }
+}
+
+/// A controller restores its own slices within seconds. Manually managed ones are not restored.
+fn check_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
+    let object = if context.before().is_null() { context.after() } else { context.before() };
+    let managed = controller(object).is_some()
+        || !managed_by(object).is_empty()
+        || !label(object, "endpoints.kubernetes.io/managed-by").is_empty();
+    if managed {
+        return;
+    }
+    match context.verb {
+        ChangeKind::Delete | ChangeKind::Replace => {
+            out.add(OUTAGE, CERTAIN, "slice.by-hand", "its Service has no endpoints left");
+        }
+        ChangeKind::Update
+            if ["/endpoints/**", "/ports/**", "/subsets/**", "/addressType"]
+                .iter()
+                .any(|pattern| context.touches(pattern)) =>
+        {
+            out.add(
+                OUTAGE,
+                POSSIBLE,
+                "slice.by-hand",
+                "its Service sends traffic to other addresses",
+            );
+        }
+        ChangeKind::Update | ChangeKind::Create | ChangeKind::NoOp => {}
+    }
+}

@@ -1,0 +1,169 @@
+//! Compares two sets of RBAC rules: what the second allows and the first does not.
+
+use serde_json::Value;
+
+use crate::objects::object_fields::strings;
+use crate::rules::quote;
+
+/// A rule that expands to more permissions than this is assumed to allow escalation.
+const MAX_TUPLES: usize = 20_000;
+
+/// Summarizes the permissions that one set of rules adds to another, each as `list secrets`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::objects::class) struct AddedPermissions {
+    /// The first that is added.
+    pub(in crate::objects::class) first: Option<String>,
+    /// The first that allows privilege escalation.
+    pub(in crate::objects::class) escalation: Option<String>,
+}
+
+impl AddedPermissions {
+    fn add(&mut self, escalates: bool, describe: impl Fn() -> String) {
+        self.first.get_or_insert_with(&describe);
+        if escalates {
+            self.escalation.get_or_insert_with(describe);
+        }
+    }
+}
+
+fn describe(group: &str, resource: &str, verb: &str) -> String {
+    let verb = if verb == "*" { "do anything with" } else { quote::name(verb) };
+    match (group, resource) {
+        ("*", "*") => format!("{verb} all resources"),
+        ("", "*") => format!("{verb} all resources of the core API"),
+        (group, "*") => format!("{verb} all resources of {}", quote::name(group)),
+        (_, resource) => format!("{verb} {}", quote::name(resource)),
+    }
+}
+
+fn strings_at<'a>(rule: &'a Value, pointer: &str) -> Vec<&'a str> {
+    strings(rule, pointer).collect()
+}
+
+/// What `after` allows beyond `before`; both are lists of rules.
+pub(in crate::objects::class) fn added_permissions(
+    before: &[Value],
+    after: &[Value],
+) -> AddedPermissions {
+    let mut found = AddedPermissions::default();
+    for rule in after {
+        let verbs = strings_at(rule, "/verbs");
+        let urls = strings_at(rule, "/nonResourceURLs");
+        for verb in &verbs {
+            for url in &urls {
+                if !before.iter().any(|old| allows_url(old, url, verb)) {
+                    found.add(*verb == "*" || *url == "*", || {
+                        format!("{} the URL {}", quote::name(verb), quote::name(url))
+                    });
+                }
+            }
+        }
+        let (groups, resources) = (strings_at(rule, "/apiGroups"), strings_at(rule, "/resources"));
+        let names = strings_at(rule, "/resourceNames");
+        let named: Vec<Option<&str>> =
+            if names.is_empty() { vec![None] } else { names.into_iter().map(Some).collect() };
+        let size = [verbs.len(), groups.len(), resources.len(), named.len()]
+            .into_iter()
+            .fold(1usize, usize::saturating_mul);
+        if size > MAX_TUPLES {
+            found.add(true, || "do more than can be compared".to_owned());
+            return found;
+        }
+        for group in &groups {
+            for resource in &resources {
+                for verb in &verbs {
+                    for name in &named {
+                        if !before.iter().any(|old| allows(old, group, resource, verb, *name)) {
+                            found.add(escalates(group, resource, verb), || {
+                                describe(group, resource, verb)
+                            });
+                        }
+                    }
+                }
+            }
+        }
+    }
+    found
+}
+
+fn allows(rule: &Value, group: &str, resource: &str, verb: &str, name: Option<&str>) -> bool {
+    let sub = resource.split_once('/').map(|(_, sub)| format!("*/{sub}"));
+    let resource_held = |held: &str| {
+        held == "*" || held == resource || sub.as_deref().is_some_and(|sub| held == sub)
+    };
+    let names = strings_at(rule, "/resourceNames");
+    let named = names.is_empty() || name.is_some_and(|name| names.contains(&name));
+    named
+        && strings_at(rule, "/apiGroups").iter().any(|held| *held == "*" || *held == group)
+        && strings_at(rule, "/resources").into_iter().any(resource_held)
+        && strings_at(rule, "/verbs").iter().any(|held| *held == "*" || *held == verb)
+}
+
+fn allows_url(rule: &Value, url: &str, verb: &str) -> bool {
+    let held = |held: &&str| match held.strip_suffix('*') {
+        Some(start) => url.starts_with(start),
+        None => *held == url,
+    };
+    strings_at(rule, "/nonResourceURLs").iter().any(held)
+        && strings_at(rule, "/verbs").iter().any(|held| *held == "*" || *held == verb)
+}
+
+/// Whether a permission allows privilege escalation through pods, Secrets, roles or the API itself.
+fn escalates(group: &str, resource: &str, verb: &str) -> bool {
+    let reads = matches!(verb, "get" | "list" | "watch");
+    // Only the core API has anything whose reading is a takeover: Secrets, and proxies to pods and nodes.
+    if reads && !matches!(group, "" | "*") {
+        return false;
+    }
+    if [group, resource].contains(&"*") || matches!(verb, "escalate" | "bind" | "impersonate") {
+        return true;
+    }
+    if verb == "*" {
+        let impersonates = matches!(resource, "users" | "groups" | "serviceaccounts")
+            || group == "authentication.k8s.io";
+        return impersonates
+            || ["get", "create", "update", "approve"]
+                .iter()
+                .any(|verb| escalates(group, resource, verb));
+    }
+    let writes = matches!(verb, "create" | "update" | "patch" | "delete" | "deletecollection");
+    let makes = matches!(verb, "create" | "update" | "patch");
+    let parent = resource.split('/').next().unwrap_or(resource);
+    match (group, resource) {
+        ("", "pods") => verb == "create",
+        ("", "pods/exec" | "pods/attach" | "pods/portforward") => matches!(verb, "create" | "get"),
+        ("", "pods/ephemeralcontainers" | "replicationcontrollers") => makes,
+        ("", "serviceaccounts/token") => verb == "create",
+        ("", "secrets") => matches!(verb, "get" | "list" | "watch"),
+        ("", "nodes/proxy") => true,
+        ("", "nodes" | "nodes/status" | "persistentvolumes" | "namespaces") => writes,
+        ("apps", "deployments" | "statefulsets" | "daemonsets" | "replicasets")
+        | ("batch", "jobs" | "cronjobs") => makes,
+        ("rbac.authorization.k8s.io", _) => writes,
+        ("admissionregistration.k8s.io" | "apiregistration.k8s.io" | "apiextensions.k8s.io", _) => {
+            writes
+        }
+        ("certificates.k8s.io", _) => {
+            writes && matches!(parent, "certificatesigningrequests" | "signers" | "*")
+                || matches!(verb, "approve" | "sign" | "attest")
+        }
+        ("", "*/exec" | "*/attach" | "*/portforward") => writes || verb == "get",
+        ("", "*/proxy") => true,
+        ("", _) => parent == "*" && writes,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wildcard_escalates_like_the_subresources_it_includes() {
+        for resource in ["*/exec", "*/attach", "*/portforward", "*/proxy"] {
+            assert!(escalates("", resource, "get"), "{resource}");
+        }
+        assert!(escalates("certificates.k8s.io", "*/approval", "update"));
+        assert!(!escalates("", "*/status", "get"));
+    }
+}

@@ -1,0 +1,38 @@
+//! The rule for a SealedSecret that gets another name or namespace with the same ciphertext.
+//!
+//! Source: the README of bitnami-labs/sealed-secrets, "Scopes".
+
+use crate::objects::class::aliases::{OUTAGE, POSSIBLE};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::object_fields::annotation;
+use crate::rules::quote;
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    if (context.group(), context.kind()) != ("bitnami.com", "SealedSecret")
+        || context.verb != ChangeKind::Create
+    {
+        return;
+    }
+    let Some(ciphertext) = context.after().pointer("/spec/encryptedData") else { return };
+    let mut deleted = context.plan().deletions(context.kind());
+    let Some(old) =
+        deleted.find(|old| old.before.pointer("/spec/encryptedData") == Some(ciphertext))
+    else {
+        return;
+    };
+    // The scope is part of the ciphertext, so a new annotation cannot widen it.
+    let has_scope = |scope: &str| {
+        let key = format!("sealedsecrets.bitnami.com/{scope}");
+        [old.before, context.after()].iter().all(|side| annotation(side, &key) == "true")
+    };
+    let is_same_namespace = old.id.namespace == context.case.id.namespace;
+    if !(has_scope("cluster-wide") || is_same_namespace && has_scope("namespace-wide")) {
+        let says = format!(
+            "its values are sealed for {}/{}, so they cannot be decrypted and its Secret is not created",
+            quote::name(&old.id.namespace),
+            quote::name(&old.id.name)
+        );
+        out.add(OUTAGE, POSSIBLE, "sealed.renamed", says);
+    }
+}

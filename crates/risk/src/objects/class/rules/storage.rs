@@ -1,0 +1,99 @@
+//! Rules for claims, volumes and snapshots: whether deleting them destroys data.
+
+use countersign_manifest::document::effect::{Flag, Known};
+
+use crate::objects::class::aliases::{CERTAIN, DATA_LOSS, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::facts::edge_types;
+use crate::objects::object_fields::text;
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    let gone = context.verb.deletes();
+    match (context.group(), context.kind()) {
+        ("", "PersistentVolumeClaim") if gone => check_claim_deletion(context, out),
+        ("", "PersistentVolume") if gone => check_volume_deletion(context, out),
+        ("", "Node") if gone && context.incoming(edge_types::PINNED).any(|edge| edge.before) => {
+            out.add(
+                DATA_LOSS,
+                POSSIBLE,
+                "node.local-volume",
+                "the data of a local volume on this node is lost",
+            );
+        }
+        ("storage.k8s.io", "StorageClass")
+            if context.verb == ChangeKind::Replace || context.verb == ChangeKind::Update =>
+        {
+            let kept = |object| text(object, "/reclaimPolicy") == "Retain";
+            if kept(context.before()) && !kept(context.after()) {
+                out.flag(
+                    Flag::GuardRemoved,
+                    "storageclass.reclaim",
+                    "deleting a new claim of this class deletes its data",
+                );
+            }
+        }
+        ("snapshot.storage.k8s.io", "VolumeSnapshotContent") if gone => {
+            check_snapshot_deletion(text(context.before(), "/spec/deletionPolicy"), out);
+        }
+        ("snapshot.storage.k8s.io", "VolumeSnapshot") if gone => {
+            let fact = context.volume(&context.case.id);
+            check_snapshot_deletion(fact.map_or("", |fact| fact.reclaim.as_str()), out);
+        }
+        _ => {}
+    }
+}
+
+fn check_claim_deletion(context: &RuleContext<'_>, out: &mut Findings) {
+    let rule = "claim.volume";
+    let Some(fact) = context.volume(&context.case.id) else {
+        out.add(DATA_LOSS, UNKNOWN, rule, "its volume may be deleted");
+        return;
+    };
+    match (fact.bound, fact.reclaim.as_str(), fact.mounted) {
+        (Known::No, _, _) => out.add(MUTATING, CERTAIN, rule, "holds no volume yet"),
+        (Known::Unread, _, _) | (Known::Yes, "", _) => {
+            out.add(DATA_LOSS, UNKNOWN, rule, "its volume may be deleted");
+        }
+        (Known::Yes, "Retain", Known::Yes) => {
+            out.add(OUTAGE, POSSIBLE, rule, "pods that mount it cannot start again");
+        }
+        (Known::Yes, "Retain", Known::No) => {
+            out.add(MUTATING, CERTAIN, rule, "its volume is kept, but no claim finds it again");
+            out.flag(Flag::Irreversible, rule, "");
+        }
+        (Known::Yes, "Retain", Known::Unread) => {
+            out.add(OUTAGE, UNKNOWN, rule, "pods that mount it cannot start again");
+        }
+        (Known::Yes, _, _) => out.add(DATA_LOSS, CERTAIN, rule, "its volume is deleted"),
+    }
+}
+
+fn check_volume_deletion(context: &RuleContext<'_>, out: &mut Findings) {
+    let before = context.before();
+    let rule = "volume.deleted";
+    let bound = !text(before, "/spec/claimRef/name").is_empty();
+    let kept = text(before, "/spec/persistentVolumeReclaimPolicy") == "Retain";
+    if bound {
+        out.add(DATA_LOSS, POSSIBLE, rule, "the claim that is bound to it loses its data");
+    } else if !context.has_server_preview() {
+        // The cluster sets `claimRef`, so a manifest may lack it even if the volume is bound.
+        out.add(DATA_LOSS, UNKNOWN, rule, "a claim that is bound to it may lose its data");
+    } else if !kept {
+        out.add(DATA_LOSS, POSSIBLE, rule, "the data on it may be deleted");
+    }
+}
+
+fn check_snapshot_deletion(policy: &str, out: &mut Findings) {
+    let rule = "snapshot.deleted";
+    match policy {
+        "Retain" => out.add(MUTATING, CERTAIN, rule, "the data of the snapshot is kept"),
+        "Delete" => out.add(DATA_LOSS, CERTAIN, rule, "the data of the snapshot is deleted"),
+        _ => out.add(
+            DATA_LOSS,
+            UNKNOWN,
+            rule,
+            "the data of the snapshot may be deleted: its deletion policy is unknown",
+        ),
+    }
+}

@@ -1,0 +1,308 @@
+//! Facts for the rules that compare what a change does with what its neighbors expect: ports,
+//! holders of roles, other policies, variables and definitions. No walk follows these edges.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::Edge;
+use serde_json::Value;
+
+use super::declared_links::edge;
+use super::edge_types::{self, edge_label};
+use super::graph::{Graph, Node, Side};
+use super::properties::binding_subjects;
+use super::{Coverage, definitions, references, required_lists};
+use crate::objects::assessment::ChangeView;
+use crate::objects::object_fields::{
+    Workload, container_ports, containers, id, isolates, list, members, number, target_port,
+    template, text,
+};
+
+const RBAC: &str = "rbac.authorization.k8s.io";
+
+/// Collects these facts for all changes.
+pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut BTreeSet<Edge>) {
+    let may_move_rights = may_move_rights(cases);
+    let mut policies = None;
+    let mut definitions = definitions::Definitions::default();
+    for change in cases.iter().filter(|change| !change.actions.is_empty()) {
+        let Some(node) = graph.node(&change.id) else { continue };
+        let is_update = node.before.is_some() && node.after.is_some();
+        match (change.id.group.as_str(), change.id.kind.as_str()) {
+            ("", "Service") if is_update && change.differs("/spec/ports") => {
+                service_ports(graph, node, edges)
+            }
+            ("", "ConfigMap" | "Secret") if is_update => variable_readers(graph, change, edges),
+            ("networking.k8s.io", "Ingress") if is_update && change.differs("/spec") => {
+                backend_ports(graph, node, edges)
+            }
+            ("networking.k8s.io", "NetworkPolicy") if change.differs("/spec") => {
+                graph.request(|lists| required_lists::for_object(lists, references::key(node.id)));
+                let index = policies.get_or_insert_with(|| IsolatingPolicies::new(graph));
+                edges.extend(index.beside(node));
+            }
+            (RBAC, "Role" | "ClusterRole") if may_move_rights && change.differs("/rules") => {
+                holders(graph, node, edges)
+            }
+            ("apiextensions.k8s.io", "CustomResourceDefinition") if is_update => {
+                edges.extend(definitions::unused_fields(graph, change));
+            }
+            _ if is_update => {
+                lost_target_ports(graph, node, edges);
+                dangling_pod_references(graph, node, edges);
+                edges.extend(definitions.constraints(graph, change));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// An edge that exists on the sides for which `holds` is true.
+fn edge_where(from: &ResourceId, to: &ResourceId, by: &str, holds: impl Fn(Side) -> bool) -> Edge {
+    Edge { before: holds(Side::Before), after: holds(Side::After), ..edge(from, to, by) }
+}
+
+fn ports_on<'a>(node: &Node<'a>, side: Side) -> BTreeSet<(&'a str, i64)> {
+    let pods = node.on(side).and_then(|object| template(&node.id.group, &node.id.kind, object));
+    pods.into_iter().flat_map(container_ports).collect()
+}
+
+fn port_edges(
+    from: &ResourceId,
+    to: &ResourceId,
+    ports: &[BTreeSet<(&str, i64)>; 2],
+    edges: &mut BTreeSet<Edge>,
+) {
+    let [before, after] = ports;
+    for port @ (name, number) in before.union(after) {
+        let by = edge_label(edge_types::PORT_NUMBER, &format!("{name}={number}"));
+        edges.insert(Edge {
+            before: before.contains(port),
+            after: after.contains(port),
+            ..edge(from, to, &by)
+        });
+    }
+}
+
+/// The ports of the pods behind a Service, and the Ingresses that name a port which it loses.
+fn service_ports(graph: &Graph<'_>, service: &Node<'_>, edges: &mut BTreeSet<Edge>) {
+    graph.request_dependencies(service, &[edge_types::SELECTS]);
+    let [old, new] =
+        Side::BOTH.map(|side| service.on(side).map_or(&[][..], |one| list(one, "/spec/ports")));
+    if old.iter().any(|port| !new.iter().any(|other| target_port(other) == target_port(port))) {
+        // Workloads with the same ports say the same, so one of them is enough.
+        let mut seen = BTreeSet::new();
+        for workload in graph.selected_by_service(service.id) {
+            let ports = Side::BOTH.map(|side| ports_on(workload, side));
+            if !seen.contains(&ports) {
+                port_edges(service.id, workload.id, &ports, edges);
+                seen.insert(ports);
+            }
+        }
+    }
+    let is_lost =
+        |name: &str| !name.is_empty() && !new.iter().any(|port| text(port, "/name") == name);
+    if old.iter().any(|port| is_lost(text(port, "/name"))) {
+        graph.request(|lists| {
+            required_lists::add_kind(lists, required_lists::INGRESS, &service.id.namespace)
+        });
+        let users = graph.incoming(service.id, &[edge_types::BACKEND_PORT]).into_iter();
+        // An Ingress of the plan is checked against the new Service by its own rule.
+        let is_unchanged = |edge: &Edge| {
+            graph.node(&edge.from).is_some_and(|node| {
+                !node.changed
+                    || node.before.map(|one| one.get("spec"))
+                        == node.after.map(|one| one.get("spec"))
+            })
+        };
+        edges
+            .extend(users.filter(|edge| is_lost(edge_types::part(&edge.by)) && is_unchanged(edge)));
+    }
+}
+
+/// The numbers of the named ports of the Services behind an Ingress.
+fn backend_ports(graph: &Graph<'_>, ingress: &Node<'_>, edges: &mut BTreeSet<Edge>) {
+    for named in graph.dependencies(ingress.id, &[edge_types::BACKEND_PORT]) {
+        let Some(service) = graph.node(&named.to) else { continue };
+        let ports = Side::BOTH.map(|side| {
+            let ports = service.on(side).into_iter().flat_map(|one| list(one, "/spec/ports"));
+            let ports =
+                ports.filter_map(|port| Some((text(port, "/name"), number(port, "/port")?)));
+            ports.filter(|(name, _)| *name == edge_types::part(&named.by)).collect()
+        });
+        port_edges(ingress.id, service.id, &ports, edges);
+    }
+}
+
+/// For each port number that a workload gives up for another, one Service that still sends to it.
+fn lost_target_ports(graph: &Graph<'_>, node: &Node<'_>, edges: &mut BTreeSet<Edge>) {
+    if node.workload.is_none() {
+        return;
+    }
+    let [old, new] = Side::BOTH.map(|side| -> BTreeSet<i64> {
+        ports_on(node, side).into_iter().map(|(_, number)| number).collect()
+    });
+    for port in old.difference(&new).map(i64::to_string) {
+        graph.request_dependents(node, &[edge_types::SELECTS]);
+        let sends_there = |service: &&Node<'_>| {
+            service.after.is_some_and(|one| {
+                list(one, "/spec/ports").iter().any(|own| target_port(own) == port)
+            })
+        };
+        if let Some(service) = graph.services_selecting(node.id).find(sends_there) {
+            edges.insert(edge(
+                service.id,
+                node.id,
+                &edge_label(edge_types::TARGET_PORT_LOST, &port),
+            ));
+        }
+    }
+}
+
+/// One workload that takes all keys as variables, if the object loses a key.
+fn variable_readers(graph: &Graph<'_>, change: &ChangeView<'_>, edges: &mut BTreeSet<Edge>) {
+    if super::collect::removed_keys(change).is_empty() {
+        return;
+    }
+    let source = if change.id.kind == "Secret" { "/secretRef/name" } else { "/configMapRef/name" };
+    let takes_all = |user: &ResourceId| {
+        let pods = graph.node(user).and_then(|node| template(&user.group, &user.kind, node.after?));
+        let mut sources =
+            pods.into_iter().flat_map(containers).flat_map(|one| list(one, "/envFrom"));
+        sources.any(|one| text(one, source) == change.id.name)
+    };
+    let users = graph.incoming(&change.id, &[edge_types::CONFIG, edge_types::SECRET]);
+    if let Some(user) = users.iter().map(|edge| &edge.from).find(|user| takes_all(user)) {
+        edges.insert(edge(user, &change.id, edge_types::VARIABLES));
+    }
+}
+
+/// Objects and keys that a pod template starts to need, and that the folder lacks. A folder need not
+/// have all objects, so one counts as missing only if it takes the place of one that is there.
+fn dangling_pod_references(graph: &Graph<'_>, node: &Node<'_>, edges: &mut BTreeSet<Edge>) {
+    const NEEDED: [&str; 6] = [
+        edge_types::CONFIG,
+        edge_types::SECRET,
+        edge_types::CLAIM,
+        edge_types::ACCOUNT,
+        edge_types::PRIORITY,
+        edge_types::RUNTIME,
+    ];
+    let (Some(before), Some(after), Coverage::Tree) = (node.before, node.after, graph.coverage)
+    else {
+        return;
+    };
+    if !Workload::is_workload(node.id) {
+        return;
+    }
+    let [old, new] = [before, after].map(|side| -> BTreeSet<_> {
+        let links = references::extract(node.id, side).into_iter();
+        links
+            .filter(|link| NEEDED.contains(&link.edge_type) && !link.optional)
+            .map(|link| (link.to, link.part))
+            .collect()
+    });
+    let node_of = |key| graph.find(key).and_then(|place| graph.nodes.get(place));
+    for (key @ (group, kind, namespace, name), part) in new.difference(&old).copied() {
+        graph.request(|lists| required_lists::for_object(lists, key));
+        let named = id(group, kind, namespace, name);
+        let is_missing = match node_of(key).and_then(|node| node.after) {
+            // The keys of a Secret in Git are often filled in later.
+            Some(object) => kind == "ConfigMap" && !part.is_empty() && !has_key(object, part),
+            None => {
+                let mut dropped =
+                    old.difference(&new).filter(|(other, part)| other.1 == kind && part.is_empty());
+                part.is_empty()
+                    && name != "default"
+                    && !name.starts_with("system-")
+                    && dropped.any(|(other, _)| node_of(*other).is_some())
+                    && !graph.is_provided(&named)
+            }
+        };
+        if is_missing {
+            edges.insert(edge(node.id, &named, &edge_label(edge_types::USES_ABSENT, part)));
+        }
+    }
+}
+
+fn has_key(config: &Value, key: &str) -> bool {
+    members(config, "/data").chain(members(config, "/binaryData")).any(|(own, _)| own == key)
+}
+
+/// Whether one change may give the rights that another takes away.
+fn may_move_rights(cases: &[ChangeView<'_>]) -> bool {
+    let changes_rights = |case: &&ChangeView<'_>| {
+        case.id.group == RBAC
+            && ["/rules", "/subjects", "/roleRef"].iter().any(|at| case.differs(at))
+    };
+    let changes: Vec<_> = cases.iter().filter(changes_rights).collect();
+    changes.len() > 1 && changes.iter().any(|case| !case.before.is_null())
+}
+
+/// Every subject that is bound to a role, and the roles that aggregate it.
+pub(super) fn holders(graph: &Graph<'_>, role: &Node<'_>, edges: &mut BTreeSet<Edge>) {
+    for bound in graph.incoming(role.id, &[edge_types::GRANTS, edge_types::AGGREGATES]) {
+        let Some(binding) = graph.node(&bound.from).filter(|_| bound.by == edge_types::GRANTS)
+        else {
+            edges.insert(bound);
+            continue;
+        };
+        let subjects = |side: Side| {
+            let object = binding.on(side).filter(|_| side.has(&bound));
+            object.map(|object| binding_subjects(binding.id, object)).unwrap_or_default()
+        };
+        let [before, after] = Side::BOTH.map(subjects);
+        for subject in before.union(&after) {
+            let by = edge_label(edge_types::HOLDER, subject);
+            edges.insert(Edge {
+                before: before.contains(subject),
+                after: after.contains(subject),
+                ..edge(binding.id, role.id, &by)
+            });
+        }
+    }
+}
+
+/// The NetworkPolicies by namespace and pod selector.
+struct IsolatingPolicies<'g, 'a>(BTreeMap<(&'a str, String), Vec<&'g Node<'a>>>);
+
+/// The selector as text; empty if it selects all pods.
+fn selector_text(policy: &Value) -> String {
+    let selector = policy.pointer("/spec/podSelector").unwrap_or(&Value::Null);
+    let is_empty = members(selector, "/matchLabels").next().is_none()
+        && list(selector, "/matchExpressions").is_empty();
+    if is_empty { String::new() } else { selector.to_string() }
+}
+
+impl<'g, 'a> IsolatingPolicies<'g, 'a> {
+    fn new(graph: &'g Graph<'a>) -> Self {
+        let mut index: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (_, node) in graph.of_kind("networking.k8s.io", "NetworkPolicy") {
+            // A policy that changes its pods isolates neither the old nor the new ones throughout.
+            if let [Some(old), Some(new)] =
+                [node.before, node.after].map(|side| side.map(selector_text))
+                && old == new
+            {
+                index.entry((node.id.namespace.as_str(), new)).or_default().push(node);
+            }
+        }
+        Self(index)
+    }
+
+    /// For each direction, an edge to another policy that isolates all pods of this one.
+    fn beside(&self, policy: &Node<'a>) -> Vec<Edge> {
+        let own = policy.after.or(policy.before).map(selector_text).unwrap_or_default();
+        let namespace = policy.id.namespace.as_str();
+        let lists = [String::new(), own].map(|selector| self.0.get(&(namespace, selector)));
+        let isolating = |direction: &str| {
+            let does =
+                |other: &Node<'_>, side| other.on(side).is_some_and(|one| isolates(one, direction));
+            let mut others =
+                lists.iter().flatten().copied().flatten().filter(|other| other.id != policy.id);
+            let other = others.find(|other| Side::BOTH.iter().any(|side| does(other, *side)))?;
+            let by = edge_label(edge_types::ISOLATED, direction);
+            Some(edge_where(policy.id, other.id, &by, |side| does(other, side)))
+        };
+        ["Ingress", "Egress"].into_iter().filter_map(isolating).collect()
+    }
+}

@@ -1,0 +1,168 @@
+//! Looks in a folder for proof that a change which takes something away spares all that uses it.
+//!
+//! A rule that sees one object has to warn of every restriction. The folder often shows who is
+//! affected. Finding nothing proves nothing, so each piece of evidence has a witness: an object that
+//! shows that the folder has the users in question.
+
+mod admissions;
+mod listeners;
+mod restrictions;
+mod unnamed;
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::Edge;
+
+use super::declared_links::edge;
+use super::edge_types::{self, edge_label};
+use super::graph::{Graph, Node, Side};
+use super::{capacity, required_lists};
+use crate::objects::assessment::ChangeView;
+use crate::objects::object_fields::{annotation, id, is_operator_kind, members, template};
+use crate::rules::pattern::glob;
+use crate::rules::references::type_name;
+
+/// What a folder shows about a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Evidence {
+    /// A new policy, quota or autoscaler applies only to workloads that are new as well.
+    OnlyNewPods,
+    /// An unchanged policy denies by default what this one would.
+    AlreadyRestricted,
+    /// A deleted NetworkPolicy selected none of the workloads of its namespace.
+    SelectsNothing,
+    /// The workloads fit a quota at their largest.
+    WithinQuota,
+    /// A LimitRange refuses no container, and lowers no limit.
+    WithinRange,
+    /// The minimum of a new autoscaler is at least the number of pods so far.
+    EnoughReplicas,
+    /// The workloads meet the Pod Security level of their namespace.
+    CompliantPods,
+    /// A narrower scope still has all users.
+    UsersAdmitted,
+    /// A route leaves only listeners that serve it no requests, or redirect them to HTTPS.
+    ListenersKept,
+    /// A deleted object is not named by any other.
+    Unnamed,
+    /// One StorageClass becomes the default in place of another.
+    DefaultMoves,
+}
+
+impl Evidence {
+    const NAMES: [(Self, &'static str); 11] = [
+        (Self::OnlyNewPods, "only-new-pods"),
+        (Self::AlreadyRestricted, "already-restricted"),
+        (Self::SelectsNothing, "selects-nothing"),
+        (Self::WithinQuota, "within-quota"),
+        (Self::WithinRange, "within-range"),
+        (Self::EnoughReplicas, "enough-replicas"),
+        (Self::CompliantPods, "compliant-pods"),
+        (Self::UsersAdmitted, "users-admitted"),
+        (Self::ListenersKept, "listeners-kept"),
+        (Self::Unnamed, "unnamed"),
+        (Self::DefaultMoves, "default-moves"),
+    ];
+
+    /// The evidence in an edge of the type [`edge_types::EVIDENCE`].
+    pub(crate) fn from_edge(edge: &Edge) -> Option<Self> {
+        let mut names = Self::NAMES.into_iter();
+        names.find(|(_, name)| *name == edge_types::part(&edge.by)).map(|(evidence, _)| evidence)
+    }
+
+    /// The edge that stores it in a plan.
+    pub(super) fn edge(self, changed: &ResourceId, witness: &ResourceId) -> Edge {
+        let mut names = Self::NAMES.into_iter();
+        let name = names.find(|(evidence, _)| *evidence == self).map_or("", |(_, name)| name);
+        edge(changed, witness, &edge_label(edge_types::EVIDENCE, name))
+    }
+}
+
+/// The evidence for all changes, and the users that the search finds to be shut out.
+pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> {
+    let mut edges = unnamed::deletions(graph, cases);
+    for change in cases.iter().filter(|change| !change.actions.is_empty()) {
+        edges.extend(restrictions::only_new_pods(graph, change));
+        edges.extend(restrictions::already_restricted(graph, change));
+        edges.extend(restrictions::selects_nothing(graph, change));
+        edges.extend(capacity::room::evidence(graph, change));
+        edges.extend(default_moves(graph, change));
+        if !change.before.is_null() && !change.after.is_null() {
+            edges.extend(admissions::compare(graph, change));
+            edges.extend(listeners::compare(graph, change));
+        }
+    }
+    edges
+}
+
+/// Operators' types for which no pod starts in the namespace of the object.
+const WITHOUT_PODS: [&str; 13] = [
+    "*.istio.io/*",
+    "autoscaling.k8s.io/*",
+    "bitnami.com/*",
+    "cert-manager.io/*",
+    "cilium.io/*",
+    "external-secrets.io/*",
+    "keda.sh/ScaledObject",
+    "keda.sh/TriggerAuthentication",
+    "kyverno.io/*",
+    "monitoring.coreos.com/*Monitor",
+    "monitoring.coreos.com/PrometheusRule",
+    "route.openshift.io/*",
+    "traefik.*/*",
+];
+
+/// Whether an operator may run pods in a namespace, which no manifest of the folder describes.
+pub(super) fn has_unseen_pods(graph: &Graph<'_>, namespace: &str) -> bool {
+    graph.request(|lists| required_lists::contents(lists, namespace));
+    graph.request(|lists| required_lists::mentions(lists, namespace));
+    if graph.is_install_target(namespace) {
+        return true;
+    }
+    graph.in_namespace(namespace).any(|node| {
+        let name = type_name(node.id);
+        node.workload.is_none()
+            && is_operator_kind(node.id)
+            && !WITHOUT_PODS.iter().any(|pattern| glob(pattern, &name))
+    })
+}
+
+/// Whether a mesh or an agent may add containers to the pods of a namespace after the plan.
+pub(super) fn has_injected_containers(graph: &Graph<'_>, namespace: &str) -> bool {
+    graph.request(required_lists::namespaces);
+    let own = graph.node(&id("", "Namespace", "", namespace)).and_then(|node| node.after);
+    let nodes = graph.in_namespace(namespace);
+    let pods = nodes.filter_map(|node| template(&node.id.group, &node.id.kind, node.after?));
+    own.into_iter().chain(pods).any(|object| {
+        let metadata = ["/metadata/labels", "/metadata/annotations"].into_iter();
+        let mut keys = metadata.flat_map(|at| members(object, at)).map(|(key, _)| key);
+        keys.any(|key| key.contains("inject") || key == "istio.io/rev")
+    })
+}
+
+/// The workloads of a namespace after the plan. Empty if the folder may not show all of them.
+pub(super) fn known_workloads<'g, 'a>(graph: &'g Graph<'a>, namespace: &str) -> Vec<&'g Node<'a>> {
+    if namespace.is_empty() || has_unseen_pods(graph, namespace) {
+        return Vec::new();
+    }
+    let nodes = graph.in_namespace(namespace);
+    nodes.filter(|node| node.workload.is_some() && node.after.is_some()).collect()
+}
+
+const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
+
+fn default_moves(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    let is_default = |class: &serde_json::Value| annotation(class, DEFAULT_CLASS) == "true";
+    if is_default(change.before) == is_default(change.after) {
+        return None;
+    }
+    let (group, kind) = ("storage.k8s.io", "StorageClass");
+    graph.request(|lists| required_lists::add_kind(lists, (group, kind), ""));
+    let [old, new] = Side::BOTH.map(|side| -> Vec<&ResourceId> {
+        let classes = graph.of_kind(group, kind).map(|(_, class)| class);
+        let defaults = classes.filter(|class| class.on(side).is_some_and(is_default));
+        defaults.map(|class| class.id).collect()
+    });
+    let ([old], [new]) = (old.as_slice(), new.as_slice()) else { return None };
+    let other = if **old == change.id { new } else { old };
+    Some(Evidence::DefaultMoves.edge(&change.id, other))
+}

@@ -1,0 +1,156 @@
+//! Evidence about the pods that a policy, quota or autoscaler applies to.
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::Edge;
+use serde_json::Value;
+
+use super::{Evidence, has_unseen_pods, known_workloads};
+use crate::objects::assessment::ChangeView;
+use crate::objects::facts::graph::{Graph, Node, Side};
+use crate::objects::facts::required_lists;
+use crate::objects::object_fields::{annotation, id, list, text};
+use crate::objects::selectors::Requirements;
+use crate::rules::pattern::glob;
+use crate::rules::references::type_name;
+
+/// Istio's policies in this namespace apply to the whole mesh.
+const MESH_ROOT: &str = "istio-system";
+
+/// Labels that no manifest has: controllers add them to pods, or Cilium to its endpoints.
+const ADDED_LABELS: [&str; 7] = [
+    "*:*",
+    "*-hash",
+    "*-index",
+    "*controller-uid",
+    "*job-name",
+    "io.*",
+    "statefulset.kubernetes.io/*",
+];
+
+/// The pods that an object selects in its own namespace; `None` if it chooses them in another way.
+fn selection(id: &ResourceId, object: &Value) -> Option<Requirements> {
+    let selector = match type_name(id).as_str() {
+        "/LimitRange" | "/ResourceQuota" => return Some(Requirements::default()),
+        "networking.k8s.io/NetworkPolicy" => "podSelector",
+        "cilium.io/CiliumNetworkPolicy" if object.get("specs").is_none() => "endpointSelector",
+        "networking.istio.io/Sidecar" if id.namespace != MESH_ROOT => "workloadSelector",
+        _ if id.group == "security.istio.io" && id.namespace != MESH_ROOT => "selector",
+        _ => return None,
+    };
+    let spec = object.get("spec")?;
+    if ["targetRef", "targetRefs"].iter().any(|field| spec.get(field).is_some()) {
+        return None;
+    }
+    Requirements::parse(spec.get(selector).unwrap_or(&Value::Null))
+}
+
+fn is_selected(workload: &Node<'_>, selection: &Requirements) -> bool {
+    let mut sides = Side::BOTH.into_iter().filter_map(|side| workload.pod_labels(side));
+    sides.any(|labels| selection.matches(&labels.cloned().unwrap_or_default()))
+}
+
+pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    let namespace = change.id.namespace.as_str();
+    // The rule for a NetworkPolicy asks for running pods itself.
+    if !change.before.is_null() || namespace.is_empty() || change.id.kind == "NetworkPolicy" {
+        return None;
+    }
+    let affected: Vec<&Node<'_>> = match text(change.after, "/spec/scaleTargetRef/name") {
+        "" => selected_workloads(graph, namespace, &selection(&change.id, change.after)?),
+        target => {
+            graph.request(|lists| required_lists::workloads(lists, namespace));
+            let workloads = graph.in_namespace(namespace).filter(|node| node.workload.is_some());
+            workloads.filter(|node| node.id.name == target).collect()
+        }
+    };
+    let witness = affected.first()?;
+    let are_new = affected.iter().all(|workload| workload.before.is_none());
+    are_new.then(|| Evidence::OnlyNewPods.edge(&change.id, witness.id))
+}
+
+/// A selection of all pods has more than the folder shows, unless the namespace is new too.
+fn selected_workloads<'g, 'a>(
+    graph: &'g Graph<'a>,
+    namespace: &str,
+    selection: &Requirements,
+) -> Vec<&'g Node<'a>> {
+    if has_unseen_pods(graph, namespace) {
+        return Vec::new();
+    }
+    if selection.required_keys().next().is_none() {
+        let own = graph.node(&id("", "Namespace", "", namespace));
+        if own.is_none_or(|node| node.before.is_some()) {
+            return Vec::new();
+        }
+        if graph.in_namespace(namespace).any(|node| node.before.is_some()) {
+            return Vec::new();
+        }
+    }
+    graph.request(|lists| required_lists::workloads(lists, namespace));
+    graph.in_namespace(namespace).filter(|node| is_selected(node, selection)).collect()
+}
+
+/// The directions in which a policy of Istio or Cilium denies what no policy allows.
+fn default_denials(id: &ResourceId, policy: &Value) -> Vec<&'static str> {
+    match id.kind.as_str() {
+        "AuthorizationPolicy" => {
+            let allows = matches!(text(policy, "/spec/action"), "" | "ALLOW");
+            let is_enforced = annotation(policy, "istio.io/dry-run") != "true";
+            Vec::from_iter((allows && is_enforced).then_some("ingress"))
+        }
+        "CiliumNetworkPolicy" => {
+            let mut directions = vec!["ingress", "egress"];
+            directions.retain(|direction| {
+                let switch = policy.pointer(&format!("/spec/enableDefaultDeny/{direction}"));
+                !list(policy, &format!("/spec/{direction}")).is_empty()
+                    && switch != Some(&Value::Bool(false))
+            });
+            directions
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// For a new or deleted policy that allows traffic: others deny the rest for all its pods anyway.
+pub(super) fn already_restricted(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    let own = &change.id;
+    let policy = match (change.before, change.after) {
+        (Value::Null, policy) | (policy, Value::Null) => policy,
+        _ => return None,
+    };
+    let directions = default_denials(own, policy);
+    if directions.is_empty() {
+        return None;
+    }
+    let pods = selection(own, policy)?;
+    graph.request(|lists| required_lists::add_kind(lists, (&own.group, &own.kind), &own.namespace));
+    let mut witness = None;
+    for direction in directions {
+        let denies = |other: &Node<'_>, side| {
+            other.on(side).is_some_and(|policy| {
+                default_denials(other.id, policy).contains(&direction)
+                    && selection(other.id, policy).is_some_and(|wide| wide.covers(&pods))
+            })
+        };
+        let other = graph.in_namespace(&own.namespace).find(|other| {
+            (&other.id.group, &other.id.kind) == (&own.group, &own.kind)
+                && Side::BOTH.into_iter().all(|side| denies(other, side))
+        })?;
+        witness = Some(other.id);
+    }
+    Some(Evidence::AlreadyRestricted.edge(own, witness?))
+}
+
+pub(super) fn selects_nothing(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    if !change.after.is_null() || !change.id.kind.ends_with("NetworkPolicy") {
+        return None;
+    }
+    let pods = selection(&change.id, change.before)?;
+    if pods.required_keys().any(|key| ADDED_LABELS.iter().any(|pattern| glob(pattern, key))) {
+        return None;
+    }
+    let workloads = known_workloads(graph, &change.id.namespace);
+    let witness = workloads.first()?;
+    let selects_any = workloads.iter().any(|workload| is_selected(workload, &pods));
+    (!selects_any).then(|| Evidence::SelectsNothing.edge(&change.id, witness.id))
+}

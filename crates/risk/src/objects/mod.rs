@@ -1,0 +1,13 @@
+//! Analysis of changes for any target: classification, dependencies, blast radius and apply order.
+
+pub mod assessment;
+pub mod blast_radius;
+pub mod class;
+pub mod facts;
+pub mod label_selector;
+pub mod object_fields;
+pub mod observed;
+pub(crate) mod selectors;
+pub mod stack_walk;
+pub mod validate;
+pub mod waves;

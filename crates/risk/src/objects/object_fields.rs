@@ -1,0 +1,278 @@
+//! Getters for the fields of Kubernetes objects. A missing or mistyped field yields a default,
+//! never an error.
+
+use countersign_core::document::ids::{IdParts, ResourceId, at};
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::json::to_text;
+use countersign_manifest::document::root_module::MODULE_GROUP;
+use countersign_manifest::document::stack::STACK_GROUP;
+use countersign_manifest::image::Image;
+use countersign_manifest::object::is_builtin;
+use serde_json::{Map, Value};
+
+use crate::rules::{module_types, stack_types};
+
+pub use countersign_manifest::document::json::{
+    is_on, is_true_at, list, members, number, strings, text,
+};
+
+/// The labels of an object, or of a pod template.
+pub(crate) fn labels(object: &Value) -> Option<&Map<String, Value>> {
+    at(object, "/metadata/labels").and_then(Value::as_object)
+}
+
+/// The value of an annotation, or an empty string. The key may contain slashes.
+pub fn annotation<'a>(object: &'a Value, key: &str) -> &'a str {
+    at(object, "/metadata/annotations")
+        .and_then(|all| all.get(key))
+        .and_then(Value::as_str)
+        .unwrap_or_default()
+}
+
+/// The value of a label, or an empty string. The key may contain slashes.
+pub(crate) fn label<'a>(object: &'a Value, key: &str) -> &'a str {
+    labels(object).and_then(|all| all.get(key)).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// The owner that controls an object.
+pub(crate) fn controller(object: &Value) -> Option<&Value> {
+    list(object, "/metadata/ownerReferences").iter().find(|owner| is_true_at(owner, "/controller"))
+}
+
+/// The group of an `apiVersion`: empty for the core API.
+pub(crate) fn group_of(api_version: &str) -> &str {
+    api_version.split_once('/').map_or("", |(group, _)| group)
+}
+
+/// Builds an ID from its parts.
+pub(crate) fn id(group: &str, kind: &str, namespace: &str, name: &str) -> ResourceId {
+    let parts = IdParts {
+        group: group.to_owned(),
+        kind: kind.to_owned(),
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+    };
+    parts.into()
+}
+
+/// Whether a kind belongs to an operator, rather than to Kubernetes or to a plan's own records.
+pub(crate) fn is_operator_kind(id: &ResourceId) -> bool {
+    let group = id.group.as_str();
+    let is_standard = matches!(group, "gateway.networking.k8s.io" | "snapshot.storage.k8s.io");
+    !is_builtin(group) && !is_standard && !group.starts_with(edited_file::GROUP)
+}
+
+/// The kinds that run pods.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Workload {
+    Deployment,
+    StatefulSet,
+    DaemonSet,
+    ReplicaSet,
+    ReplicationController,
+    Job,
+    CronJob,
+    Pod,
+}
+
+impl Workload {
+    pub(crate) fn from_kind(group: &str, kind: &str) -> Option<Self> {
+        Some(match (group, kind) {
+            ("apps", "Deployment") | ("argoproj.io", "Rollout") => Self::Deployment,
+            ("apps", "StatefulSet") => Self::StatefulSet,
+            ("apps", "DaemonSet") => Self::DaemonSet,
+            ("apps", "ReplicaSet") => Self::ReplicaSet,
+            ("", "ReplicationController") => Self::ReplicationController,
+            ("batch", "Job") => Self::Job,
+            ("batch", "CronJob") => Self::CronJob,
+            ("", "Pod") => Self::Pod,
+            _ => return None,
+        })
+    }
+
+    pub(crate) fn is_workload(id: &ResourceId) -> bool {
+        Self::from_kind(&id.group, &id.kind).is_some()
+    }
+
+    /// The pointer to its pod template. A Pod is its own template.
+    pub(crate) fn template_pointer(self) -> &'static str {
+        match self {
+            Self::Pod => "",
+            Self::CronJob => "/spec/jobTemplate/spec/template",
+            Self::Deployment
+            | Self::StatefulSet
+            | Self::DaemonSet
+            | Self::ReplicaSet
+            | Self::ReplicationController
+            | Self::Job => "/spec/template",
+        }
+    }
+
+    /// The number of pods that the spec declares, not the number that are running.
+    pub(crate) fn declared_pods(self, object: &Value) -> u64 {
+        let declared = |pointer: &str| {
+            let n = number(object, pointer).unwrap_or(1);
+            u64::try_from(n).unwrap_or(0)
+        };
+        match self {
+            Self::Deployment
+            | Self::StatefulSet
+            | Self::ReplicaSet
+            | Self::ReplicationController => declared("/spec/replicas"),
+            Self::Job => declared("/spec/parallelism"),
+            Self::CronJob => 0,
+            Self::DaemonSet | Self::Pod => u64::from(!object.is_null()),
+        }
+    }
+}
+
+/// The declared number of pods of a workload, or 0 if it does not exist.
+pub(crate) fn declared_pods(id: &ResourceId, object: &Value) -> u64 {
+    match Workload::from_kind(&id.group, &id.kind) {
+        Some(workload) if !object.is_null() => workload.declared_pods(object),
+        Some(_) | None => 0,
+    }
+}
+
+/// The pod template of an object. Kinds that are not built in count if they have one in the usual
+/// place.
+pub(crate) fn template<'a>(group: &str, kind: &str, object: &'a Value) -> Option<&'a Value> {
+    let template = match Workload::from_kind(group, kind) {
+        Some(workload) => at(object, workload.template_pointer()),
+        None => at(object, "/spec/template"),
+    };
+    template.filter(|template| !list(template, "/spec/containers").is_empty())
+}
+
+/// Every container of a pod template, including init and ephemeral containers.
+pub(crate) fn containers(template: &Value) -> impl Iterator<Item = &Value> {
+    ["/spec/containers", "/spec/initContainers", "/spec/ephemeralContainers"]
+        .into_iter()
+        .flat_map(move |pointer| list(template, pointer))
+}
+
+/// A member of the security context of a container, which inherits it from its pod.
+pub(crate) fn security_setting<'a>(
+    template: &'a Value,
+    container: &'a Value,
+    member: &str,
+) -> Option<&'a Value> {
+    let own = container.get("securityContext").and_then(|context| context.get(member));
+    own.or_else(|| at(template, "/spec/securityContext")?.get(member))
+}
+
+/// Whether any string in a value, at any depth, passes a test.
+// Recursion is bounded by the depth limit that applies when the document is parsed.
+pub(crate) fn has_text(value: &Value, test: &dyn Fn(&str) -> bool) -> bool {
+    match value {
+        Value::String(text) => test(text),
+        Value::Array(items) => items.iter().any(|item| has_text(item, test)),
+        Value::Object(fields) => fields.values().any(|inner| has_text(inner, test)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}
+
+/// The name and number of each port that a pod template declares.
+pub(crate) fn container_ports(template: &Value) -> impl Iterator<Item = (&str, i64)> {
+    let ports = containers(template).flat_map(|container| list(container, "/ports"));
+    ports.filter_map(|port| Some((text(port, "/name"), number(port, "/containerPort")?)))
+}
+
+/// The name or number of the pods' port that a port of a Service leads to.
+pub(crate) fn target_port(port: &Value) -> String {
+    port.get("targetPort").or(port.get("port")).map(to_text).unwrap_or_default()
+}
+
+/// The ServiceAccount of a pod template.
+pub(crate) fn service_account(template: &Value) -> &str {
+    let names = ["/spec/serviceAccountName", "/spec/serviceAccount"].map(|at| text(template, at));
+    names.into_iter().find(|name| !name.is_empty()).unwrap_or("default")
+}
+
+/// Whether objects of this kind run pods.
+pub fn is_workload(id: &ResourceId) -> bool {
+    Workload::from_kind(&id.group, &id.kind).is_some()
+}
+
+/// An image without its tag and digest.
+pub(crate) fn image_name(image: &str) -> &str {
+    Image::parse(image).name
+}
+
+/// Whether a NetworkPolicy restricts its pods in a direction, `Ingress` or `Egress`.
+pub(crate) fn isolates(policy: &Value, direction: &str) -> bool {
+    match list(policy, "/spec/policyTypes") {
+        [] if direction == "Egress" => !list(policy, "/spec/egress").is_empty(),
+        [] => !policy.is_null(),
+        types => types.iter().any(|own| own == direction),
+    }
+}
+
+/// Whether an object holds or mounts persistent data.
+pub(crate) fn is_stateful(id: &ResourceId, object: &Value) -> bool {
+    match (id.group.as_str(), id.kind.as_str()) {
+        ("", "PersistentVolumeClaim" | "PersistentVolume") => true,
+        ("snapshot.storage.k8s.io", "VolumeSnapshotContent") => true,
+        (STACK_GROUP, kind) => stack_types::is_stateful(kind, object),
+        (MODULE_GROUP, kind) => module_types::is_stateful(kind),
+        _ => {
+            !list(object, "/spec/volumeClaimTemplates").is_empty()
+                || template(&id.group, &id.kind, object).is_some_and(|template| {
+                    list(template, "/spec/volumes")
+                        .iter()
+                        .any(|volume| volume.get("persistentVolumeClaim").is_some())
+                })
+        }
+    }
+}
+
+/// Resolves a count or a percentage of `n`, rounding `up` or down. Uses `default` if absent.
+pub(crate) fn resolve_int_or_percent(
+    value: Option<&Value>,
+    default: &str,
+    n: i64,
+    up: bool,
+) -> i64 {
+    let percent = |text: &str| -> Option<i64> {
+        let part: i64 = text.strip_suffix('%')?.parse().ok()?;
+        let whole = part.saturating_mul(n);
+        let floor = whole.div_euclid(100);
+        Some(if up && whole.rem_euclid(100) != 0 { floor.saturating_add(1) } else { floor })
+    };
+    let of_text = |text: &str| percent(text).or_else(|| text.parse().ok()).unwrap_or(0);
+    match value {
+        Some(Value::Number(count)) => count.as_i64().unwrap_or(0),
+        Some(Value::String(text)) => of_text(text),
+        Some(_) | None => of_text(default),
+    }
+}
+
+/// The range of pod ordinals of a StatefulSet.
+pub(crate) fn ordinals(set: &Value) -> std::ops::Range<i64> {
+    if set.is_null() {
+        return 0..0;
+    }
+    let start = number(set, "/spec/ordinals/start").unwrap_or(0).max(0);
+    let n = number(set, "/spec/replicas").unwrap_or(1).max(0);
+    start..start.saturating_add(n)
+}
+
+/// Names of the claim templates of a StatefulSet.
+pub(crate) fn claim_templates(set: &Value) -> impl Iterator<Item = &str> {
+    list(set, "/spec/volumeClaimTemplates").iter().map(|claim| text(claim, "/metadata/name"))
+}
+
+/// Whether an annotation of a known reloader requests a restart when configuration changes.
+pub(crate) fn has_reload_annotation(object: &Value) -> bool {
+    const PREFIXES: [&str; 5] = [
+        "reloader.stakater.com/",
+        "configmap.reloader.stakater.com/",
+        "secret.reloader.stakater.com/",
+        "wave.pusher.com/",
+        "k8s.io/config-reload",
+    ];
+    ["/metadata/annotations", "/spec/template/metadata/annotations"].into_iter().any(|pointer| {
+        members(object, pointer)
+            .any(|(key, _)| PREFIXES.iter().any(|prefix| key.starts_with(prefix)))
+    })
+}

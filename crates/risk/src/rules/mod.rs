@@ -1,0 +1,26 @@
+//! What is known about the risks of resource types: rule files, and the checks of cloud resources
+//! that need code. `docs/risk-rules.md` describes the format.
+
+mod builtin;
+pub(crate) mod cause;
+pub mod cloud;
+pub(crate) mod compare;
+mod diff;
+mod embedded;
+mod equivalent;
+mod evaluate;
+mod file;
+pub mod format;
+pub mod module_types;
+pub mod pattern;
+pub(crate) mod quote;
+pub(crate) mod ranges;
+pub mod references;
+mod rule_set;
+mod setting_syntax;
+pub(crate) mod settings;
+pub mod stack_types;
+
+pub use evaluate::{Evaluation, Match, Subject};
+pub use file::{RuleFileError, SUFFIX};
+pub use rule_set::RuleSet;

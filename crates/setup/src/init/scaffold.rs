@@ -1,0 +1,95 @@
+//! Creates machine keys in the state folder and the project's files. Never overwrites anything.
+
+use countersign_commands::state_error;
+use countersign_core::document::denial::AcceptableRule;
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Label;
+use countersign_core::trust::key::PublicKey;
+use countersign_core::trust::root::TrustRoot;
+use countersign_core::trust::sign::Sign as _;
+use countersign_project::custody::key_file::SecretKey;
+use countersign_project::custody::masking::{MaskingError, MaskingKey};
+use countersign_project::custody::random;
+use countersign_project::custody::state_dir::StateDir;
+use countersign_project::files::{Folder, Mode};
+use countersign_project::workflow_error::WorkflowError;
+
+/// Creates a machine key if it is missing. Returns the public key and whether it was created.
+pub(crate) fn ensure_machine_key(
+    state: &StateDir,
+    project: &Label,
+    role: &str,
+) -> Result<(PublicKey, bool), WorkflowError> {
+    let label: Label = role.parse().map_err(WorkflowError::general)?;
+    let path = state.key_path(project, &label);
+    if path.exists() {
+        let key =
+            SecretKey::read(&path, &mut countersign_project::custody::passphrase::never_prompt);
+        return Ok((key.map_err(WorkflowError::general)?.public().clone(), false));
+    }
+    let folder =
+        state.ensure_keys_folder(project).map_err(|error| state_error(Code::Error, &error))?;
+    let seed = random::bytes::<32>().map_err(WorkflowError::general)?;
+    let comment = format!("{role} of {project}");
+    let key = SecretKey::create(&folder, role, &comment, &seed);
+    Ok((key.map_err(WorkflowError::general)?.public().clone(), true))
+}
+
+/// Creates the masking key if it is missing. Returns whether it was created.
+pub(crate) fn ensure_masking_key(state: &StateDir) -> Result<bool, WorkflowError> {
+    match MaskingKey::read(state.folder()) {
+        Ok(_) => return Ok(false),
+        Err(MaskingError::File(error)) if error.is_absent() => {}
+        Err(error) => return Err(WorkflowError::from_error(Code::Error, &error)),
+    }
+    let bits = random::bytes::<32>().map_err(WorkflowError::general)?;
+    MaskingKey::create(state.folder(), &bits).map_err(WorkflowError::general)?;
+    Ok(true)
+}
+
+/// The key that lets people accept the denials of all built-in rules about risk and size.
+pub(crate) fn acceptable_denials_lines() -> Vec<String> {
+    let head = "acceptable-denials = [        # approvers (the highest quorum) can accept these for one plan";
+    let mut lines = vec![head.to_owned()];
+    for rules in AcceptableRule::ALL.chunk_by(|one, next| one.package() == next.package()) {
+        let names: Vec<String> = rules.iter().map(|rule| format!("\"{rule}\",")).collect();
+        lines.push(format!("  {}", names.join(" ")));
+    }
+    lines.push("]".to_owned());
+    lines
+}
+
+/// countersign.toml, with the lines of its first target and those about signed sources.
+pub(super) fn toml(
+    project: &Label,
+    id: &str,
+    target: &str,
+    sources: &[String],
+    policies: &str,
+) -> String {
+    let keys = acceptable_denials_lines().into_iter().chain(sources.iter().cloned());
+    let keys: String = keys.map(|line| format!("{line}\n")).collect();
+    format!(
+        "# In CI, the copy on the protected branch counts. `countersign schema config` describes every key.\n\
+         name = \"{project}\"\n\
+         id = \"{id}\"   # random: distinguishes projects with the same name\n\
+         approve-rule-changes = true   # changes of this file, trust.json, policies and CI need approval\n\
+         key-recovery = true           # whoever replaces a colleague's lost key may also approve that\n\
+         approval-hours = 96           # an approval lasts over a weekend\n\
+         {keys}\
+         \n\
+         {target}\
+         \n\
+         [policy]\n\
+         bundles = [\"{policies}\"]   # beside the built-in policies; `builtin = false` leaves those out\n\
+         \n\
+         [ledger]\n\
+         kind = \"local\"           # one machine; a pipeline with many runners needs a shared one\n"
+    )
+}
+
+pub(super) fn write(root: &Folder, config: &str, trust: &TrustRoot) -> Result<(), WorkflowError> {
+    root.create("trust.json", trust.to_bytes(), Mode::Open)?;
+    // Last, because it is what makes the folder a project.
+    root.create("countersign.toml", config.as_bytes(), Mode::Open).map_err(WorkflowError::from)
+}

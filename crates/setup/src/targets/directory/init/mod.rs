@@ -1,0 +1,219 @@
+//! Finds the folders that become targets: each overlay and chart, and the other manifests as they
+//! are written.
+
+pub(crate) mod builds;
+mod charts;
+mod plain;
+mod plain_folders;
+
+use std::collections::BTreeSet;
+
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Label;
+use countersign_manifest::kustomization::split;
+use countersign_manifest::object;
+use countersign_project::config::TargetPath;
+use countersign_project::files::Folder;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::init_gitops::Gitops;
+use crate::targets::init::environment::or_default;
+use crate::targets::init::repository::RepositoryFiles;
+use crate::targets::init::root_modules::RootModule;
+use crate::targets::init::unique_name;
+use builds::{Build, BuildSearch};
+use plain::PlainFolder;
+
+/// The name of a project's only folder.
+const MANIFESTS: &str = "manifests";
+
+/// The default namespace of `kubectl`.
+const DEFAULT_NAMESPACE: &str = "default";
+
+/// Where to look for folders, and what is known already.
+pub(crate) struct Search<'s> {
+    pub(crate) files: &'s RepositoryFiles,
+    /// The folder of `--manifests`.
+    pub(crate) named: Option<TargetPath>,
+    /// What they deploy needs no other target.
+    pub(crate) entry_points: Option<&'s Gitops>,
+    pub(crate) modules: &'s [RootModule],
+    /// Paths, from the repository root, that should have a target even if they seem not to be deployed.
+    pub(crate) changed: &'s [String],
+}
+
+/// The targets of overlays, charts and plain manifests.
+pub(crate) struct Folders {
+    plain: Vec<(Label, PlainFolder)>,
+    built: Vec<(Label, Build)>,
+    /// Whether the user has named the only one, and so its environment too.
+    is_named: bool,
+    /// A file for the first edit.
+    example: Option<String>,
+    /// Explanations of the choices that were made.
+    reasons: Vec<String>,
+}
+
+impl Search<'_> {
+    fn scope(&self) -> TargetPath {
+        self.named.clone().unwrap_or_else(TargetPath::project)
+    }
+
+    /// Whether an entry point reads a file, given from the repository root.
+    fn is_reached(&self, path: &str) -> bool {
+        self.entry_points.is_some_and(|found| found.reaches(path))
+    }
+
+    /// Whether a folder of the project is apart from what the entry points deploy. Among their
+    /// folders, whatever they leave out is not deployed.
+    fn is_apart(&self, folder: &str) -> bool {
+        let top = folder.split('/').next().unwrap_or_default();
+        let top = format!("{}{}", self.files.prefix(), if top == "." { "" } else { top });
+        self.entry_points.is_none_or(|found| !found.reaches_within(top.trim_end_matches('/')))
+    }
+
+    fn builds(&self) -> Vec<Build> {
+        // Only a build shows what an edit of a list takes away.
+        let builds_lists =
+            self.changed.iter().any(|path| object::is_kustomization_name(split(path).1));
+        let search = BuildSearch { builds_lists, includes_samples: false };
+        let mut builds = search.find(self.files, &self.scope());
+        builds.retain(|build| self.is_apart(build.path.as_str()));
+
+        let is_left = |path: &&String| {
+            !self.is_reached(path) && !builds.iter().any(|build| build.reads(path))
+        };
+        let left: Vec<&String> = self.changed.iter().filter(is_left).collect();
+        if !left.is_empty() {
+            let mut spare =
+                BuildSearch { includes_samples: true, ..search }.find(self.files, &self.scope());
+            spare.retain(|build| left.iter().any(|path| build.reads(path)));
+            builds.append(&mut spare);
+        }
+        builds
+    }
+}
+
+/// Detects the targets.
+pub(crate) fn find(search: &Search<'_>) -> Result<Folders, WorkflowError> {
+    let builds = search.builds();
+    let inventory = plain_folders::scan(search, &builds)?;
+    let mut reasons = Vec::new();
+    let folders = plain_folders::find(search, &inventory, &builds, &mut reasons);
+
+    let is_named = search.named.is_some() && folders.len() + builds.len() == 1;
+    let mut wanted = folders.clone();
+    wanted.extend(builds.iter().map(Build::full_name));
+    if let Some(first) = wanted.first_mut().filter(|_| folders.len() == 1 || is_named) {
+        MANIFESTS.clone_into(first);
+    }
+    let taken = search.entry_points.map(Gitops::names).unwrap_or_default();
+    let mut names = name_targets(&wanted, taken)?.into_iter();
+    let mut plain = Vec::new();
+    for (folder, name) in folders.iter().zip(&mut names) {
+        let folder = PlainFolder::new(target_path(folder)?, &folders, &inventory, &mut reasons);
+        plain.push((name, folder));
+    }
+
+    let example = plain.iter().find_map(|(_, folder)| plain::example_manifest(&inventory, folder));
+    let example = example.or_else(|| builds.iter().find_map(|build| build.example(search.files)));
+    Ok(Folders { plain, built: names.zip(builds).collect(), is_named, example, reasons })
+}
+
+/// The folder that `--manifests` names.
+pub(crate) fn existing_folder(typed: &str, root: &Folder) -> Result<TargetPath, WorkflowError> {
+    let path = target_path(typed.trim_start_matches("./").trim_end_matches('/'))?;
+    root.folder(path.as_str()).map_err(|error| {
+        WorkflowError::from_error(Code::Error, &error)
+            .hint("--manifests names a folder inside the project")
+    })?;
+    Ok(path)
+}
+
+fn target_path(text: &str) -> Result<TargetPath, WorkflowError> {
+    TargetPath::try_from(if text.is_empty() { "." } else { text }.to_owned())
+        .map_err(|error| WorkflowError::from_error(Code::Error, &error))
+}
+
+/// Names each target after the last part of its path, or after the whole path if others end alike.
+pub(crate) fn name_targets(
+    paths: &[String],
+    mut taken: Vec<Label>,
+) -> Result<Vec<Label>, WorkflowError> {
+    let first_new = taken.len();
+    for path in paths {
+        let namesakes = paths.iter().filter(|other| split(other).1 == split(path).1).count();
+        let wanted = match namesakes {
+            1 => path.clone(),
+            _ => path.split('/').filter(|part| *part != "overlays").collect::<Vec<_>>().join("-"),
+        };
+        // Plans of rule changes have `rules` in place of a target.
+        let is_taken = |name: &Label| taken.contains(name) || name.as_str() == "rules";
+        let name = unique_name(&wanted, is_taken).or_else(|| unique_name(MANIFESTS, is_taken));
+        taken.push(name.ok_or_else(|| {
+            WorkflowError::new(Code::Error, "cannot derive target names from the folder names")
+                .hint("name one folder with --manifests PATH")
+        })?);
+    }
+    Ok(taken.split_off(first_new))
+}
+
+impl Folders {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.plain.is_empty() && self.built.is_empty()
+    }
+
+    /// A table of the configuration for each target.
+    pub(crate) fn tables(&self, default: &Label) -> Vec<String> {
+        let environment =
+            |suggested: Option<Label>| or_default(suggested.filter(|_| !self.is_named), default);
+        let plain = self
+            .plain
+            .iter()
+            .map(|(name, folder)| folder.target_lines(&environment(folder.environment()), name));
+        let built = self
+            .built
+            .iter()
+            .map(|(name, build)| build.target_lines(&environment(build.environment()), name));
+        plain.chain(built).map(|lines| lines.join("\n") + "\n").collect()
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = Label> {
+        self.plain
+            .iter()
+            .map(|(name, _)| name)
+            .chain(self.built.iter().map(|(name, _)| name))
+            .cloned()
+    }
+
+    /// Where the remote bases and charts of all targets come from.
+    pub(crate) fn sources(&self) -> BTreeSet<String> {
+        self.built.iter().flat_map(|(_, build)| build.sources.iter().cloned()).collect()
+    }
+
+    /// Whether a target reads a file, given from the repository root.
+    pub(crate) fn reaches(&self, path: &str, files: &RepositoryFiles) -> bool {
+        let is_plain = |inner| self.plain.iter().any(|(_, folder)| folder.includes(inner));
+        files.in_project(path).is_some_and(is_plain)
+            || self.built.iter().any(|(_, build)| build.reads(path))
+    }
+
+    /// Why these targets were chosen.
+    pub(crate) fn reasons(&self) -> &[String] {
+        &self.reasons
+    }
+
+    /// Path of the first target.
+    pub(crate) fn first_path(&self) -> &str {
+        let plain = self.plain.iter().map(|(_, folder)| &folder.path);
+        plain
+            .chain(self.built.iter().map(|(_, build)| &build.path))
+            .next()
+            .map_or(".", TargetPath::as_str)
+    }
+
+    /// A file for the first edit, relative to the project.
+    pub(crate) fn example(&self) -> Option<&str> {
+        self.example.as_deref()
+    }
+}

@@ -1,0 +1,173 @@
+//! Finds all that a repository deploys: entry points of Flux and Argo CD, overlays, charts, plain
+//! folders and root modules. `init` writes these targets down, and `diff` uses them once.
+
+use std::collections::BTreeSet;
+
+use countersign_core::document::ids::Label;
+use countersign_project::config::TargetPath;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_render::gitops::Survey;
+
+use super::directory::init as folders;
+use super::directory::init::builds::is_sample;
+use super::directory::init::{Folders, Search};
+use super::directory::init_gitops::{self, Gitops};
+use super::init::DiscoveredTarget as _;
+use super::init::downloads::allow_lines;
+use super::init::environment::is_production;
+use super::init::repository::RepositoryFiles;
+use super::init::root_modules::{self, RootModule};
+
+/// Only a file with one of these can declare an application.
+const CONTROLLER_GROUPS: [&str; 4] = [
+    "argoproj.io/v1alpha1",
+    "kustomize.toolkit.fluxcd.io",
+    "helm.toolkit.fluxcd.io",
+    "fluxcd.controlplane.io/",
+];
+
+/// Follows the applications of Flux and Argo CD. Also gives the names of the protected branch.
+pub(crate) type SurveyEntryPoints<'s> =
+    &'s mut dyn FnMut() -> Result<(Survey, Vec<String>), WorkflowError>;
+
+/// The targets of a repository.
+pub struct Discovery {
+    pub(crate) entry_points: Option<Gitops>,
+    pub(crate) folders: Folders,
+    /// The root modules of OpenTofu and Terraform.
+    pub modules: Vec<RootModule>,
+    /// Why the applications could not be followed. Their manifests count as any others then.
+    pub survey_error: Option<WorkflowError>,
+    notes: Vec<String>,
+}
+
+impl Discovery {
+    /// Looks for every kind of target. Each `changed` path, from the repository root, gets a target
+    /// if it can have one, even if it does not seem to be deployed.
+    pub fn of_repository(
+        files: &RepositoryFiles,
+        changed: &[String],
+        survey: SurveyEntryPoints<'_>,
+    ) -> Result<Self, WorkflowError> {
+        let (mut entry_points, mut survey_error, mut notes) = (None, None, Vec::new());
+        if may_have_applications(files) {
+            match survey() {
+                Ok((survey, _)) if survey.entry_points.is_empty() => {}
+                Ok((survey, branches)) => {
+                    let found = init_gitops::Gitops::new(survey, branches, files);
+                    notes = found.notes();
+                    entry_points = Some(found);
+                }
+                Err(error) => survey_error = Some(error),
+            }
+        }
+        let modules = root_modules::find(files, files.prefix().trim_end_matches('/'));
+        let search = Search {
+            files,
+            named: None,
+            entry_points: entry_points.as_ref(),
+            modules: &modules,
+            changed,
+        };
+        let folders = folders::find(&search)?;
+        Ok(Self { entry_points, folders, modules, survey_error, notes })
+    }
+
+    /// Looks only for the overlays, charts and manifests in one folder.
+    pub(crate) fn of_folder(
+        files: &RepositoryFiles,
+        folder: TargetPath,
+    ) -> Result<Self, WorkflowError> {
+        let search =
+            Search { files, named: Some(folder), entry_points: None, modules: &[], changed: &[] };
+        let folders = folders::find(&search)?;
+        Ok(Self {
+            entry_points: None,
+            folders,
+            modules: Vec::new(),
+            survey_error: None,
+            notes: Vec::new(),
+        })
+    }
+
+    /// Whether nothing was found.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.entry_points.is_none() && self.folders.is_empty() && self.modules.is_empty()
+    }
+
+    /// The environment of targets whose paths suggest none: `wanted`, or what the clusters call
+    /// production.
+    pub fn default_environment(&self, wanted: &Label) -> Label {
+        let of_clusters = self.entry_points.iter().flat_map(Gitops::named_environments);
+        let production = of_clusters.filter(|name| is_production(name) && is_production(wanted));
+        production.min().unwrap_or_else(|| wanted.clone())
+    }
+
+    /// A file of a target that is worth editing, relative to the project.
+    pub(crate) fn example(&self, files: &RepositoryFiles) -> Option<String> {
+        let of_module = |module: &RootModule| {
+            let paths = ["main.tf", "terragrunt.hcl"].map(|name| format!("{}/{name}", module.path));
+            let mut paths = paths.iter().map(|path| path.trim_start_matches("./").to_owned());
+            paths.find(|path| files.contains(&format!("{}{path}", files.prefix())))
+        };
+        let of_folder = self.folders.example().map(str::to_owned);
+        of_folder.or_else(|| self.modules.iter().find_map(of_module))
+    }
+
+    /// The names that the targets of manifests have.
+    pub fn names(&self) -> Vec<Label> {
+        self.entry_points.iter().flat_map(Gitops::names).chain(self.folders.names()).collect()
+    }
+
+    /// Whether a target of manifests reads a file, given from the repository root.
+    pub fn reaches(&self, path: &str, files: &RepositoryFiles) -> bool {
+        self.entry_points.as_ref().is_some_and(|found| found.reaches(path))
+            || self.folders.reaches(path, files)
+    }
+
+    /// The tables of countersign.toml. `modules` are those of the root modules.
+    pub fn toml(&self, default: &Label, modules: String) -> String {
+        let mut tables =
+            Vec::from_iter(self.entry_points.as_ref().map(|found| found.target_tables(default)));
+        tables.extend(self.folders.tables(default));
+        tables.push(modules);
+        let sources = self.sources();
+        let mut settings =
+            self.entry_points.as_ref().map(Gitops::repository_lines).unwrap_or_default();
+        if self.entry_points.is_some() || !sources.is_empty() {
+            settings.extend(allow_lines(&sources));
+            tables.push(format!("[gitops]\n{}\n", settings.join("\n")));
+        }
+        tables.retain(|table| !table.is_empty());
+        tables.join("\n")
+    }
+
+    /// Where the remote bases and charts of all targets come from.
+    fn sources(&self) -> BTreeSet<String> {
+        let of_applications =
+            self.entry_points.iter().flat_map(|found| found.sources().iter().cloned());
+        of_applications.chain(self.folders.sources()).collect()
+    }
+
+    /// Why these targets were chosen, and what they cannot show.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::from_iter(
+            self.entry_points.as_ref().map(|found| format!("Entry points: {}.", found.describe())),
+        );
+        notes.extend(self.notes.iter().cloned());
+        notes.extend(self.folders.reasons().iter().map(|reason| format!("Targets: {reason}.")));
+        if !self.sources().is_empty() {
+            notes.push("The targets have remote bases or charts: read `allow` in countersign.toml, which lists where they may come from.".to_owned());
+        }
+        notes
+    }
+}
+
+/// Whether any manifest may declare an application. Following them runs programs, so ask this first.
+pub(crate) fn may_have_applications(files: &RepositoryFiles) -> bool {
+    let is_yaml = |path: &&str| path.ends_with(".yaml") || path.ends_with(".yml");
+    let paths = || files.project_paths().filter(is_yaml).filter(|path| !is_sample(path));
+    files.read_ahead(paths());
+    let mut texts = paths().filter_map(|path| files.text(path));
+    texts.any(|text| CONTROLLER_GROUPS.iter().any(|group| text.contains(group)))
+}

@@ -1,0 +1,1 @@
+../../../../../fixtures/kubernetes/dry-runs-only.yaml

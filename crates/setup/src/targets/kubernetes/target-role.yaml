@@ -1,0 +1,1 @@
+../../../../../fixtures/kubernetes/target-role.yaml

@@ -1,0 +1,41 @@
+//! Masks the reviews that a pipeline prints. Its log is kept and shared, unlike a terminal.
+
+use countersign_commands::session::masker;
+use countersign_manifest::document::effect::FileChange;
+use countersign_project::custody::masked::Masker;
+use countersign_review::{Page, Style};
+
+use crate::session::Session;
+
+impl Session<'_, '_> {
+    /// Renders a review as text.
+    pub fn render_page(&self, page: &Page<'_>, style: Style) -> String {
+        match self.job_log_masker() {
+            Some(masker) => countersign_review::masked_text(page, style, &masker).to_string(),
+            None => countersign_review::terminal(page, style).text,
+        }
+    }
+
+    /// Renders several reviews as text.
+    pub fn render_pages(&self, pages: &[Page<'_>], style: Style) -> String {
+        match self.job_log_masker() {
+            Some(masker) => countersign_review::masked_pages(pages, style, &masker).to_string(),
+            None => countersign_review::terminal_pages(pages, style),
+        }
+    }
+
+    /// Renders edits that are not part of a plan.
+    pub fn render_diffs(&self, files: &[FileChange]) -> String {
+        let masked: Option<Vec<_>> = self.job_log_masker().map(|masker| {
+            files.iter().map(|file| countersign_review::mask_file(file, &masker)).collect()
+        });
+        countersign_review::file_diffs(masked.as_deref().unwrap_or(files), self.style())
+    }
+
+    /// Azure Pipelines sets `TF_BUILD`; other systems set `CI`.
+    fn job_log_masker(&self) -> Option<Masker> {
+        let names = ["CI", "GITHUB_EVENT_PATH", "GITLAB_CI", "TF_BUILD"];
+        let is_set = |name: &&str| self.environment(name).is_some_and(|value| value != "false");
+        names.iter().any(is_set).then(|| masker::for_context(self))
+    }
+}
