@@ -15,7 +15,10 @@ fn files() -> Vec<RuleFile> {
     let parse = |path: &Path| {
         RuleFile::parse(path.to_str().unwrap(), &std::fs::read_to_string(path).unwrap()).unwrap()
     };
-    folder.map(|entry| parse(&entry.unwrap().path())).collect()
+    // A project's file cannot be a baseline, so `parse` refuses those. Their own crate tests them.
+    let files = folder.map(Result::unwrap);
+    let files = files.filter(|file| !file.file_name().to_str().unwrap().starts_with("baseline-"));
+    files.map(|file| parse(&file.path())).collect()
 }
 
 #[test]

@@ -77,6 +77,20 @@ fn policy_test_runs_the_tests_of_a_rule_file() {
 }
 
 #[test]
+fn a_file_of_the_project_cannot_be_a_baseline_or_leave_out_what_it_says() {
+    for (right, wrong, message) in [
+        ("product =", "baseline = true\nproduct =", "only for the built-in files"),
+        ("else-harmless", "by-code", "only for the built-in files"),
+        ("else-harmless", "catch-all", "only for the built-in files"),
+        ("says =", "# says =", "missing field `says`"),
+    ] {
+        let output = project(&example().replace(right, wrong)).run(&["policy", "test"]);
+        assert_ne!(output.code, Code::Ok);
+        assert!(output.err.contains(message), "{output:?}");
+    }
+}
+
+#[test]
 fn a_mistake_is_an_error_with_file_and_line() {
     for (right, wrong) in [
         ("\"lowered\"", "\"lower\""),

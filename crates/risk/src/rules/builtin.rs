@@ -68,10 +68,31 @@ static FILES: [BuiltinFile; 37] = [
     rules!("velero": "velero.io/*"),
 ];
 
-/// The files with a scope that is `wanted`.
+/// The files with `baseline = true`.
+static BASELINE: [BuiltinFile; 7] = [
+    rules!("baseline-access": "*/*"),
+    rules!("baseline-any": "*/*"),
+    rules!("baseline-cluster": "*/*"),
+    rules!("baseline-config": "*/*"),
+    rules!("baseline-network": "*/*"),
+    rules!("baseline-storage": "*/*"),
+    rules!("baseline-workloads": "*/*"),
+];
+
+impl BuiltinFile {
+    fn parsed(&self) -> &RuleFile {
+        // A test parses every file. Without its file, a type would count as not examined.
+        self.parsed.get_or_init(|| toml::from_str(self.text).unwrap_or_default())
+    }
+}
+
+/// The files of the [baseline](super::baseline).
+pub(super) fn baseline() -> impl Iterator<Item = &'static RuleFile> {
+    BASELINE.iter().map(BuiltinFile::parsed)
+}
+
+/// The other files with a scope that is `wanted`.
 pub(super) fn files<'a>(wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = &'a RuleFile> {
-    // A test parses every file. Without its file, a type would count as not examined.
-    let parse = |file: &BuiltinFile| toml::from_str(file.text).unwrap_or_default();
     let files = FILES.iter().filter(move |file| file.scope.iter().any(|scope| wanted(scope)));
-    files.map(move |file| file.parsed.get_or_init(|| parse(file)))
+    files.map(BuiltinFile::parsed)
 }

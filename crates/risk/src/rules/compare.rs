@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
+use countersign_core::document::ids::Pointer;
 use serde_json::Value;
 
 use super::Subject;
@@ -15,8 +16,7 @@ use super::ranges::Admitted;
 /// Whether the change is the one that the rule describes; `None` if the values do not tell.
 pub(super) fn matches(rule: &FieldRule, field: &Field<'_>, subject: &Subject<'_>) -> Option<bool> {
     if field.unknown {
-        let any_change = rule.when == Direction::Changed && rule.from.len() + rule.to.len() == 0;
-        return any_change.then_some(true);
+        return rule.matches_any_change().then_some(true);
     }
     if field.is_hidden() && !matches!(rule.when, Direction::Added | Direction::Removed) {
         let needs_old = matches!(
@@ -72,6 +72,20 @@ pub(super) fn matches(rule: &FieldRule, field: &Field<'_>, subject: &Subject<'_>
             pairs.find(|(old, new)| old != new).is_some_and(|(old, new)| new < old)
         }
     })
+}
+
+/// Whether a rule's `when`, `from` and `to` hold for two values, regardless of their surroundings.
+pub(super) fn matches_values(rule: &FieldRule, sides: [Option<&Value>; 2]) -> bool {
+    let field = Field {
+        pointer: Pointer::default(),
+        names: Vec::new(),
+        sides: sides.map(|side| side.filter(|value| !value.is_null())),
+        parent: &Value::Null,
+        is_in_lone_item: false,
+        unknown: false,
+        descendants: 0,
+    };
+    matches(rule, &field, &Subject::new("", &Value::Null, &Value::Null)) == Some(true)
 }
 
 /// Whether a value is a variable, a template or an intrinsic function.

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::diff::{self, Field};
 use super::format::{Embedded, FieldRule, LifecycleRule};
-use super::pattern::FieldPath;
+use super::pattern::FieldPattern;
 use super::rule_set::Entry;
 use super::{RuleSet, cause, compare};
 
@@ -170,7 +170,7 @@ impl RuleSet {
     }
 }
 
-fn is_at(paths: &[FieldPath], field: &Field<'_>) -> bool {
+fn is_at(paths: &[FieldPattern], field: &Field<'_>) -> bool {
     paths.iter().any(|path| path.matches(&field.names))
 }
 
@@ -179,7 +179,7 @@ fn first_match<'r>(
     rules: &'r [LifecycleRule],
     object: &Value,
 ) -> Option<Match<'r>> {
-    let holds = |(path, values): (&FieldPath, &Vec<String>)| path.has(values, object, object);
+    let holds = |(path, values): (&FieldPattern, &Vec<String>)| path.has(values, object, object);
     let rule = rules
         .iter()
         .find(|rule| rule.only_if.iter().all(holds) && !rule.unless.iter().any(holds))?;
@@ -274,7 +274,7 @@ fn apply_rule(rule: &FieldRule, subject: &Subject<'_>, field: &Field<'_>) -> Cov
         return Coverage::Unmatched;
     }
     let (root, parent) = (subject.after, field.parent);
-    let is_hidden = |path: &FieldPath| {
+    let is_hidden = |path: &FieldPattern| {
         path.texts(if path.is_relative() { parent } else { root }).into_iter().any(is_mask)
     };
     let mut required = rule.only_if.iter();

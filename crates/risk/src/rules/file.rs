@@ -4,11 +4,17 @@ use countersign_manifest::document::effect::Class;
 use thiserror::Error;
 
 use super::format::{Direction, FieldRule, Resource, RuleFile, Test};
-use super::pattern::FieldPath;
+use super::pattern::FieldPattern;
 use super::{RuleSet, Subject};
 
 /// The end of the name of a rule file in a policy bundle.
 pub const SUFFIX: &str = ".risk.toml";
+
+/// A project's files can only add to what the built-in rules find.
+const ONLY_BUILT_IN: &str =
+    "`baseline`, `replace`, `by-code` and `catch-all` are only for the built-in files; remove it";
+
+const NEEDS_SENTENCE: &str = "missing field `says`";
 
 /// Why a rule file is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -40,6 +46,9 @@ impl RuleFile {
         };
         let file: Self = toml::from_str(text)
             .map_err(|cause| error(cause.span().unwrap_or_default().start, cause.message()))?;
+        if file.baseline {
+            return Err(error(text.find("baseline").unwrap_or_default(), ONLY_BUILT_IN));
+        }
         for resource in &file.resource {
             check_resource(resource.get_ref()).map_err(|why| error(resource.span().start, why))?;
             for rule in &resource.get_ref().update {
@@ -66,11 +75,17 @@ fn check_resource(resource: &Resource) -> Result<(), &'static str> {
         return Err("the `types` of a reference need names like group/Kind or /Secret");
     }
     let mut paths = references().flat_map(|one| &one.paths).chain(&resource.harmless);
-    if paths.any(FieldPath::is_relative) {
+    if paths.any(FieldPattern::is_relative) {
         return Err("the paths of `harmless`, `refers` and `provides` must begin with /");
     }
-    let mut lifecycle = resource.create.iter().chain(&resource.delete);
-    if lifecycle.any(|rule| rule.class.is_none() && rule.flags.is_empty()) {
+    if !resource.replace.is_empty() {
+        return Err(ONLY_BUILT_IN);
+    }
+    let lifecycle = || resource.create.iter().chain(&resource.delete);
+    if lifecycle().any(|rule| rule.says.as_str().is_empty()) {
+        return Err(NEEDS_SENTENCE);
+    }
+    if lifecycle().any(|rule| rule.class.is_none() && rule.flags.is_empty()) {
         return Err("a rule for `create` or `delete` needs a `class` or `flags`");
     }
     if resource.delete.iter().any(|rule| rule.class.is_some_and(|class| class < Class::Mutating)) {
@@ -80,7 +95,13 @@ fn check_resource(resource: &Resource) -> Result<(), &'static str> {
 }
 
 fn check_rule(rule: &FieldRule) -> Result<(), &'static str> {
-    if rule.paths.is_empty() || rule.paths.iter().any(FieldPath::is_relative) {
+    if rule.by_code || rule.catch_all {
+        return Err(ONLY_BUILT_IN);
+    }
+    if rule.says.as_str().is_empty() {
+        return Err(NEEDS_SENTENCE);
+    }
+    if rule.paths.is_empty() || rule.paths.iter().any(FieldPattern::is_relative) {
         return Err("`paths` needs at least one path, and each must begin with /");
     }
     if rule.class.is_some_and(|class| class < Class::Mutating) {

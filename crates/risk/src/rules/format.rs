@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use toml::Spanned;
 
-use super::pattern::FieldPath;
+use super::pattern::FieldPattern;
 
 /// Risk rules for the resource types of one product.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -16,6 +16,11 @@ use super::pattern::FieldPath;
 pub struct RuleFile {
     /// The first part of each rule's name.
     pub product: Text,
+    /// Whether this is a built-in file that gives every change of its kinds a least class. Of its
+    /// rules for a field, only the most specific applies.
+    #[serde(default)]
+    #[schemars(skip)]
+    pub baseline: bool,
     /// The rules, grouped by type.
     #[schemars(with = "Vec<Resource>")]
     pub resource: Vec<Spanned<Resource>>,
@@ -38,13 +43,17 @@ pub struct Resource {
     /// Fields whose change interrupts nothing, unless a rule says otherwise. Fields below them are
     /// presumed to be so too, and count as not examined.
     #[serde(default)]
-    pub harmless: Vec<FieldPath>,
+    pub harmless: Vec<FieldPattern>,
     /// Rules for a creation. The first that matches applies.
     #[serde(default)]
     pub create: Vec<LifecycleRule>,
     /// Rules for a deletion, also as part of a replacement. The first that matches applies.
     #[serde(default)]
     pub delete: Vec<LifecycleRule>,
+    /// Baseline only: the rule for a replacement.
+    #[serde(default)]
+    #[schemars(skip)]
+    pub replace: Vec<LifecycleRule>,
     /// Rules for changed fields. All that match apply.
     #[serde(default)]
     #[schemars(with = "Vec<FieldRule>")]
@@ -59,7 +68,7 @@ pub struct Resource {
     #[serde(default)]
     pub provides: Vec<Reference>,
     /// The label selector of the pods that it applies to. An absent selector matches all.
-    pub selects: Option<FieldPath>,
+    pub selects: Option<FieldPattern>,
     /// How to find the Kubernetes objects that it deploys.
     pub manages: Option<Managed>,
 }
@@ -87,7 +96,7 @@ pub enum Category {
 }
 
 /// Fields, each with the values to look for. `""` matches an absent field and `"*"` any other.
-pub type Conditions = BTreeMap<FieldPath, Vec<String>>;
+pub type Conditions = BTreeMap<FieldPattern, Vec<String>>;
 
 /// A rule for creating or deleting a resource.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -109,6 +118,8 @@ pub struct LifecycleRule {
     #[serde(default)]
     pub flags: Vec<Flag>,
     /// What happens, for the reviewer.
+    #[serde(default)]
+    #[schemars(!default)]
     pub says: Text,
 }
 
@@ -119,7 +130,7 @@ pub struct FieldRule {
     /// The last part of the rule's name.
     pub id: Text,
     /// The fields.
-    pub paths: Vec<FieldPath>,
+    pub paths: Vec<FieldPattern>,
     /// The direction of the change.
     #[serde(default)]
     pub when: Direction,
@@ -132,7 +143,7 @@ pub struct FieldRule {
     /// The value of an absent field.
     pub default: Option<String>,
     /// The field whose value an absent field takes.
-    pub default_from: Option<FieldPath>,
+    pub default_from: Option<FieldPattern>,
     /// Values that mean "no limit". `""` stands for an absent field.
     #[serde(default)]
     pub unlimited: Vec<String>,
@@ -148,6 +159,15 @@ pub struct FieldRule {
     /// Whether other changes of these fields are harmless, rather than not examined.
     #[serde(default)]
     pub else_harmless: bool,
+    /// Baseline only: whether code gives the class, instead of this rule.
+    #[serde(default)]
+    #[schemars(skip)]
+    pub by_code: bool,
+    /// Baseline only: whether the rule knows what the platform does, but not what the value means.
+    /// Such a field counts as not examined, unless another rule or code examines it.
+    #[serde(default)]
+    #[schemars(skip)]
+    pub catch_all: bool,
     /// The class. Default: `mutating`, or `additive` for a new resource.
     pub class: Option<Class>,
     /// Default: `certain`.
@@ -156,7 +176,16 @@ pub struct FieldRule {
     #[serde(default)]
     pub flags: Vec<Flag>,
     /// What happens, for the reviewer.
+    #[serde(default)]
+    #[schemars(!default)]
     pub says: Text,
+}
+
+impl FieldRule {
+    /// Whether the rule has no condition on the old and the new value.
+    pub(crate) fn matches_any_change(&self) -> bool {
+        self.when == Direction::Changed && self.from.is_empty() && self.to.is_empty()
+    }
 }
 
 /// How a field changes.
@@ -205,7 +234,7 @@ pub enum Direction {
 #[serde(deny_unknown_fields)]
 pub struct Embedded {
     /// Its parts, merged in this order.
-    pub paths: Vec<FieldPath>,
+    pub paths: Vec<FieldPattern>,
     /// The type whose field rules apply to it.
     #[serde(rename = "type")]
     pub type_name: String,
@@ -216,14 +245,14 @@ pub struct Embedded {
 #[serde(deny_unknown_fields)]
 pub struct Reference {
     /// The fields with the name.
-    pub paths: Vec<FieldPath>,
+    pub paths: Vec<FieldPattern>,
     /// The types that the object may have.
     pub types: Vec<String>,
     /// Each of these is appended to the name.
     #[serde(default)]
     pub suffixes: Vec<String>,
     /// The field with the host name of a Service, if the name is unique only within that Service.
-    pub host: Option<FieldPath>,
+    pub host: Option<FieldPattern>,
     /// Does not apply if any of these holds.
     #[serde(default)]
     pub unless: Conditions,
@@ -234,11 +263,11 @@ pub struct Reference {
 #[serde(deny_unknown_fields)]
 pub struct Managed {
     /// Its field with their folder in the repository.
-    pub folder: Option<FieldPath>,
+    pub folder: Option<FieldPattern>,
     /// Their field with its name, up to the first colon.
-    pub marker: Option<FieldPath>,
+    pub marker: Option<FieldPattern>,
     /// Its field with their namespace. Default: its own namespace.
-    pub namespace: Option<FieldPath>,
+    pub namespace: Option<FieldPattern>,
 }
 
 /// A change, and what the rule files must say about it.

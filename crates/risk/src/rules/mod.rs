@@ -1,6 +1,7 @@
 //! What is known about the risks of resource types: rule files, and the checks of cloud resources
 //! that need code. `docs/risk-rules.md` describes the format.
 
+pub(crate) mod baseline;
 mod builtin;
 pub(crate) mod cause;
 pub mod cloud;

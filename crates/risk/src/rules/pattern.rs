@@ -52,7 +52,12 @@ pub(super) fn is_one_of(patterns: &[String], text: &str) -> bool {
 /// alternatives; `**` matches any number of segments. Case and underscores are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, JsonSchema)]
 #[serde(try_from = "String")]
-pub struct FieldPath(String);
+#[schemars(rename = "FieldPath")]
+pub struct FieldPattern {
+    folded: String,
+    /// For the baseline, because Kubernetes does not ignore case.
+    written: String,
+}
 
 /// A value, and the object that has it as a field.
 #[derive(Clone, Copy)]
@@ -61,11 +66,11 @@ pub(crate) struct Found<'v> {
     pub(crate) parent: &'v Value,
 }
 
-impl TryFrom<String> for FieldPath {
+impl TryFrom<String> for FieldPattern {
     type Error = &'static str;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        let path = Self(fold(&text));
+        let path = Self { folded: fold(&text), written: text };
         let names = || path.segments().flat_map(|segment| segment.split('|'));
         if names().any(str::is_empty) {
             return Err("a path has no empty segment; write it like /spec/replicas");
@@ -74,7 +79,7 @@ impl TryFrom<String> for FieldPath {
             return Err("a path has no list indexes; it applies to every item");
         }
         // Each one multiplies the time that matching takes.
-        if path.0.matches("**").count() > 2 || path.0.ends_with("**") {
+        if path.folded.matches("**").count() > 2 || path.folded.ends_with("**") {
             return Err("a path has `**` at most twice, and not at its end");
         }
         Ok(path)
@@ -83,24 +88,29 @@ impl TryFrom<String> for FieldPath {
 
 type Segments<'a> = std::str::Split<'a, char>;
 
-impl FieldPath {
+impl FieldPattern {
     /// The pattern, without case and underscores.
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.folded
     }
 
     fn segments(&self) -> Segments<'_> {
-        self.0.strip_prefix('/').unwrap_or(&self.0).split('/')
+        self.folded.strip_prefix('/').unwrap_or(&self.folded).split('/')
     }
 
     /// Whether it starts beside another field, rather than at the root.
     pub fn is_relative(&self) -> bool {
-        !self.0.starts_with('/')
+        !self.folded.starts_with('/')
     }
 
     /// Whether it matches a path of [folded](fold) names.
     pub fn matches(&self, names: &[String]) -> bool {
         matches(self.segments(), names)
+    }
+
+    /// The pattern as its file has it.
+    pub(crate) fn as_written(&self) -> &str {
+        &self.written
     }
 
     /// The present values at this path, with lists flattened.
@@ -134,6 +144,24 @@ pub(super) fn values_at<'v>(root: &'v Value, path: &str) -> Vec<&'v Value> {
 /// The first of [`values_at`] as lowercase text; empty if there is none.
 pub(super) fn text_at(root: &Value, path: &str) -> String {
     values_at(root, path).first().map(|value| to_text(value).to_lowercase()).unwrap_or_default()
+}
+
+/// How specifically a pattern names a field or an object around it, or `None` if it names neither.
+/// Names must match exactly, as in Kubernetes. The more and the more literal segments, the higher.
+pub(crate) fn specificity(pattern: &str, names: &[String]) -> Option<u32> {
+    let mut names = names.iter();
+    let mut score = 0;
+    for segment in pattern.split('/').skip(1) {
+        if !matches_name(segment, names.next()?) {
+            return None;
+        }
+        score += match segment {
+            "*" => 1,
+            _ if segment.contains('*') => 3,
+            _ => 4,
+        };
+    }
+    Some(score)
 }
 
 fn matches_name(segment: &str, name: &str) -> bool {

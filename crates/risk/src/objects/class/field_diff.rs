@@ -1,7 +1,4 @@
-//! Diffs two objects field by field, treating a list as one value, and matches the changed paths
-//! against the patterns in the rule tables.
-
-use std::borrow::Cow;
+//! Diffs two objects field by field, treating a list as one value.
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::operation::ResourceRef;
@@ -80,28 +77,4 @@ fn descend<'a>(
     }
     let pointer = path.iter().fold(Pointer::default(), |pointer, part| pointer.join(part));
     found.push(ChangedField { pointer, segments: path.clone(), before, after });
-}
-
-/// Scores how specifically a pattern matches, or returns `None` if it does not. `*` matches one
-/// segment, `prefix*` one with that prefix, and a final `**` zero or more segments.
-pub(crate) fn match_score(pattern: &str, segments: &[String]) -> Option<u32> {
-    let mut score = 0;
-    let mut rest = segments.iter();
-    for part in pattern.split('/').skip(1) {
-        if part == "**" {
-            return Some(score);
-        }
-        let segment = rest.next()?;
-        let part = match part.contains('~') {
-            true => Cow::Owned(part.replace("~1", "/").replace("~0", "~")),
-            false => Cow::Borrowed(part),
-        };
-        score += match part.strip_suffix('*') {
-            Some("") => 1,
-            Some(start) if segment.starts_with(start) => 3,
-            None if *part == **segment => 4,
-            Some(_) | None => return None,
-        };
-    }
-    rest.next().is_none().then_some(score + 1)
 }

@@ -9,8 +9,9 @@ use countersign_manifest::document::operation::ResourceRef;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::field_diff::{ChangedField, match_score};
+use super::field_diff::ChangedField;
 use crate::objects::object_fields::{is_true_at, list, text};
+use crate::rules::pattern::specificity;
 
 /// The immutable fields of one kind. `immutable.toml` documents the format.
 #[derive(Debug, Deserialize)]
@@ -46,14 +47,14 @@ pub(super) fn changed_paths(
     let mut found = BTreeSet::new();
     for changed in changed {
         let segments = &changed.segments;
-        if rule.except.iter().any(|path| match_score(path, segments).is_some()) {
+        if rule.except.iter().any(|path| specificity(path, segments).is_some()) {
             continue;
         }
         for path in &rule.fields {
-            if match_score(path, segments).is_none() || !rule_applies(own, path, before, after) {
+            if specificity(path, segments).is_none() || !rule_applies(own, path, before, after) {
                 continue;
             }
-            let depth = path.split('/').skip(1).filter(|part| *part != "**").count();
+            let depth = path.matches('/').count();
             let shown = segments.iter().take(depth);
             found.insert(shown.fold(Pointer::default(), |pointer, part| pointer.join(part)));
         }
@@ -68,15 +69,14 @@ pub(super) fn changed_paths(
 fn rule_applies(own: (&str, &str), path: &str, before: &Value, after: &Value) -> bool {
     match own {
         ("batch", "Job") => match path {
-            "/spec/template/**" => !is_true_at(before, "/spec/suspend"),
+            "/spec/template" => !is_true_at(before, "/spec/suspend"),
             // Indexed Jobs may grow and shrink.
             "/spec/completions" => text(before, "/spec/completionMode") != "Indexed",
             _ => true,
         },
         // An omitted address keeps its value, and a switch to or from ExternalName may change it.
         ("", "Service") => {
-            let at = path.trim_end_matches("/**");
-            let absent = after.pointer(at).is_none();
+            let absent = after.pointer(path).is_none();
             !absent
                 && text(after, "/spec/type") != "ExternalName"
                 && text(before, "/spec/type") != "ExternalName"

@@ -2,12 +2,12 @@
 //! A change that no rule covers is treated as unknown, never as harmless.
 
 pub mod field_diff;
+mod by_data;
 mod immutable;
 pub mod rule_context;
 mod net_effect;
 pub(crate) mod rules;
 pub(crate) mod aliases;
-mod table;
 pub(crate) mod change_kind;
 
 use std::sync::Arc;
@@ -62,14 +62,14 @@ fn classify_change<'a>(change: &'a ChangeView<'a>, index: &'a FactIndex<'a>) -> 
     findings.into_assessment(class, certainty)
 }
 
-/// Applies both the table rules and the coded rules to a change.
+/// Applies both the rule files and the coded rules to a change.
 fn apply_rules<'a>(context: &RuleContext<'a>, index: &'a FactIndex<'a>, out: &mut Findings) {
     if net_effect::classify_if_balanced(context, out) {
         rules::custom::apply_own_files(context, out);
         rules::metadata::evaluate(context, out);
         rules::custom::evaluate(context, out);
     } else {
-        apply_tables(context, out);
+        by_data::classify(context, out);
         rules::run(context, out);
     }
     if let Some(certainty) = rules::metadata::implicit_deletion(context, out) {
@@ -79,56 +79,6 @@ fn apply_rules<'a>(context: &RuleContext<'a>, index: &'a FactIndex<'a>, out: &mu
         && let Some(path) = context.case.difference.immutable_paths().first()
     {
         evaluate_as_replacement(context, index, path, out);
-    }
-}
-
-/// Applies the tables of the built-in kinds, and the rule files.
-fn apply_tables(context: &RuleContext<'_>, out: &mut Findings) {
-    let rows = table::rules_for_kind(context.group(), context.kind());
-    let name = context.kind().to_ascii_lowercase();
-    let whole = |whole: &'static table::LifecycleRule, verb: &str, out: &mut Findings| {
-        out.add(whole.class, whole.certainty, &format!("{name}.{verb}"), &whole.says);
-        out.flags(&whole.flags);
-    };
-    let declared = rules::custom::Declared::evaluate(context, out);
-    match (context.verb, rows) {
-        (ChangeKind::NoOp, _) => {}
-        (ChangeKind::Create, Some(rows)) => whole(&rows.create, "create", out),
-        (ChangeKind::Delete, Some(rows)) => whole(&rows.delete, "delete", out),
-        (ChangeKind::Replace, Some(rows)) => whole(&rows.replace, "replace", out),
-        (ChangeKind::Create | ChangeKind::Delete | ChangeKind::Replace, None) => {
-            declared.classify_lifecycle(context, out)
-        }
-        (ChangeKind::Update, _) => {
-            let own = rows.filter(|rows| !rows.update.is_empty());
-            for changed in context.changed() {
-                let row = table::best_match(own, changed);
-                // For an unknown kind, a controller may act even on labels and annotations.
-                let is_inert = |row: &table::FieldRule| {
-                    row.class == Class::None || row.rule == table::DESCRIPTIVE
-                };
-                let row = row.filter(|row| own.is_some() || is_inert(row));
-                let Some(row) = row else {
-                    declared.classify_field(context, changed, own.is_some(), out);
-                    continue;
-                };
-                out.flags(&row.flags);
-                if row.by_code || (row.catch_all && declared.examined(&changed.pointer)) {
-                    continue;
-                }
-                if row.catch_all {
-                    out.leave_open(changed.pointer.clone());
-                }
-                let may_be_lowered = row.catch_all && row.class > Class::Mutating;
-                if may_be_lowered && rules::hints::add_if_harmless(context, &changed.pointer, out) {
-                    continue;
-                }
-                let open = context.case.unknown.iter().any(|open| changed.pointer.is_within(open));
-                let certainty = if open { Certainty::Unknown } else { row.certainty };
-                let rule = format!("{name}.{}", row.rule);
-                out.add_at(&changed.pointer, row.class, certainty, &rule, row.sentence(changed));
-            }
-        }
     }
 }
 
@@ -145,7 +95,7 @@ fn evaluate_as_deletion<'a>(
         ChangeView { actions: &[Step::Delete], before, after, difference, ..context.case.clone() };
     let mut inner = Findings::default();
     let context = RuleContext::new(&case, index);
-    apply_tables(&context, &mut inner);
+    by_data::classify(&context, &mut inner);
     rules::run(&context, &mut inner);
     out.merge(inner, certainty);
 }
@@ -160,7 +110,7 @@ fn evaluate_as_replacement<'a>(
     let case = ChangeView { actions: &[Step::Delete, Step::Create], ..context.case.clone() };
     let context = RuleContext::new(&case, index);
     let mut inner = Findings::default();
-    apply_tables(&context, &mut inner);
+    by_data::classify(&context, &mut inner);
     rules::run(&context, &mut inner);
     if let Some((class, certainty)) = inner.worst() {
         let rule = format!("{}.immutable", context.kind().to_ascii_lowercase());

@@ -12,11 +12,12 @@ use countersign_manifest::document::effect::{
 use serde_json::Value;
 
 use super::change_kind::ChangeKind;
-use super::field_diff::{ChangedField, match_score};
+use super::field_diff::ChangedField;
 use super::net_effect::NetEffect;
 use crate::objects::assessment::{Assessment, ChangeView, Reason};
 use crate::objects::facts::edge_types;
 use crate::rules::Evaluation;
+use crate::rules::pattern::specificity;
 
 /// The facts of a plan, indexed by object.
 pub(crate) struct FactIndex<'a> {
@@ -141,9 +142,9 @@ impl<'a> RuleContext<'a> {
         &self.case.id.kind
     }
 
-    /// Whether any changed field matches `pattern`.
+    /// Whether a field at or below `pattern` is changed.
     pub(crate) fn touches(&self, pattern: &str) -> bool {
-        self.changed().iter().any(|changed| match_score(pattern, &changed.segments).is_some())
+        self.changed().iter().any(|changed| specificity(pattern, &changed.segments).is_some())
     }
 
     /// Same as [`ChangeView::differs`].

@@ -14,7 +14,7 @@ use super::{Coverage, edge_types, required_lists};
 use crate::objects::blast_radius::{self, GraphQueries, MAX_DEPENDENTS, Walk};
 use crate::objects::label_selector;
 use crate::rules::format::Managed;
-use crate::rules::pattern::FieldPath;
+use crate::rules::pattern::FieldPattern;
 
 /// Walks from `starts`, the changes that cause an outage or worse. The result is empty if the
 /// ordinary walk finds the same.
@@ -61,7 +61,7 @@ fn governed(graph: &Graph<'_>, node: &Node<'_>, deleted: bool) -> Vec<Edge> {
     edges
 }
 
-fn selected<'a>(graph: &Graph<'a>, node: &Node<'_>, path: &FieldPath) -> Vec<&'a ResourceId> {
+fn selected<'a>(graph: &Graph<'a>, node: &Node<'_>, path: &FieldPattern) -> Vec<&'a ResourceId> {
     let namespace = &node.id.namespace;
     graph.request(|lists| required_lists::workloads(lists, namespace));
     let selects = |other: &Node<'_>, side| {

@@ -15,7 +15,7 @@ pub(super) enum PathStep {
 }
 
 /// A path from the root of an object.
-pub(super) type FieldPath = Vec<PathStep>;
+pub(super) type ManagedPath = Vec<PathStep>;
 
 /// The name of a list item.
 pub(super) fn item_name(item: &Value) -> Option<&str> {
@@ -41,7 +41,7 @@ fn child<'v>(value: &'v Value, step: &PathStep) -> Option<&'v Value> {
 }
 
 /// Converts a pointer into `object` to a field path. Missing items keep their index.
-pub(super) fn from_pointer(pointer: &Pointer, object: &Value) -> FieldPath {
+pub(super) fn from_pointer(pointer: &Pointer, object: &Value) -> ManagedPath {
     let mut at = Some(object);
     let mut steps = Vec::new();
     for segment in pointer.segments() {

@@ -10,7 +10,7 @@ use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedEntry, ManagedFields}
 use countersign_target::values::str_field;
 use serde_json::Value;
 
-use super::field_path::{self, FieldPath};
+use super::field_path::{self, ManagedPath};
 use super::normalize::Normalizer;
 
 /// The sorted paths that we no longer own in the previewed object, but that keep their value
@@ -60,7 +60,7 @@ fn owned_paths(
     managed: &ManagedFields,
     object: &Value,
     which: impl Fn(&ManagedEntry) -> bool,
-) -> BTreeSet<FieldPath> {
+) -> BTreeSet<ManagedPath> {
     let entries = managed.entries.iter().filter(|entry| which(entry));
     entries
         .flat_map(|entry| &entry.fields)

@@ -16,7 +16,7 @@ use countersign_remote::kubernetes::{FIELD_MANAGER, ManagedFields, extract_field
 use countersign_target::values::str_field;
 use serde_json::{Map, Value, json};
 
-use crate::preview::field_path::{self, FieldPath, PathStep, value_at};
+use crate::preview::field_path::{self, ManagedPath, PathStep, value_at};
 use crate::preview::ineffective_removals::{is_our_entry, managed_entries};
 use crate::preview::local_preview;
 
@@ -44,9 +44,9 @@ const ITEM_KEYS: [&str; 6] =
 #[derive(Default)]
 struct Dropped {
     /// Fields that the operation does not set, and that nobody else keeps.
-    fields: Vec<FieldPath>,
+    fields: Vec<ManagedPath>,
     /// List items to which it gives another key. To the server, they are different items.
-    rekeyed: Vec<FieldPath>,
+    rekeyed: Vec<ManagedPath>,
 }
 
 fn find_dropped(operation: &Operation, live: &Value) -> Dropped {
@@ -73,13 +73,13 @@ fn find_dropped(operation: &Operation, live: &Value) -> Dropped {
         }
     }
     theirs.retain(|steps| !held.contains(steps));
-    let rekeyed_item = |steps: &FieldPath| {
+    let rekeyed_item = |steps: &ManagedPath| {
         let (PathStep::Key(member), item) = steps.split_last()? else { return None };
         let is_item = value_at(item.split_last()?.1, live)?.is_array();
         let differs = value_at(steps, body)? != value_at(steps, live)?;
         (ITEM_KEYS.contains(&member.as_str()) && is_item && differs).then(|| item.to_vec())
     };
-    let rekeyed: Vec<FieldPath> = theirs.iter().filter_map(rekeyed_item).collect();
+    let rekeyed: Vec<ManagedPath> = theirs.iter().filter_map(rekeyed_item).collect();
     theirs.retain(|steps| {
         !field_path::sets_field(action, steps, live)
             && !rekeyed.iter().any(|item| steps.starts_with(item))

@@ -8,7 +8,7 @@ use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{CompactObject, ManagedFields};
 use serde_json::Value;
 
-use super::field_path::{self, FieldPath};
+use super::field_path::{self, ManagedPath};
 use super::ineffective_removals::{self, managed_entries};
 
 /// Returns an object without the server's bookkeeping fields.
@@ -62,7 +62,7 @@ const SCALABLE_KINDS: [(&str, &str); 4] = [
 #[derive(Clone, Debug, Default)]
 pub struct Normalizer {
     ignore: Vec<Pointer>,
-    external_fields: Vec<FieldPath>,
+    external_fields: Vec<ManagedPath>,
 }
 
 impl Normalizer {
@@ -149,14 +149,14 @@ pub(super) fn ignored_fields(target: &KubernetesTarget, resource: &ResourceRef) 
 
 /// Fields that others write through a subresource (such as an autoscaler through `scale`) and that
 /// the operation does not set.
-fn subresource_fields(action: &Action, live: &Value) -> Vec<FieldPath> {
+fn subresource_fields(action: &Action, live: &Value) -> Vec<ManagedPath> {
     let through = |entry: &Value| {
         let subresource = entry.get("subresource").and_then(Value::as_str).unwrap_or_default();
         let fields = entry.get("fieldsV1").and_then(Value::as_object);
         !subresource.is_empty()
             && fields.is_some_and(|fields| fields.keys().any(|member| member != "f:status"))
     };
-    let mut left: Vec<FieldPath> = unowned_replicas(action, live).into_iter().collect();
+    let mut left: Vec<ManagedPath> = unowned_replicas(action, live).into_iter().collect();
     if !managed_entries(live).iter().any(through) {
         return left;
     }
@@ -175,14 +175,14 @@ fn subresource_fields(action: &Action, live: &Value) -> Vec<FieldPath> {
 
 /// The replicas field, if it has no owner and the operation does not set it. The server records no
 /// manager when an unowned replica count is scaled.
-fn unowned_replicas(action: &Action, live: &Value) -> Option<FieldPath> {
+fn unowned_replicas(action: &Action, live: &Value) -> Option<ManagedPath> {
     let owns = |entry: &Value| entry.pointer("/fieldsV1/f:spec/f:replicas").is_some();
     let owned = managed_entries(live).iter().any(owns);
     unset_replicas_path(action, live).filter(|_| !owned)
 }
 
 /// The path of the replicas field, if the kind is scalable and the operation does not set it.
-fn unset_replicas_path(action: &Action, live: &Value) -> Option<FieldPath> {
+fn unset_replicas_path(action: &Action, live: &Value) -> Option<ManagedPath> {
     let resource = action.resource()?;
     let place = Pointer::default().join("spec").join("replicas");
     let steps = field_path::from_pointer(&place, live);

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::network_policies;
 use crate::objects::assessment::ChangeView;
-use crate::objects::class::table;
 use crate::objects::object_fields::members;
+use crate::rules::baseline;
 use crate::rules::pattern::glob;
 use crate::rules::references::type_name;
 
@@ -119,5 +119,5 @@ fn content(id: &ResourceId, object: &Value) -> String {
 /// The annotations that a controller may act on.
 pub(super) fn effective_annotations(object: &Value) -> Vec<(&str, &Value)> {
     let all = members(object, "/metadata/annotations");
-    all.filter(|(key, _)| !table::is_descriptive_annotation(key)).collect()
+    all.filter(|(key, _)| !baseline::is_descriptive_annotation(key)).collect()
 }

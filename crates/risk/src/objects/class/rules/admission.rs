@@ -136,7 +136,7 @@ fn expand_rules(hook: &Value) -> BTreeSet<[&str; 5]> {
 }
 
 fn check_policy(context: &RuleContext<'_>, out: &mut Findings) {
-    if context.verb != ChangeKind::Update || !context.touches("/spec/**") {
+    if context.verb != ChangeKind::Update || !context.touches("/spec") {
         return;
     }
     let bound = context.incoming(edge_types::BINDS).any(|edge| edge.after);
@@ -153,7 +153,7 @@ fn check_policy(context: &RuleContext<'_>, out: &mut Findings) {
     let ignored = text(context.before(), "/spec/failurePolicy") != "Ignore"
         && text(context.after(), "/spec/failurePolicy") == "Ignore";
     let narrower =
-        context.touches("/spec/matchConstraints/**") || context.touches("/spec/matchConditions/**");
+        context.touches("/spec/matchConstraints") || context.touches("/spec/matchConditions");
     if ignored || narrower || !rules(context.before()).is_subset(&rules(context.after())) {
         out.flag(
             Flag::GuardRemoved,
@@ -176,7 +176,7 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
     let (old, new) = (denies(context, context.before()), denies(context, context.after()));
     let touched = match context.verb {
         ChangeKind::Create | ChangeKind::Replace => true,
-        ChangeKind::Update => context.touches("/spec/**"),
+        ChangeKind::Update => context.touches("/spec"),
         ChangeKind::Delete | ChangeKind::NoOp => false,
     };
     if new && touched {
@@ -184,7 +184,7 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
     }
     if context.verb == ChangeKind::Update && old && touched {
         let narrower =
-            context.touches("/spec/matchResources/**") || context.differs("/spec/policyName");
+            context.touches("/spec/matchResources") || context.differs("/spec/policyName");
         if !new || narrower {
             out.flag(
                 Flag::GuardRemoved,

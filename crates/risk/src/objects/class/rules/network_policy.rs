@@ -28,7 +28,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
                 check_lifted(context, direction, out);
             }
             ChangeKind::Delete => check_closed(context, direction, out),
-            ChangeKind::Update if context.touches("/spec/**") => {
+            ChangeKind::Update if context.touches("/spec") => {
                 check_isolation(context, direction, out);
                 check_closed(context, direction, out);
                 check_opened(context, direction, out);

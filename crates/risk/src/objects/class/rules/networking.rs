@@ -88,7 +88,7 @@ fn describe_listener_loss(old: &Value, new: Option<&Value>) -> Option<String> {
 /// Checks for backends that will not exist after the plan is applied.
 fn check_backends(context: &RuleContext<'_>, out: &mut Findings) {
     let moved = match context.verb {
-        ChangeKind::Update => context.touches("/spec/**"),
+        ChangeKind::Update => context.touches("/spec"),
         ChangeKind::Replace => true,
         // A new route without a backend breaks no existing traffic.
         ChangeKind::Create | ChangeKind::Delete | ChangeKind::NoOp => false,
@@ -186,7 +186,7 @@ fn check_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
             out.add(OUTAGE, CERTAIN, "slice.by-hand", "its Service has no endpoints left");
         }
         ChangeKind::Update
-            if ["/endpoints/**", "/ports/**", "/subsets/**", "/addressType"]
+            if ["/endpoints", "/ports", "/subsets", "/addressType"]
                 .iter()
                 .any(|pattern| context.touches(pattern)) =>
         {

@@ -28,7 +28,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         let says = format!("its class changes from {old} to {new}, so its controller drops it");
         return out.add(OUTAGE, POSSIBLE, "ingress.class", says);
     }
-    if !context.touches("/spec/**") {
+    if !context.touches("/spec") {
         return;
     }
     let routes = context.plan().routes();

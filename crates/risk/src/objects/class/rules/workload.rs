@@ -44,7 +44,7 @@ fn check_owned_replica_set(
     }
     match context.verb {
         ChangeKind::Create => out.add(DISRUPTIVE, UNKNOWN, "owned.create", "its owner may undo it"),
-        ChangeKind::Update if context.touches("/spec/**") => {
+        ChangeKind::Update if context.touches("/spec") => {
             out.add(DISRUPTIVE, CERTAIN, "owned.undone", "its owner undoes it, with new pods");
         }
         ChangeKind::Update => out.add(MUTATING, CERTAIN, "owned.metadata", ""),

@@ -18,11 +18,11 @@ use crate::objects::class::aliases::{DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::grants;
 use crate::objects::class::rule_context::{Findings, RuleContext};
-use crate::objects::class::table;
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{
     Workload, id, image_name, list, members, service_account, template, text,
 };
+use crate::rules::baseline;
 use crate::rules::quote;
 use crate::rules::settings::changed_settings;
 
@@ -174,7 +174,7 @@ fn has_other_edits(edit: &PodEdit<'_>) -> bool {
     differing(before, after, "/spec").iter().any(|key| !EXAMINED_IN_POD.contains(key))
         || differing(before, after, "/metadata/annotations")
             .iter()
-            .any(|key| !table::is_descriptive_annotation(key))
+            .any(|key| !baseline::is_descriptive_annotation(key))
         || ["containers", "initContainers"].into_iter().any(has_other_container_edits)
 }
 
