@@ -94,6 +94,7 @@ mod policy {
     #[allow(dead_code, reason = "shared with main.rs")]
     mod harness;
     mod opa;
+    mod refused_limit;
 }
 
 mod trust {

@@ -27,11 +27,11 @@ fn refused(shop: &Shop, line: &[&str], input: Option<&[u8]>) -> Run {
     run
 }
 
-/// As [`refused`], in a shell that gives the program little memory.
+/// As [`refused`], in a shell that gives the program little memory. macOS refuses that limit.
 #[track_caller]
 fn refused_in_little(shop: &Shop, script: &str) -> String {
     let began = Instant::now();
-    let script = format!("ulimit -v {}; {script}", MEMORY >> 10);
+    let script = format!("[ \"$(uname)\" = Darwin ] || ulimit -v {}; {script}", MEMORY >> 10);
     let mut shell = shop.command(&[]);
     shell = {
         let mut inner = std::process::Command::new("bash");
@@ -57,7 +57,7 @@ fn five_hundred_megabytes_are_refused_in_little_memory() {
     sparse.set_len(500 << 20).unwrap();
     let told = refused_in_little(&shop, "\"$CS\" plan -f input.yaml --name x");
     assert!(told.contains("larger than"), "{told}");
-    let stream = "set -o pipefail; head -c 500M /dev/zero | \"$CS\" plan -f - --name x; exit ${PIPESTATUS[1]}";
+    let stream = "set -o pipefail; head -c 524288000 /dev/zero | \"$CS\" plan -f - --name x; exit ${PIPESTATUS[1]}";
     let told = refused_in_little(&shop, stream);
     assert!(told.contains("larger than"), "{told}");
 }

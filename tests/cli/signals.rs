@@ -26,6 +26,8 @@ fn a_broken_pipe_is_not_an_error_or_panic() {
     assert!(output.status.success(), "{:?}", output.status);
 }
 
+// Only Linux has `/dev/full`.
+#[cfg(target_os = "linux")]
 #[test]
 fn a_stdout_that_cannot_be_written_is_no_panic() {
     let shop = Shop::planned();

@@ -185,14 +185,7 @@ fn init_writes_through_no_symlink() {
 fn a_non_regular_file_is_refused_immediately() {
     let shop = Shop::new();
     let pipe = shop.path("shop/pipe.yaml");
-    rustix::fs::mknodat(
-        rustix::fs::CWD,
-        &pipe,
-        rustix::fs::FileType::Fifo,
-        rustix::fs::Mode::from_raw_mode(0o600),
-        0,
-    )
-    .unwrap();
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let line = ["plan", "-f", "pipe.yaml", "--name", "x"];
     shop.run(&line).exits(1).says(&["pipe.yaml is a device, pipe or socket"]);
     let line = ["plan", "-f", "/dev/zero", "--name", "x"];

@@ -87,8 +87,8 @@ fn a_program_that_is_no_worker_never_gives_a_verdict() {
         path
     };
     let short = WorkerLimits { wall_seconds: 1, ..limits() };
-    assert!(matches!(asked(Path::new("/bin/false"), short), PolicyError::Code { code: 1, .. }));
-    assert!(matches!(asked(Path::new("/bin/true"), short), PolicyError::EmptyResponse));
+    assert!(matches!(asked(&script("fails", "exit 1"), short), PolicyError::Code { code: 1, .. }));
+    assert!(matches!(asked(&script("silent", "exit 0"), short), PolicyError::EmptyResponse));
     assert!(matches!(asked(Path::new("/nowhere/countersign"), short), PolicyError::Start { .. }));
     let garbage = script("garbage", "cat > /dev/null; echo yes");
     assert!(matches!(asked(&garbage, limits()), PolicyError::InvalidResponse(_)));

@@ -23,5 +23,6 @@ pub mod verdict;
 mod rego_version;
 pub mod risk_rules;
 pub mod worker;
+mod worker_limits;
 
 pub use engine::{ENGINE_NAME, ENGINE_VERSION};

@@ -8,11 +8,10 @@ use std::time::Duration;
 
 use countersign_manifest::diagnostic::Problem;
 use regorus::Value;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::protocol::{PolicyResults, Request, RuleSet, Task, WorkerResponse};
 use super::verdict::Finding;
-use super::{aggregate, cost, data, engine, lint, objects, test, unread_data};
+use super::{aggregate, cost, data, engine, lint, objects, test, unread_data, worker_limits};
 use crate::input::PolicyInput;
 
 /// The hidden subcommand that runs a worker. Its arguments are the CPU limit in seconds and the
@@ -44,7 +43,7 @@ fn handle_request(arguments: &[String], stdin: &mut dyn Read) -> Result<WorkerRe
     let (Some(cpu_seconds), Some(memory), None) = (number(0), number(1), arguments.get(2)) else {
         return Err(format!("{COMMAND} is called by countersign itself"));
     };
-    set_resource_limits(cpu_seconds, memory)
+    worker_limits::set(cpu_seconds, memory)
         .map_err(|error| format!("the limits cannot be set: {error}"))?;
     let mut length = [0; 8];
     stdin.read_exact(&mut length).map_err(|_| "no request".to_owned())?;
@@ -181,26 +180,4 @@ fn changes(plan: &Value) -> Vec<(&str, &Value)> {
 
 fn get<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
     value.as_object().ok()?.get(&Value::from(name))
-}
-
-/// Sets this process's resource limits. Called before any input is read.
-fn set_resource_limits(cpu_seconds: u64, memory: u64) -> rustix::io::Result<()> {
-    // An address space limit is unusable on macOS, so limit the data segment there.
-    let space = if cfg!(target_os = "macos") { Resource::Data } else { Resource::As };
-    let limits = [
-        // The engine stops itself after `cpu_seconds` of wall-clock time. This limit catches a
-        // single built-in call, which the engine cannot interrupt.
-        (Resource::Cpu, cpu_seconds.saturating_add(1)),
-        (space, memory),
-        (Resource::Fsize, 0),
-        (Resource::Core, 0),
-        // Only the standard streams, which are already open.
-        (Resource::Nofile, 3),
-    ];
-    for (resource, most) in limits {
-        // Keep an existing lower limit.
-        let hard = getrlimit(resource).maximum.map_or(most, |hard| hard.min(most));
-        setrlimit(resource, Rlimit { current: Some(hard), maximum: Some(hard) })?;
-    }
-    Ok(())
 }

@@ -125,8 +125,11 @@ fn remove_stale_statements(
 ) -> Result<usize, files::FileError> {
     let Some(folder) = subfolder(folder, inner)? else { return Ok(0) };
     let entries = folder.entries()?;
-    let names: Vec<&str> =
-        entries.iter().filter(|entry| !entry.folder).map(|entry| entry.name.as_str()).collect();
+    let names: Vec<&str> = entries
+        .iter()
+        .filter(|entry| !entry.folder && entry.name != ".DS_Store")
+        .map(|entry| entry.name.as_str())
+        .collect();
     let mut removed = 0;
     for name in &names {
         // A detached signature is removed together with its statement.
@@ -266,10 +269,13 @@ pub fn write_patch(root: &Folder, plan: &Plan, edits: &[FileChange]) -> Result<(
     Ok(root.folder(&format!("plans/{name}"))?.replace(EDITS_FILE, text.as_bytes(), Mode::Open)?)
 }
 
-/// Whether the subfolder `inner` exists and is not empty.
+/// Whether the subfolder `inner` exists and has more than hidden files.
 fn has_entries(folder: &Folder, inner: &str) -> Result<bool, files::FileError> {
     match subfolder(folder, inner)? {
-        Some(inner) => Ok(!inner.entries()?.is_empty()),
+        Some(inner) => {
+            // The Finder of macOS leaves a `.DS_Store` in every folder that it shows.
+            Ok(inner.entries()?.iter().any(|entry| !entry.name.starts_with('.')))
+        }
         None => Ok(false),
     }
 }

@@ -224,7 +224,12 @@ impl Agent {
             let mut rest = buffer;
             while !rest.is_empty() {
                 let left = deadline.remaining().ok_or_else(silent)?;
-                stream.set_read_timeout(Some(left)).map_err(failed)?;
+                match stream.set_read_timeout(Some(left)) {
+                    // macOS refuses once the agent has closed its end. The answer is still there, and
+                    // reading it cannot block.
+                    Err(error) if error.kind() == std::io::ErrorKind::InvalidInput => {}
+                    set => set.map_err(failed)?,
+                }
                 match stream.read(rest) {
                     Ok(0) => return Err(failed(std::io::ErrorKind::UnexpectedEof.into())),
                     Ok(count) => rest = rest.get_mut(count..).unwrap_or_default(),

@@ -29,6 +29,9 @@ impl SecurityKeyError {
     pub fn hint(&self) -> &'static str {
         match self {
             Self::Program(_) => "install OpenSSH 8.2 or newer",
+            Self::Refused(_) if cfg!(target_os = "macos") => {
+                "Apple's OpenSSH cannot use security keys: run `brew install openssh`; then run this at a terminal, and touch the key when it blinks"
+            }
             Self::Refused(_) => {
                 "plug the key in, run this at a terminal, and touch the key when it blinks"
             }

@@ -52,13 +52,16 @@ pub enum RawEntryKind {
 }
 
 /// Opens a folder by its path. Symlinks above it are followed, as the user typed them; the folder
-/// itself must not be one.
+/// itself must not be one, unless it is directly in `/`, as `/tmp` is on macOS.
 ///
 /// # Errors
 /// [`FileError`].
 pub fn open_folder(path: &Path) -> Result<Folder, FileError> {
     let failed = |source| FileError::System { path: path.to_owned(), verb: "opened", source };
-    let found = std::fs::symlink_metadata(path).map_err(failed)?;
+    // Only the system's administrator can make a link there.
+    let is_at_top = path.parent() == Some(Path::new("/"));
+    let found = if is_at_top { std::fs::metadata(path) } else { std::fs::symlink_metadata(path) };
+    let found = found.map_err(failed)?;
     let kind = found.file_type();
     if kind.is_symlink() || !kind.is_dir() {
         let what = if kind.is_symlink() { "a symlink" } else { "not a folder" };

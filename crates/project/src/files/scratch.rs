@@ -71,6 +71,19 @@ impl Scratch {
         std::fs::write(&whole, bytes).map_err(failed)
     }
 
+    /// Writes a file that is not there yet. Where the file system ignores case, as that of macOS does,
+    /// this keeps `A.yaml` from silently replacing `a.yaml`.
+    ///
+    /// # Errors
+    /// [`FileError`], including for a path outside the folder.
+    pub fn write_new(&self, path: &str, bytes: &[u8]) -> Result<(), FileError> {
+        if self.prepare_path(path)?.symlink_metadata().is_ok() {
+            let what = "the same name as another file on this file system, which ignores case";
+            return Err(FileError::Unsupported { path: path.into(), what });
+        }
+        self.write(path, bytes)
+    }
+
     /// Makes a file executable.
     ///
     /// # Errors

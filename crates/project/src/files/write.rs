@@ -198,7 +198,14 @@ impl Folder {
         options.create(true).mode(Mode::Private.bits());
         options.follow(FollowSymlinks::No).custom_flags(nonblock_flag());
         let failed = |source| self.io_error(name, "opened", source);
-        let file = self.dir.open_with(name, options).map_err(failed)?;
+        // On macOS, a process that loses the race to create a file is told that it does not exist.
+        let file = match self.dir.open_with(name, options) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+                self.dir.open_with(name, options)
+            }
+            opened => opened,
+        };
+        let file = file.map_err(failed)?;
         if !file.metadata().map_err(failed)?.is_file() {
             let path = self.path.join(name);
             return Err(FileError::Unsupported { path, what: "not a plain file" });

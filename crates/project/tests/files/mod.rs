@@ -167,6 +167,26 @@ fn what_is_not_as_expected_stays_as_it_is() {
 }
 
 #[test]
+fn a_link_of_the_system_at_the_top_is_followed() {
+    // `/tmp` on macOS, and `/bin` on most Linux systems.
+    for path in ["/tmp", "/bin"] {
+        open_folder(Path::new(path)).unwrap();
+    }
+}
+
+#[test]
+fn a_new_file_of_a_build_replaces_no_other() {
+    let temporary = tempfile::tempdir().unwrap();
+    let scratch =
+        countersign_project::files::Scratch::create(&temporary.path().join("cache"), "build")
+            .unwrap();
+    scratch.write_new("base/a.yaml", b"first").unwrap();
+    // Where case is ignored, `base/A.yaml` ends the same way.
+    is_surprise("ignores case", scratch.write_new("base/a.yaml", b"second"));
+    assert_eq!(std::fs::read(scratch.path().join("base/a.yaml")).unwrap(), b"first");
+}
+
+#[test]
 fn a_file_is_created_once() {
     let (kept, folder) = folder();
     folder.create("x", b"1", Mode::Open).unwrap();

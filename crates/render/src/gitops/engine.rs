@@ -191,7 +191,7 @@ impl Engine {
         self.load(files.values())?;
         let folder = self.cache.temp_folder().map_err(|error| self.abort(error))?;
         for (path, blob) in files {
-            folder.write(path, self.bytes(blob)?).map_err(|error| self.abort(error))?;
+            folder.write_new(path, self.bytes(blob)?).map_err(|error| self.abort(error))?;
         }
         Ok(folder)
     }

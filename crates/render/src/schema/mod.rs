@@ -132,7 +132,10 @@ impl SchemaChecker {
             (FieldType::Base64, Value::String(text)) => {
                 let plain: String = text.chars().filter(|c| !matches!(c, '\r' | '\n')).collect();
                 if STANDARD.decode(plain).is_err() {
-                    self.report("is not valid base64", "encode it with `base64 -w0 FILE`");
+                    self.report(
+                        "is not valid base64",
+                        r"encode it with `base64 <FILE | tr -d '\n'`",
+                    );
                 }
             }
             (FieldType::Quantity, Value::String(text)) => {

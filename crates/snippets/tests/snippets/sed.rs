@@ -29,6 +29,10 @@ fn substitutions_and_deletions_are_those_of_sed() {
         r"'s/^\([[:alpha:]]\+\): \([^ ]*\)/\2=\1/'",
         r"-E 's#(web):[0-9.]{1,3}#\1:2#'",
     ] {
+        // `\+` is GNU's.
+        if cfg!(target_os = "macos") && arguments.contains(r"\+") {
+            continue;
+        }
         let mut sed = Command::new("sh");
         sed.args(["-c", &format!("sed {arguments} a.yaml")]).current_dir(folder.path());
         let theirs = String::from_utf8(sed.output().unwrap().stdout).unwrap();

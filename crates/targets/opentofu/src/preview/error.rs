@@ -314,6 +314,9 @@ impl TargetError for ObserveError {
                 ModuleRefusal::SignedOut(_) => {
                     "sign in as for the `aws` program (`aws sso login`), or choose another profile with AWS_PROFILE"
                 }
+                ModuleRefusal::NoSandbox if cfg!(target_os = "macos") => {
+                    "the sandbox needs Linux; let the pipeline plan this"
+                }
                 ModuleRefusal::NoSandbox => "install it: `apt-get install bubblewrap`",
                 ModuleRefusal::Sandbox(_) => {
                     "bubblewrap needs user namespaces: on Ubuntu, `sysctl kernel.apparmor_restrict_unprivileged_userns=0` allows them; the program must be the real executable, not a version manager's shim"

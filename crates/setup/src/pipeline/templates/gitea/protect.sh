@@ -94,7 +94,7 @@ export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=http.extraheader GIT_CONFIG_VALUE_0="
 git clone --quiet "$server/$applier.git" "$copy" 2>/dev/null
 rm -rf "$copy/.gitea"
 mkdir -p "$copy/.gitea/workflows"
-git archive "$tip:@FOLDER@/countersign/applier" | tar --extract --directory "$copy/.gitea/workflows"
+git archive "$tip:@FOLDER@/countersign/applier" | tar --extract --file - --directory "$copy/.gitea/workflows"
 git cat-file blob "$tip:@INSTALL@" >"$copy/install"
 git -C "$copy" add --all
 git -C "$copy" diff --cached --quiet || git -C "$copy" -c user.name="$me" -c user.email=countersign@localhost commit --quiet -m "Copy the workflows of $tip"
