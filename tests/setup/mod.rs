@@ -29,6 +29,7 @@ fn run(file: &str, function: &str) {
         .env("TESTS", Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/setup"))
         .env("TEST_PROGRAM", std::env::current_exe().unwrap())
         .env("PYTHON", installed("venv/bin").join("python"))
+        .env("GITLAB_CI_LOCAL", installed("gitlab/node_modules/.bin/gitlab-ci-local"))
         .stdin(Stdio::null())
         .output()
         .unwrap();
@@ -83,6 +84,10 @@ scripts! {
         the_workflows_plan_and_check_a_root_module,
         the_jobs_of_gitlab_run,
         a_queue_sees_the_unapproved_request_ahead,
+    ]
+    gitlab: [
+        our_job_is_added_only_if_the_pipelines_of_the_team_stay_the_same,
+        the_full_set_up_stops_before_it_makes_a_project,
     ]
     protection: [
         github_is_checked_first_and_locked_last,

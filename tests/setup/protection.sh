@@ -88,8 +88,12 @@ gitlab_community_is_checked_first_and_locked_last() {
   printf 'include:\n- local: lint.yml\nworkflow:\n  rules:\n    - if: $%s\n' CI_COMMIT_BRANCH >.gitlab-ci.yml
   exits 1 countersign -q doctor
   says "may leave a merge request or a merge without its job"
+  exits 1 countersign -q ci setup gitlab --program "$ROOT/program"
+  says 'if: $'CI_PIPELINE_SOURCE' == "merge_request_event"'
+  printf '    - if: $%s\n' CI_MERGE_REQUEST_IID >>.gitlab-ci.yml
+  echo 'lint: {script: [lint]}' >lint.yml
   countersign -q ci setup gitlab --program "$ROOT/program"
-  same "$(grep -c -e merge_request_event -e '^- local' .gitlab-ci.yml)" 3
+  same "$(grep -c '^- local' .gitlab-ci.yml)" 2
   push
   exits 0 countersign doctor
 }

@@ -93,6 +93,24 @@ pub fn is_protected(tree: &WorkTree, name: &RefName) -> Result<bool, RequestErro
     })
 }
 
+/// The name of the protected branch, as far as this clone knows it; `main` if it has none.
+///
+/// # Errors
+/// [`RequestError`].
+pub fn protected_name(tree: &WorkTree) -> Result<String, RequestError> {
+    let repository = tree.repository();
+    let [remote_head, remote_main, remote_master] = REMOTE_REFS;
+    if let Some(head) = repository.symbolic_ref(remote_head)? {
+        return Ok(head.as_str().trim_start_matches("refs/remotes/origin/").to_owned());
+    }
+    for name in [remote_main, remote_master].into_iter().chain(LOCAL_REFS) {
+        if repository.resolve_first(&[name])?.is_some() {
+            return Ok(name.rsplit('/').next().unwrap_or(name).to_owned());
+        }
+    }
+    Ok("main".to_owned())
+}
+
 /// The `plan.json` of each plan of a commit, by the name of its folder.
 fn plan_blobs(
     tree: &WorkTree,

@@ -1,6 +1,6 @@
 //! `countersign ci setup --comment-only`
 
-use countersign_change::request::WorkTree;
+use countersign_change::request::{WorkTree, protected_name};
 use countersign_commands::ledger::open::git_environment;
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::effect::Renderer;
@@ -12,7 +12,8 @@ use countersign_review::sanitize::sanitize_prose;
 use countersign_terminal::session::Session;
 use serde_json::json;
 
-use super::{Files, SetupArgs, ensure_plain, ensure_replaceable, neighbours, programs, write};
+use super::gitlab::{self, OurJobs, Placement};
+use super::{Files, SetupArgs, ensure_plain, ensure_replaceable, programs, write};
 use crate::GIT_TIMEOUT;
 use crate::init::list_files;
 use crate::pipeline::{self, Forge, Needs, Pipeline, read_text};
@@ -40,6 +41,11 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
         .hint(format!("to update it, run `countersign ci setup {}`", forge.name())));
     }
 
+    let placement = match args.forge {
+        Forge::Gitlab => gitlab::place(top, &protected_name(&tree)?, OurJobs::Comment)?,
+        Forge::Github | Forge::Gitea => Placement::default(),
+    };
+
     let mut needs = Needs::of_renderers(&renderers(&list_files(top, &session.workflow())?));
     // A project's runners are used. Its other settings need secrets.
     if let Ok(Trusted { config, .. }) = session.trusted(false) {
@@ -59,20 +65,19 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
         needs,
         program,
         has_drift_job: false,
-        stages: neighbours::gitlab_stages(top),
+        stage: placement.stage.clone(),
         is_alone: false,
     };
     let mut written = Files::from([pipeline.comment_workflow()]);
     written.keys().try_for_each(|path| ensure_replaceable(&tree, path))?;
+    notes.extend(placement.apply(&mut written));
     if args.forge == Forge::Gitlab {
-        notes.extend(neighbours::include_in_gitlab(top, &mut written));
-        notes.extend(neighbours::allow_pipelines(top, None, &mut written));
         notes.push("A job of GitLab cannot comment without a secret, so each merge request links to the review.".to_owned());
     }
     if let Some(bytes) = bytes {
         programs::store(&tree, bytes, session)?;
     }
-    written.retain(|path, text| read(&top.join(path)).as_ref() != Some(text));
+    written.retain(|path, text| read_text(&top.join(path)).as_ref() != Some(text));
     written.iter().try_for_each(|(path, text)| write(top, path, text))?;
     report(&written, &notes, args.forge, session);
     Ok(Code::Ok)
@@ -98,7 +103,7 @@ fn report(written: &Files, notes: &[String], forge: Forge, session: &mut Session
     let mut lines: Vec<String> =
         written.keys().map(|path| format!("Wrote {}", sanitize_prose(path))).collect();
     lines.extend(written.is_empty().then(|| "The workflow is up to date.".to_owned()));
-    lines.extend(notes.iter().cloned());
+    lines.extend(notes.iter().map(|note| sanitize_prose(note)));
     lines
         .push(format!("To require signatures later, run `countersign ci setup {}`.", forge.name()));
     lines.extend((!next.is_empty()).then(|| "Next:".to_owned()));

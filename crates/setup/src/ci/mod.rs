@@ -3,6 +3,7 @@
 mod approvers;
 mod comment_only;
 mod enrol;
+mod gitlab;
 mod neighbours;
 mod programs;
 mod remote;
@@ -27,6 +28,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_terminal::session::Session;
 
+use self::gitlab::{OurJobs, Placement};
 use self::remote::Remote;
 use crate::GIT_TIMEOUT;
 use crate::init::{self, InitArgs};
@@ -82,11 +84,17 @@ pub struct SetupArgs {
 /// The text of each file to write, by its path from the top of the repository.
 type Files = BTreeMap<String, String>;
 
+/// Runs `ci setup`.
 pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     if args.comment_only {
         return comment_only::run(args, session);
     }
     let remote = Remote::ask(session)?;
+    // Before `init`, so that a refusal leaves nothing behind.
+    let placement = match args.forge {
+        Forge::Gitlab => gitlab::place(&remote.top, &remote.branch, OurJobs::CheckAndApply)?,
+        Forge::Github | Forge::Gitea => Placement::default(),
+    };
     let (program, bytes) = programs::choose(args, session)?;
     if session.project().is_err() {
         if session.json() {
@@ -134,8 +142,8 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
         needs,
         program,
         has_drift_job: true,
-        stages: neighbours::gitlab_stages(top),
-        is_alone: neighbours::is_alone_on_gitlab(top),
+        stage: placement.stage.clone(),
+        is_alone: placement.is_alone,
     };
     // A job that was asked for earlier stays.
     let had_drift_job = pipeline.files().iter().any(|(path, text)| {
@@ -145,7 +153,8 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
     pipeline.has_drift_job = args.drift || had_drift_job;
     let mut written = pipeline.files();
     written.keys().try_for_each(|path| ensure_replaceable(&tree, path))?;
-    notes.extend(neighbours::adapt(&pipeline, top, &config, &mut written));
+    notes.extend(placement.apply(&mut written));
+    notes.extend(neighbours::adapt(args.forge, top, &config, &mut written));
 
     let state = session.ensure_state(Code::Error)?;
     let root = enrol::machines(team.root, &before, args.owner.as_ref(), &state, session)?;

@@ -22,6 +22,8 @@ pub(super) struct Remote {
     pub(super) tip: Option<countersign_project::git::ObjectId>,
     /// Its web address; empty if it has none.
     pub(super) url: String,
+    /// The top folder of its clone.
+    pub(super) top: std::path::PathBuf,
 }
 
 impl Remote {
@@ -35,12 +37,18 @@ impl Remote {
         let (repository, listed) = (tree.repository(), RemoteBranches::list(&tree).map_err(fault)?);
         let address = repository.address(&listed.remote).map_err(|error| fault(error.into()))?;
         let url = pipeline::web_address(&address).unwrap_or_default();
+        let top = tree.top().to_owned();
         match listed.protected() {
             Ok(found) => {
                 repository
                     .fetch_commits(&listed.remote, &[&found.head])
                     .map_err(|error| fault(error.into()))?;
-                Ok(Self { branch: found.branch.short().to_owned(), tip: Some(found.head), url })
+                Ok(Self {
+                    branch: found.branch.short().to_owned(),
+                    tip: Some(found.head),
+                    url,
+                    top,
+                })
             }
             // A forge would make the ledger its default branch.
             Err(error) if !url.is_empty() => Err(error.into()),
@@ -48,6 +56,7 @@ impl Remote {
                 branch: tree.branch().map_err(fault)?.unwrap_or_else(|| "main".to_owned()),
                 tip: None,
                 url,
+                top,
             }),
         }
     }

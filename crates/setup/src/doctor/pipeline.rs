@@ -1,5 +1,7 @@
 //! Checks the pipeline's files and machines, then has the forge's settings checked.
 
+use std::path::Path;
+
 use countersign_change::request::{COMMIT_ADDRESS, RemoteBranches, WorkTree};
 use countersign_commands::Session;
 use countersign_commands::rules::rule_history;
@@ -10,9 +12,10 @@ use countersign_project::trusted::Trusted;
 use super::api::Expected;
 use super::{Findings, State, gitea, github, gitlab, level, people};
 use crate::GIT_TIMEOUT;
+use crate::pipeline::gitlab::{Event, Likelihood, TeamConfig, Trigger};
 use crate::pipeline::{
-    self, Api, Forge, GITLAB_FILE, Job, Needs, PROGRAM_REFS, RENOVATE_SETTING, gitlab_workflow,
-    pinned, read_text, versions,
+    self, Api, Forge, GITLAB_FILE, Job, Needs, PROGRAM_REFS, RENOVATE_SETTING, pinned, read_text,
+    versions,
 };
 
 pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Session<'_>) {
@@ -74,11 +77,7 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         format!("they lack `{}`: {again}", lacking.join("`, `")),
     );
     if forge == Forge::Gitlab {
-        check_gitlab_file(
-            &read_text(&top.join(".gitlab-ci.yml")).unwrap_or_default(),
-            branch,
-            findings,
-        );
+        check_gitlab_file(top, branch, findings);
     }
     for (tool, pins) in versions::find_pins(top, tree.prefix(), &trusted.config) {
         let installed = pinned(&script, &format!("{tool}_version")).unwrap_or("none");
@@ -181,19 +180,40 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
     }
 }
 
-fn check_gitlab_file(text: &str, branch: &str, findings: &mut Findings) {
+fn check_gitlab_file(top: &Path, default_branch: &str, findings: &mut Findings) {
+    let config = match TeamConfig::read(top) {
+        Ok(config) => config,
+        Err(error) => {
+            return findings.fail(
+                State::Unknown,
+                ".gitlab-ci.yml runs the jobs",
+                error.to_string(),
+                "see whether a merge request has the job `countersign`",
+            );
+        }
+    };
     findings.require(
-        text.contains(GITLAB_FILE),
+        config.includes_ours,
         ".gitlab-ci.yml includes the jobs",
         ".gitlab-ci.yml does not include the jobs",
         format!("add `local: {GITLAB_FILE}` to its `include`"),
     );
-    let missing = gitlab_workflow::missing_rules(text, Some(branch));
+    let missing: Vec<String> = [Trigger::MergeRequest, Trigger::Merge]
+        .into_iter()
+        .map(|trigger| Event { trigger, default_branch })
+        .filter(|event| {
+            config.workflow_rules().is_some() && config.allows_pipeline(*event) < Likelihood::Always
+        })
+        .map(Event::condition)
+        .collect();
     findings.require(
         missing.is_empty(),
         ".gitlab-ci.yml allows pipelines for merge requests and for merges",
         "`workflow:rules` in .gitlab-ci.yml may leave a merge request or a merge without its job",
-        format!("put `if: {}` at its start", missing.join("` and `if: ")),
+        format!(
+            "put `if: {}` at its start; your jobs without `rules` then run there too",
+            missing.join("` and `if: ")
+        ),
     );
 }
 

@@ -53,8 +53,8 @@ pub(crate) struct Pipeline {
     /// The version of each tool.
     pub(crate) versions: BTreeMap<&'static str, String>,
     pub(crate) has_drift_job: bool,
-    /// On GitLab, the stages of the check and of the apply.
-    pub(crate) stages: [String; 2],
+    /// On GitLab, the stage of our jobs.
+    pub(crate) stage: String,
     /// On GitLab, whether the pipeline has no other jobs.
     pub(crate) is_alone: bool,
 }
@@ -144,7 +144,7 @@ impl Pipeline {
     }
 
     pub(super) fn values(&self) -> Values {
-        let Self { forge, folder, branch, prefix, needs, stages: [first, last], .. } = self;
+        let Self { forge, folder, branch, prefix, needs, stage, .. } = self;
         let mut values = Values::default();
         values.flags.insert(forge.name());
         values.flags.extend(self.has_drift_job.then_some("drift"));
@@ -161,8 +161,7 @@ impl Pipeline {
         values.set("APP_TOKEN", APP_TOKEN);
         values.set("MERGED", MERGED_BRANCH);
         values.set("READ_ENVIRONMENT", READ_ENVIRONMENT);
-        values.set("FIRST_STAGE", first);
-        values.set("LAST_STAGE", last);
+        values.set("STAGE", stage);
         values.set("INSTALL", install_path(folder));
         values.set(
             "TRUSTED_INSTALL",

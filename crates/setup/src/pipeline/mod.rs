@@ -4,7 +4,7 @@
 mod api;
 mod files;
 mod forge;
-pub(crate) mod gitlab_workflow;
+pub(crate) mod gitlab;
 mod needs;
 mod neighbours;
 mod protection;
@@ -19,7 +19,8 @@ pub(crate) use files::{
     GITEA_CHECK, GITLAB_FILE, MERGED_BRANCH, PROGRAM_REFS, Pipeline, Program, READ_ENVIRONMENT,
     find_installed, is_generated, pinned,
 };
-pub use forge::{Forge, is_login, web_address};
+pub use forge::is_login;
+pub(crate) use forge::{Forge, web_address};
 pub(crate) use needs::{Credential, Needs, Tool, ledgers};
 pub(crate) use neighbours::{RENOVATE_SETTING, code_owners, read_text, renovate_config};
 pub(crate) use protection::{Secrets, logins, people_without_login};

@@ -5,7 +5,7 @@ countersign:
   inherit:
     default: false
   needs: []
-  stage: @FIRST_STAGE@
+  stage: @STAGE@
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   allow_failure: true

@@ -28,7 +28,7 @@
 
 countersign:
   extends: .countersign
-  stage: @FIRST_STAGE@
+  stage: @STAGE@
   rules:
 #if alone
     # A request to another branch cannot be merged without a pipeline, and keeps a passed one if its
@@ -72,7 +72,7 @@ countersign:
 
 countersign merged:
   extends: .countersign
-  stage: @LAST_STAGE@
+  stage: @STAGE@
   rules:
 #if published
     # That project has the applier's secrets, and gets only what `countersign publish` admits.
@@ -105,7 +105,7 @@ countersign merged:
 # A passed pipeline stays until its branch gets a commit. This makes one where an approval has expired.
 countersign expire:
   extends: .countersign
-  stage: @FIRST_STAGE@
+  stage: @STAGE@
   rules:
     - if: $CI_PIPELINE_SCHEDULE_DESCRIPTION == "countersign expire"
   environment: {name: countersign/request, action: access}
@@ -116,7 +116,7 @@ countersign expire:
 
 countersign drift:
   extends: .countersign
-  stage: @FIRST_STAGE@
+  stage: @STAGE@
   rules:
     - if: $CI_PIPELINE_SCHEDULE_DESCRIPTION == "countersign drift"
   environment: {name: countersign/read, action: access}
@@ -138,7 +138,7 @@ countersign drift:
 # pipeline of @BRANCH@ with the variables BRANCH and COMMIT.
 countersign modules:
   extends: .countersign
-  stage: @FIRST_STAGE@
+  stage: @STAGE@
   rules:
     - if: $CI_PIPELINE_SOURCE == "web" && $CI_COMMIT_BRANCH == "@BRANCH@" && $COMMIT
   environment: {name: countersign/read, action: access}
