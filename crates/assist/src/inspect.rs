@@ -7,6 +7,7 @@ use countersign_commands::evidence::project_files::{ProjectFiles, ignored_paths}
 use countersign_commands::evidence::source_files::masked_source;
 use countersign_commands::plan::modules::NamedTarget;
 use countersign_commands::targets::reader::{TargetReader, display, has_objects, select};
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::json::{list, text};
@@ -217,7 +218,7 @@ impl<'a> Inspector<'a> {
             .objects(named, &ObjectQuery::default(), session)?
             .into_iter()
             .chain([start.clone()]);
-        let related = for_topology(all.map(|one| (one.resource.id(), one.value)).collect());
+        let related = for_topology(all.map(|one| (one.resource.id(), one.value)).collect_map());
         let topology = Topology::new(&related);
         let (mut seen, mut open, mut found) = (
             BTreeSet::from([start.resource.id()]),

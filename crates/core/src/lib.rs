@@ -3,6 +3,7 @@
 //!
 //! An internal crate of the `countersign` program: any release may change its interface.
 
+pub mod collect;
 pub mod error_chain;
 pub mod instant;
 pub mod document;

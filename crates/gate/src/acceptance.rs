@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::denial::Denial;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::{Approval, Decision};
@@ -105,7 +106,7 @@ fn combine(first: QuorumStatus, second: QuorumStatus) -> QuorumStatus {
 
     // Somebody may count in one environment alone, so the sum can exceed what either requires.
     let mut places: BTreeMap<Label, u32> =
-        open.iter().map(|(role, (count, _))| (role.clone(), *count)).collect();
+        open.iter().map(|(role, (count, _))| (role.clone(), *count)).collect_map();
     for approval in &counted {
         *places.entry(approval.role.clone()).or_default() += 1;
     }

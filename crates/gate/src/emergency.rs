@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::basis::{Basis, Emergency};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Approval, Decision, Purpose};
@@ -108,7 +109,7 @@ pub(super) fn find(
         review_by: approval.approved_at.plus_seconds(i64::from(rule.review_hours) * 3_600),
         trust_version: root.version().to_string(),
         class,
-        required: required.into_iter().map(|one| (one.role, one.count.to_string())).collect(),
+        required: required.into_iter().map(|one| (one.role, one.count.to_string())).collect_map(),
         excluded,
     });
     Ok(Some(Exception { basis, approval: approval.clone(), quorum }))

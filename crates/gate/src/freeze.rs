@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::ResourceId;
 use countersign_core::instant::Instant;
@@ -47,7 +48,7 @@ pub fn refusal(
 /// that is not applied. That happens where a target is planned as a whole, like a root module.
 pub fn carried_object<'p>(emergency: &'p Plan, waiting: &Plan) -> Option<&'p ResourceId> {
     let changes = &waiting.document().effect.changes;
-    let waiting_changes: BTreeMap<_, _> = changes.iter().map(|one| (&one.id, one)).collect();
+    let waiting_changes: BTreeMap<_, _> = changes.iter().map(|one| (&one.id, one)).collect_map();
     let carried = emergency.document().effect.changes.iter().find(|change| {
         let Some(earlier) = waiting_changes.get(&change.id) else { return false };
         // Creating or deleting the object is the same change, whatever its fields are.

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{
@@ -87,7 +88,7 @@ impl Ledger {
         let records: Vec<_> = self.plan_records()?;
         let records = records.iter().filter(|(_, record)| record.target == *target);
         let records: BTreeMap<Digest, &(Name, PlanRecord)> =
-            records.map(|found| (found.1.plan, found)).collect();
+            records.map(|found| (found.1.plan, found)).collect_map();
         for receipt in &chain {
             let plan = receipt.statement.plan;
             self.ensure_attempt_recorded(

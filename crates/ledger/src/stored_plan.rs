@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::basis::{Basis, Emergency};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::Outcome;
@@ -43,7 +44,7 @@ impl StoredPlan {
             .get("plan.json")
             .is_some_and(|text| Digest::of(text.as_bytes()) == self.plan);
         let files = self.files.iter().filter(|_| is_intact);
-        files.map(|(name, text)| (name.clone(), text.clone().into_bytes())).collect()
+        files.map(|(name, text)| (name.clone(), text.clone().into_bytes())).collect_map()
     }
 }
 

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Pointer;
 use granit_parser::ScalarStyle;
 use serde_json::Value;
@@ -150,8 +151,11 @@ pub fn mask_edit(
 ) -> Result<(Option<String>, Option<String>), SecretError> {
     let old = find_literals(before)?;
     let new = find_literals(after)?;
-    let numbers: BTreeMap<&SecretValueId, (usize, &Value)> =
-        old.iter().enumerate().map(|(at, (place, spot))| (place, (at + 1, &spot.value))).collect();
+    let numbers: BTreeMap<&SecretValueId, (usize, &Value)> = old
+        .iter()
+        .enumerate()
+        .map(|(at, (place, spot))| (place, (at + 1, &spot.value)))
+        .collect_map();
     let masked_before = before.map(|text| {
         let with = old.iter().enumerate().map(|(at, (_, spot))| placeholder(spot, at + 1));
         apply_replacements(text, with)

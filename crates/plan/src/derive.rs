@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::edited_file;
@@ -145,7 +146,7 @@ fn file_order(waves: &[Vec<ResourceId>], written: &[WrittenFile]) -> Vec<String>
         .iter()
         .enumerate()
         .flat_map(|(rank, wave)| wave.iter().map(move |id| (id, rank)))
-        .collect();
+        .collect_map();
     // A file that only lists other files comes last, so that those exist by then.
     let first = |file: &WrittenFile| {
         file.ids.iter().filter_map(|id| ranks.get(id)).min().copied().unwrap_or(usize::MAX)

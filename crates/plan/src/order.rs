@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Effect, Step};
 use countersign_manifest::document::proposal::Proposal;
@@ -24,7 +25,7 @@ pub(super) fn is_valid(signed: &[Vec<ResourceId>], own: &Effect, proposal: &Prop
     }
     let waiting = proposal.operations.iter().filter(|one| !one.depends_on.is_empty());
     let waiting: BTreeSet<_> = waiting.map(|one| &one.id).collect();
-    let changes: BTreeMap<_, _> = own.changes.iter().map(|one| (&one.id, one)).collect();
+    let changes: BTreeMap<_, _> = own.changes.iter().map(|one| (&one.id, one)).collect_map();
     let (mut stages, mut stage, mut previous) = (BTreeMap::new(), 0_usize, None);
     for wave in &own.waves {
         let mut members = wave.iter().filter_map(|id| changes.get(id));

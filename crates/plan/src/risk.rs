@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{
     Change, Class, Effect, Flag, Impact, PreviewState, Step,
@@ -24,7 +25,7 @@ impl<'a> Risk<'a> {
     /// The risk that an effect states.
     pub fn of(effect: &'a Effect) -> Self {
         let changes = effect.changes.iter().map(|one| (&one.id, (one.class, &one.flags)));
-        Self { changes: changes.collect(), impact: &effect.impact }
+        Self { changes: changes.collect_map(), impact: &effect.impact }
     }
 
     /// Describes each higher class, new flag and new dependent.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::diagnostic::Problem;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_risk::rules::format::RuleFile;
@@ -14,7 +15,7 @@ use super::verdict::{Finding, Verdict};
 
 fn texts(files: &[BundleFile]) -> BTreeMap<String, String> {
     let own = files.iter().filter(|file| file.role == FileRole::Risk);
-    own.map(|file| (file.name(), file.text.clone())).collect()
+    own.map(|file| (file.name(), file.text.clone())).collect_map()
 }
 
 fn to_problems(RuleFileError { file, line, message }: RuleFileError) -> Vec<Problem> {

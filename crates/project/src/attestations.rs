@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use thiserror::Error;
 
 use crate::files::line_endings::crlf_to_lf;
@@ -76,7 +77,7 @@ impl Attestations {
     /// The files that [`Attestations::from_files`] takes.
     pub fn to_files(&self) -> BTreeMap<String, Vec<u8>> {
         let planner = self.planner.clone().map(|bytes| ("planner.intoto.json".to_owned(), bytes));
-        let mut files: BTreeMap<_, _> = planner.into_iter().collect();
+        let mut files: BTreeMap<_, _> = planner.into_iter().collect_map();
         for ApprovalFile { name, bytes, signature } in &self.approvals {
             let name = format!("approvals/{}", name.rsplit('/').next().unwrap_or(name));
             files.extend(signature.clone().map(|bytes| (format!("{name}.sig"), bytes)));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::tracking::{HookPhase, Release, ReleaseAction};
 use countersign_project::config::{Config, RenderSettings};
@@ -137,5 +138,5 @@ fn build_for_cluster(
 fn secret_places(config: &Config, target: &Label) -> SecretPlaces {
     let own = config.secrets.iter().filter(|(_, secret)| secret.targets.contains(target));
     own.flat_map(|(name, secret)| secret.pointers.iter().map(|place| (place.clone(), name.clone())))
-        .collect()
+        .collect_map()
 }

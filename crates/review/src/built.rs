@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::effect::{Change, Class, Effect};
 use countersign_manifest::document::plan::PlanDocument;
@@ -265,7 +266,7 @@ pub(super) fn version_step(effect: &Effect) -> Option<VersionStep<'_>> {
         let [old, new] = [(&change.before, &change.after), (&change.after, &change.before)].map(
             |(side, other)| -> BTreeMap<&str, &str> {
                 let downloads = downloads_only_in(side, other).into_iter();
-                downloads.filter_map(|(name, _)| name.rsplit_once(' ')).collect()
+                downloads.filter_map(|(name, _)| name.rsplit_once(' ')).collect_map()
             },
         );
         for (source, version) in new {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, Step};
@@ -165,7 +166,7 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
         ))
     });
     let numbers: BTreeMap<&ResourceId, usize> =
-        order.iter().zip(1..).map(|((_, (change, _)), number)| (&change.id, number)).collect();
+        order.iter().zip(1..).map(|((_, (change, _)), number)| (&change.id, number)).collect_map();
     let mut findings: BTreeMap<&str, Vec<(&'static str, &Finding)>> = BTreeMap::new();
     for (word, all) in verdict
         .into_iter()
@@ -175,10 +176,10 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
     }
     let operations = plan.proposal.operations.iter();
     let given: BTreeMap<&Label, &str> =
-        operations.map(|one| (&one.id, one.reason.as_str())).collect();
+        operations.map(|one| (&one.id, one.reason.as_str())).collect_map();
     let planned = effect.module().into_iter().flat_map(|module| &module.planned);
     let planned: BTreeMap<&ResourceId, &PlannedChange> =
-        planned.map(|one| (&one.resource, one)).collect();
+        planned.map(|one| (&one.resource, one)).collect_map();
     let paths: BTreeSet<&str> = effect.files().iter().map(|file| file.path.as_str()).collect();
     let direct = dependency_paths::direct_dependents(effect);
     let in_tree = effect.target.folder().is_some();

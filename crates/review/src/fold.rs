@@ -4,6 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
+
 use super::blocks::{self, Block, Extent, Heading, Review};
 use super::change::ChangeItem;
 use super::entries::{self, Entry};
@@ -194,7 +196,8 @@ fn changes(content: &PageContent, room: Room, omitted: &mut Omissions) -> Vec<Bl
         );
     }
     let rest = order.iter().skip(shown.len()).flat_map(|(_, entry)| &entry.members);
-    let mut rest: BTreeMap<usize, &ChangeItem> = rest.map(|item| (item.number, *item)).collect();
+    let mut rest: BTreeMap<usize, &ChangeItem> =
+        rest.map(|item| (item.number, *item)).collect_map();
     for (_, entry) in order.iter().take(shown.len()).filter(|(_, entry)| !entry.is_shared) {
         entry.members.iter().for_each(|item| _ = rest.remove(&item.number));
     }

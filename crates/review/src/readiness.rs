@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Step;
 use countersign_manifest::document::operation::{Operation, Wait};
@@ -15,7 +16,7 @@ use super::span::{Line, Span, listing};
 pub(super) fn lines(plan: &PlanDocument) -> Vec<Line> {
     let check = check::of(&plan.effect.target);
     let operations: BTreeMap<&Label, &Operation> =
-        plan.proposal.operations.iter().map(|operation| (&operation.id, operation)).collect();
+        plan.proposal.operations.iter().map(|operation| (&operation.id, operation)).collect_map();
     // Keyed by timeout (no wait sorts last), then by kind, with the kind's readiness rule.
     let mut waits: BTreeMap<u32, BTreeMap<&str, &str>> = BTreeMap::new();
     for change in &plan.effect.changes {

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::instant::Instant;
 
 /// The process state that a command may use.
@@ -63,7 +64,7 @@ impl ProcessContext<'static> {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         };
         let variables =
-            std::env::vars_os().filter_map(text).filter(|(name, _)| known(name)).collect();
+            std::env::vars_os().filter_map(text).filter(|(name, _)| known(name)).collect_map();
         let stdin = std::io::stdin();
         let answers = stdin.is_terminal() && std::io::stderr().is_terminal();
         Self {

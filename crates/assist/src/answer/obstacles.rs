@@ -1,6 +1,7 @@
 //! Offers to plan an answer without the steps that cannot be planned. Only its author can tell
 //! whether such a step is a part of the change, or a test or an aside.
 
+use countersign_core::collect::CollectMap as _;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::Resolver;
@@ -29,7 +30,7 @@ impl Resolver<'_, '_, '_> {
             error.causes().iter().for_each(|cause| self.session.warn(cause));
             let prompt = format!("Type skip to plan the answer without {places}:");
             if self.session.ask(&prompt, "--choose")? == "skip" {
-                return Ok(lines.into_iter().map(skip).collect());
+                return Ok(lines.into_iter().map(skip).collect_map());
             }
         }
         let flags: Vec<String> = lines.iter().map(|line| format!("{line}=skip")).collect();
@@ -51,7 +52,8 @@ impl Resolver<'_, '_, '_> {
             && !self.args.is_intercepted()
         {
             all.append(&mut next);
-            let choices = chosen.clone().into_iter().chain(all.iter().copied().map(skip)).collect();
+            let choices =
+                chosen.clone().into_iter().chain(all.iter().copied().map(skip)).collect_map();
             let (attempt, questions) = self.settle_alone(input, &choices);
             let changes =
                 attempt.result.is_ok_and(|rest| !rest.edits.is_empty() || !rest.objects.is_empty());

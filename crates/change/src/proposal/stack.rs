@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::operation::{Action, Consent, StackBody};
 use countersign_manifest::nearest::nearest;
@@ -85,7 +86,7 @@ pub(super) fn from_template(
     let template = parse_template(value, &root, expands, reporter)?;
     let acknowledged = Value::from(acknowledged.clone());
     let capabilities = parse_capabilities(Some((acknowledged, root)), reporter);
-    let tags = beside.tags.into_iter().chain(tags.clone()).collect();
+    let tags = beside.tags.into_iter().chain(tags.clone()).collect_map();
     let parameters = beside.parameters;
     Some(into_action(StackBody { name: name?, template, parameters, tags, capabilities }))
 }
@@ -203,7 +204,7 @@ pub(super) fn parse_tags(
     given
         .into_iter()
         .filter_map(|(name, value, at)| Some((name, reporter.expect_text(&at, &value)?)))
-        .collect()
+        .collect_map()
 }
 
 /// Source: AWS CloudFormation API Reference, CreateStack, `StackName`.

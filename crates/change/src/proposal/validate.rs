@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_manifest::diagnostic::Problem;
 use countersign_manifest::document::operation::{Action, Operation, Wait};
@@ -149,8 +150,11 @@ impl OperationValidator<'_> {
 
     /// Reports the first dependency cycle, if any.
     fn check_cycles(&mut self, drafts: &[DraftOperation], ids: &[Option<Label>]) {
-        let before: BTreeMap<&Label, &DraftOperation> =
-            ids.iter().zip(drafts).filter_map(|(id, draft)| Some((id.as_ref()?, draft))).collect();
+        let before: BTreeMap<&Label, &DraftOperation> = ids
+            .iter()
+            .zip(drafts)
+            .filter_map(|(id, draft)| Some((id.as_ref()?, draft)))
+            .collect_map();
         let mut done: BTreeSet<&Label> = BTreeSet::new();
         let mut open: BTreeSet<&Label> = BTreeSet::new();
         // Depth first, without recursion: the chain may be as long as the list of operations.

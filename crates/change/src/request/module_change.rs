@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::SourceScope;
@@ -31,7 +32,7 @@ impl ModuleChange {
     pub fn is_bound_by(&self, planned: &RootModule) -> bool {
         let digests: BTreeMap<String, Option<Digest>> = (self.text.changes.iter())
             .filter_map(|(id, (_, _, after))| Some((edited_file::path_of(id)?, file_digest(after))))
-            .collect();
+            .collect_map();
         digests.iter().all(|(path, digest)| match planned.files.get(path) {
             Some(planned) => Some(planned) == digest.as_ref(),
             None => !self.bound.contains(path),

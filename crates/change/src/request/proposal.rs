@@ -1,5 +1,6 @@
 //! Turns edits into a proposal with one operation that lists the edited files and their digests.
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, IdentError, Label};
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_manifest::document::effect::FileChange;
@@ -69,7 +70,7 @@ pub fn edit_proposal(
     replace: Consent,
 ) -> Result<Proposal, IdentError> {
     let digest = |file: &FileChange| file.after.as_ref().map(|text| Digest::of(text.as_bytes()));
-    let files = edits.iter().map(|file| (file.path.clone(), digest(file))).collect();
+    let files = edits.iter().map(|file| (file.path.clone(), digest(file))).collect_map();
     let operation = Operation::new("edit".parse()?, Action::Edit(EditBody { files }));
     Ok(names.proposal(vec![Operation { replace, ..operation }]))
 }

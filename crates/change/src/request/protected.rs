@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::text;
 use countersign_project::config::Config;
 use countersign_project::git::{ObjectId, RefName};
@@ -62,7 +63,7 @@ pub fn merged_plans(tree: &WorkTree) -> Result<BTreeMap<String, Vec<u8>>, Reques
     let (names, ids): (Vec<String>, Vec<ObjectId>) = plan_blobs(tree, &commit)?.into_iter().unzip();
     let texts = repository.blobs(&ids, MAX_PLANS_SIZE)?;
     let found = names.into_iter().zip(texts);
-    Ok(found.filter_map(|(name, text)| Some((name, text?))).collect())
+    Ok(found.filter_map(|(name, text)| Some((name, text?))).collect_map())
 }
 
 /// The names of merged plans, which a new plan must not reuse: those in `base`, or else those on
@@ -122,7 +123,7 @@ fn plan_blobs(
         let name = path.strip_prefix(&folder)?.strip_prefix('/')?.strip_suffix("/plan.json")?;
         (!name.contains('/')).then(|| name.to_owned())
     };
-    Ok(entries.into_iter().filter_map(|entry| Some((plan(&entry.path)?, entry.id))).collect())
+    Ok(entries.into_iter().filter_map(|entry| Some((plan(&entry.path)?, entry.id))).collect_map())
 }
 
 /// The tip of the protected branch.

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::{SourceEdit, SourceKind};
 use countersign_manifest::document::plan::PlanDocument;
@@ -90,7 +91,7 @@ impl ChangeSet {
         let mut readers: BTreeMap<String, BTreeSet<TargetName>> = candidates
             .iter()
             .map(|one| (one.path.clone(), self.readers_of(&one.path, config)))
-            .collect();
+            .collect_map();
         let is_read = |path: &str| readers.get(path).is_some_and(|targets| !targets.is_empty());
         candidates.retain(|Difference { path, .. }| {
             is_read(path)

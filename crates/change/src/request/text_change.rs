@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Label, ResourceId};
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_manifest::document::content::Content;
@@ -138,7 +139,7 @@ impl TextChange {
             .changes
             .iter()
             .map(|one| (&one.id, (&one.resource, &*one.before, &*one.after)))
-            .collect();
+            .collect_map();
         self.changes.iter().all(|(id, (resource, before, after))| {
             planned.get(id) == Some(&(resource, before, after))
         })

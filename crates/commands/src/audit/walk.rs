@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use countersign_change::request::{
     PushRecords, WorkTree, is_plan_record, owners, split_plan_path, split_standing_path,
 };
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
@@ -222,7 +223,7 @@ impl<'w> Walk<'w> {
                 .iter()
                 .filter(|(file, _)| *file == "plan.json")
                 .map(|(file, id)| (file.clone(), id.clone()))
-                .collect();
+                .collect_map();
             if let Some(bytes) = plans::read(self.tree, &plan)?.get("plan.json") {
                 let rules = self.rules.len().saturating_sub(1);
                 let snapshot =

@@ -1,6 +1,7 @@
 //! Puts plans into the ledger if a standing or emergency approval allows them, and gets them out.
 
 use countersign_change::request::is_plan_record;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_gate::ClearedPlan;
@@ -35,7 +36,7 @@ pub(crate) fn store(
         files: files
             .into_iter()
             .filter_map(|(name, bytes)| Some((name, String::from_utf8(bytes).ok()?)))
-            .collect(),
+            .collect_map(),
     };
     ledger.store_plan(&stored).map_err(WorkflowError::from)
 }

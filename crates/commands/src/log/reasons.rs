@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{ApprovalId, Decision, Receipt};
@@ -32,8 +33,11 @@ impl Reasons {
             .iter()
             .map(|one| (one.receipt.statement.plan, &one.receipt.statement.predicate));
         // Collecting keeps the last value, which is that of each plan's first receipt.
-        let versions =
-            receipts.clone().rev().map(|(plan, receipt)| (plan, trust_version(receipt))).collect();
+        let versions = receipts
+            .clone()
+            .rev()
+            .map(|(plan, receipt)| (plan, trust_version(receipt)))
+            .collect_map();
         let mut reasons = Self::default();
         let project = session.project().ok().and_then(|path| files::open_folder(&path).ok());
         if let Some(plans) = project.and_then(|project| project.folder("plans").ok()) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use countersign_change::request::{TargetEdits, TargetName, changes_nothing};
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_gate::{Author, observe};
 use countersign_manifest::document::plan::PlanDocument;
@@ -149,7 +150,7 @@ impl PlanningContext<'_> {
         session: &mut Session<'_>,
     ) -> Option<Vec<String>> {
         let mut open: BTreeMap<&String, _> =
-            edits.files.iter().map(|file| (&file.path, file)).collect();
+            edits.files.iter().map(|file| (&file.path, file)).collect_map();
         let (mut names, mut kept) = (Vec::new(), Vec::new());
         for (name, plan) in valid {
             let PlanDocument { proposal, effect, .. } = plan.document();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use countersign_change::proposal::{Source, StackOptions};
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::operation::{Consent, SECRET_REF_KEY};
 use countersign_project::files;
@@ -29,7 +30,7 @@ pub(crate) fn stack_options(
         given => {
             let given = parse_pairs("--parameters", given)?.into_iter();
             let parameters: BTreeMap<String, Value> =
-                given.map(|(name, value)| (name, parse_parameter(value))).collect();
+                given.map(|(name, value)| (name, parse_parameter(value))).collect_map();
             let bytes = json!({"Parameters": parameters}).to_string().into_bytes();
             Some(Source { name: "--parameters".to_owned(), bytes })
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use countersign_change::request::{RemovedPlan, WorkTree, export_path, removed_plans};
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::files::line_endings::crlf_to_lf;
@@ -68,7 +69,7 @@ impl<'p> PlanIndex<'p> {
             let all =
                 files::open_folder(self.project).and_then(|root| root.folder("plans")?.entries());
             let names = all.unwrap_or_default().into_iter().map(|entry| entry.name);
-            names.filter_map(|name| Some((Digest::of(&self.read(&name)?), name))).collect()
+            names.filter_map(|name| Some((Digest::of(&self.read(&name)?), name))).collect_map()
         };
         self.names.get_or_init(list).get(&plan)
     }

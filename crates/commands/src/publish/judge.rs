@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_change::request::export_path;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
@@ -73,7 +74,7 @@ impl<'a> Judge<'a> {
     pub(super) fn add_newest_rules(&mut self, rules: &Trusted, now: Instant) {
         self.later_roots.push(rules.root.clone());
         let in_force = |name: &Label| Some((name.clone(), rules.config.freeze_at(name, now)?));
-        self.freezes = rules.config.environments.keys().filter_map(in_force).collect();
+        self.freezes = rules.config.environments.keys().filter_map(in_force).collect_map();
     }
 
     pub(super) fn ask(

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::ApprovalId;
@@ -120,7 +121,7 @@ impl Record {
             return false;
         }
         let mut known: BTreeMap<ObjectId, Waiting> =
-            self.waiting.drain(..).map(|one| (one.commit.clone(), one)).collect();
+            self.waiting.drain(..).map(|one| (one.commit.clone(), one)).collect_map();
         for commit in commits {
             self.waiting.push(known.remove(&commit).unwrap_or(Waiting {
                 commit,

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use countersign_change::request::{
     COMMIT_ADDRESS, RequestError, RequestId, WorkTree, is_plan_record, split_plan_path,
 };
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::Decision;
@@ -92,7 +93,7 @@ impl<'t> RejectionCopies<'t> {
             let in_folder = copies.iter().filter(|(other, _)| other.starts_with(path)).filter_map(
                 |(other, bytes)| Some((other.get(folder.len() + 1..)?.to_owned(), bytes.clone())),
             );
-            let file = Attestations::from_files(&in_folder.collect()).approvals.pop();
+            let file = Attestations::from_files(&in_folder.collect_map()).approvals.pop();
             let statement =
                 file.and_then(|file| approval::read_for_audit(&file, &trusted.root).ok());
             let Some(statement) = statement else { continue };

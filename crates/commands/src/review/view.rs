@@ -1,5 +1,6 @@
 //! Combines a plan with its verdict and approvals into a review page.
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::basis::Basis;
 use countersign_core::document::statement::{Decision, PlannerPredicate};
 use countersign_gate::{CheckedApproval, OfflineChecks};
@@ -118,7 +119,7 @@ pub fn with_page<T>(
 
 /// The policy sources, for pages that show the rules behind a verdict.
 pub fn rule_texts(trusted: &Trusted) -> PolicySources {
-    trusted.bundle.files().iter().map(|file| (file.name(), file.text.clone())).collect()
+    trusted.bundle.files().iter().map(|file| (file.name(), file.text.clone())).collect_map()
 }
 
 /// The non-empty reasons of the approvals and rejections that count.

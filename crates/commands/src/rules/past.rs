@@ -10,6 +10,7 @@ use std::time::Duration;
 use countersign_change::request::{
     RequestError, WorkTree, is_plan_record, protected_tip, split_plan_path,
 };
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{MAX_BYTES, TrustRoot};
@@ -97,7 +98,10 @@ impl Past {
                 found.entry(name.to_owned()).or_default().entry(file.to_owned()).or_insert(bytes);
             }
         }
-        found.into_iter().map(|(name, files)| (name, Attestations::from_files(&files))).collect()
+        found
+            .into_iter()
+            .map(|(name, files)| (name, Attestations::from_files(&files)))
+            .collect_map()
     }
 
     /// Each version of trust.json and of the signatures at these paths of the project, oldest first.

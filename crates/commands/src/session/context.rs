@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use countersign_change::request::WorkTree;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::instant::Instant;
@@ -93,7 +94,7 @@ impl Context {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         };
         Self {
-            variables: std::env::vars_os().filter_map(text).collect(),
+            variables: std::env::vars_os().filter_map(text).collect_map(),
             environment: std::env::vars_os().collect(),
             directory: std::env::current_dir().unwrap_or_default(),
             trusted: None,

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::ApprovalId;
@@ -85,7 +86,7 @@ pub(crate) fn find_exposed(trusted: &Trusted, session: &Session<'_>) -> BTreeMap
         let found = trusted.root.principal_of(&key).filter(|found| !found.is_machine())?;
         Some((found.id().clone(), path))
     };
-    home.iter().flat_map(|ssh| signer::find_unencrypted_keys(ssh)).filter_map(person).collect()
+    home.iter().flat_map(|ssh| signer::find_unencrypted_keys(ssh)).filter_map(person).collect_map()
 }
 
 /// All Ed25519 keys of this person.

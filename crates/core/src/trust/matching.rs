@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::collect::CollectMap as _;
 use crate::document::ids::Label;
 
 /// The number of slots per role, and the people assigned to them.
@@ -16,7 +17,7 @@ impl<'a> RoleMatching<'a> {
     /// Creates an empty matching. `demands` gives the number of slots per role.
     pub(super) fn new(demands: impl IntoIterator<Item = (&'a Label, u32)>) -> Self {
         let empty = |(role, count)| (role, (count, BTreeSet::new()));
-        Self { slots: demands.into_iter().map(empty).collect(), roles: BTreeMap::new() }
+        Self { slots: demands.into_iter().map(empty).collect_map(), roles: BTreeMap::new() }
     }
 
     /// Assigns a person to one of their roles, moving others if that frees a slot. Returns whether

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use thiserror::Error;
 
+use crate::collect::CollectMap as _;
 use crate::document::class::Class;
 use crate::document::ids::Label;
 use crate::document::statement::{Approval, ApprovalId, Decision};
@@ -174,7 +175,7 @@ pub fn count(root: &TrustRoot, question: &QuorumInputs<'_>) -> Result<QuorumStat
         authors.iter().copied().chain(planner.map(Principal::person)).collect();
     let people = demands.keys().flat_map(|role| root.people_with_role(role));
     let mut eligible: BTreeMap<&Label, &Principal> =
-        people.map(|person| (person.id(), person)).collect();
+        people.map(|person| (person.id(), person)).collect_map();
     let excluded = if editors.is_some_and(|some| some.has_unclaimed_edit) {
         eligible.keys().copied().collect()
     } else if !requirement.requester_may_approve {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::effect::{Change, Effect, Forced, PreviewState};
 use countersign_manifest::document::plan::PlanDocument;
@@ -95,7 +96,8 @@ pub(super) fn newly_failed_reads<'n>(
 /// Describes drift in the changed objects and in file contents.
 fn object_and_file_drift(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     let mut found = object_drift(planned, now);
-    let files: BTreeMap<_, _> = now.effect.files().iter().map(|file| (&file.path, file)).collect();
+    let files: BTreeMap<_, _> =
+        now.effect.files().iter().map(|file| (&file.path, file)).collect_map();
     for file in planned.effect.files() {
         match files.get(&file.path) {
             None if found.is_empty() => {
@@ -114,7 +116,7 @@ fn object_and_file_drift(planned: &PlanDocument, now: &PlanDocument) -> Vec<Stri
 fn object_drift(planned: &PlanDocument, now: &PlanDocument) -> Vec<String> {
     let mut found = check::of(&planned.effect.target).differences(&planned.effect, &now.effect);
     let changes: BTreeMap<_, _> =
-        now.effect.changes.iter().map(|change| (&change.id, change)).collect();
+        now.effect.changes.iter().map(|change| (&change.id, change)).collect_map();
     for change in &planned.effect.changes {
         if let Some(other) = changes.get(&change.id) {
             describe_change_drift(change, other, &mut found);

@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Facts, Flag, Step};
@@ -114,7 +115,8 @@ impl<'p> RiskMonitor<'p> {
         let judgements = class::classify(&cases, &now);
         let impact = blast_radius::impact(&cases, &judgements, &now, &found.unresolved);
         let changes = effect.changes.iter().zip(&judgements);
-        let changes = changes.map(|(change, now)| (&change.id, (now.class, &now.flags))).collect();
+        let changes =
+            changes.map(|(change, now)| (&change.id, (now.class, &now.flags))).collect_map();
         let mut worse = Risk { changes, impact: &impact }.increase_over(&Risk::of(effect));
         // People may have accepted a loss of data only because it was not certain.
         for (change, now) in effect.changes.iter().zip(&judgements) {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_change::request::{
     ChangeSet, ChangedFile, ModuleChange, TextChange, is_plan_record, owners,
 };
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_project::config::Config;
 use serde::Serialize;
@@ -38,7 +39,7 @@ pub(super) fn account(changes: &ChangeSet, config: &Config, plans: &[OfferedPlan
         if is_plan_record(&changes.prefix, path) { PathState::NoEffect } else { PathState::Outside }
     };
     let states: BTreeMap<_, _> =
-        changes.differences.iter().map(|one| (one.path.clone(), initial(&one.path))).collect();
+        changes.differences.iter().map(|one| (one.path.clone(), initial(&one.path))).collect_map();
     let mut all = Coverage { states, ..Coverage::default() };
 
     let (usable, outdated): (Vec<OfferedPlan<'_>>, Vec<_>) =

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_change::request::{
     ChangedFile, ProposalMetadata, has_operations, object_proposal, owners,
 };
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file::{self, GROUP};
 use countersign_manifest::document::effect::FileChange;
@@ -89,7 +90,7 @@ impl Coverage {
             }
         };
         let changed: BTreeMap<&str, &ChangedFile> =
-            files.iter().map(|file| (file.path.as_str(), *file)).collect();
+            files.iter().map(|file| (file.path.as_str(), *file)).collect_map();
         let candidates: Vec<Candidate<'_>> = plans
             .iter()
             .filter_map(|OfferedPlan { name, plan, approved, .. }| {
@@ -179,7 +180,7 @@ fn candidate<'p>(
         .files()
         .iter()
         .map(|file| (format!("{prefix}{}", file.path), file))
-        .collect();
+        .collect_map();
     let as_planned = |(path, planned): &(&String, &&FileChange)| {
         changed.get(path.as_str()).is_some_and(|file| matches_plan(file, planned))
             && of_target(path)

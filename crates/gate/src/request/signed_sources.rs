@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{ChangeSet, ChangedSource};
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_manifest::document::edited_file;
@@ -52,7 +53,7 @@ pub(super) fn account(
     let mut environments: BTreeSet<Label> = plans.iter().map(|plan| plan.target().0).collect();
     environments.extend(changes.sources.values().flat_map(|one| one.environments.iter().cloned()));
     let signed: BTreeMap<&Label, Signed<'_>> =
-        environments.iter().map(|name| (name, Signed::find(name, changes, plans))).collect();
+        environments.iter().map(|name| (name, Signed::find(name, changes, plans))).collect_map();
     let other_files = changes.other_files(config);
 
     // One cause is enough for a path whose objects are uncovered.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::canonical;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::instant::Instant;
@@ -79,7 +80,7 @@ impl AppliedModule {
         let variables = variables.map(|(name, value)| {
             (format!("var.{name}"), Digest::of(&canonical::to_exact(value).unwrap_or_default()))
         });
-        module.files.clone().into_iter().chain(external).chain(variables).collect()
+        module.files.clone().into_iter().chain(external).chain(variables).collect_map()
     }
 }
 

@@ -10,6 +10,7 @@ mod update;
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use thiserror::Error;
@@ -75,7 +76,7 @@ impl Record {
     #[must_use]
     pub fn filtered(&self, wanted: impl Fn(&str) -> bool) -> Self {
         let kept = self.entries.iter().filter(|(key, _)| wanted(key));
-        Self { entries: kept.map(|(key, text)| (key.clone(), text.clone())).collect() }
+        Self { entries: kept.map(|(key, text)| (key.clone(), text.clone())).collect_map() }
     }
 
     /// Adds or replaces an entry.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Label, ResourceId};
 use countersign_core::document::statement::{Fate, Outcome, Receipt, ReceiptItem};
 use countersign_core::instant::Instant;
@@ -63,7 +64,7 @@ impl<'p> AppliedPlan<'p> {
     /// The changes that were applied, each with its operation.
     fn changes(&self) -> impl Iterator<Item = (String, &'p Change, &'p Operation)> {
         let operations: BTreeMap<&Label, &Operation> =
-            self.plan.proposal.operations.iter().map(|one| (&one.id, one)).collect();
+            self.plan.proposal.operations.iter().map(|one| (&one.id, one)).collect_map();
         let all = self.plan.effect.changes.iter().filter_map(move |change| {
             Some((change.id.to_string(), change, *operations.get(&change.operation)?))
         });

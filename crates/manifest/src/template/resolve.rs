@@ -4,6 +4,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use serde_json::{Map, Value};
 
 use super::references::as_intrinsic;
@@ -76,7 +77,7 @@ impl<'t> TemplateResolver<'t> {
     pub fn outputs(&self) -> BTreeMap<&'t String, Value> {
         let declared = self.template.get("Outputs").and_then(Value::as_object);
         let stand = declared.into_iter().flatten().filter(|(_, output)| !self.is_excluded(output));
-        stand.filter_map(|(name, output)| Some((name, self.resolve(output)?))).collect()
+        stand.filter_map(|(name, output)| Some((name, self.resolve(output)?))).collect_map()
     }
 
     /// A top-level section of the template, unresolved; null if absent.

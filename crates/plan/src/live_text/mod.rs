@@ -11,6 +11,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::effect::{Change, Effect};
@@ -60,7 +61,7 @@ pub fn as_planned<'n>(planned: &PlanDocument, now: &'n PlanDocument) -> Cow<'n, 
         return Cow::Borrowed(now);
     }
     let planned_objects: BTreeMap<&ResourceId, &Value> =
-        planned.effect.changes.iter().map(|change| (&change.id, &*change.after)).collect();
+        planned.effect.changes.iter().map(|change| (&change.id, &*change.after)).collect_map();
     let changes = parallel::map(&now.effect.changes, |change| {
         let planned_object = planned_objects.get(&change.id).copied();
         let texts = fields::find(change, planned_object, |value| value.is_some_and(occurs_in));
@@ -107,8 +108,11 @@ pub(super) fn derive_without(plan: &Plan) -> Option<DerivedPlan> {
     if effect.content != Content::Objects {
         return None;
     }
-    let bodies: BTreeMap<&Label, &Value> =
-        proposal.operations.iter().filter_map(|one| Some((&one.id, body(&one.action)?))).collect();
+    let bodies: BTreeMap<&Label, &Value> = proposal
+        .operations
+        .iter()
+        .filter_map(|one| Some((&one.id, body(&one.action)?)))
+        .collect_map();
     let texts = parallel::map(&effect.changes, |change| {
         let body = bodies.get(&change.operation).copied();
         (change, fields::find(change, body, |requested| requested.is_none()))

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::canonical::CanonicalError;
 use countersign_manifest::document::effect::{Change, Effect, FileChange};
 use countersign_manifest::document::operation::{Action, ResourceRef};
@@ -77,7 +78,7 @@ fn files_that_are_emitted(effect: &Effect) -> Positions {
         let (before, after) = (to_yaml(&change.before), to_yaml(&change.after));
         by_texts.get(&(before.as_deref(), after.as_deref())).copied()
     });
-    matches.into_iter().enumerate().filter_map(|(change, file)| Some((file?, change))).collect()
+    matches.into_iter().enumerate().filter_map(|(change, file)| Some((file?, change))).collect_map()
 }
 
 /// Finds the file of each change whose objects are the only documents of a file that keeps its texts.
@@ -93,7 +94,7 @@ fn changes_that_are_parsed(effect: &Effect, emitted: &Positions) -> Positions {
         .filter_map(|(position, change)| {
             Some((name_of(&change.before, &change.after)?, (position, change)))
         })
-        .collect();
+        .collect_map();
     // A change from which a file is written must keep its objects.
     for change in emitted.values().filter_map(|position| effect.changes.get(*position)) {
         if let Some(name) = name_of(&change.before, &change.after) {
@@ -106,7 +107,7 @@ fn changes_that_are_parsed(effect: &Effect, emitted: &Positions) -> Positions {
         let (position, change) = by_name.get(&name_of(&before, &after)?)?;
         (*change.before == before && *change.after == after).then_some((*position, *file_position))
     });
-    matches.into_iter().flatten().collect()
+    matches.into_iter().flatten().collect_map()
 }
 
 /// Spares the parsing of most files that cannot be packed this way.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use regorus::Value;
 
 use super::{CallError, elements};
@@ -80,7 +81,7 @@ fn map_members(
             let members = members.iter();
             let members = members
                 .filter_map(|(name, value)| Some((name.clone(), left(value, paths.0.get(name))?)));
-            Value::from(members.collect::<BTreeMap<Value, Value>>())
+            Value::from(members.collect_map())
         }
         Value::Array(items) => {
             let items = items.iter().enumerate();

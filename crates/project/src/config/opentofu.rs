@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, Pointer};
 use countersign_manifest::document::operation::{Action, ModuleBody};
 use schemars::JsonSchema;
@@ -165,7 +166,7 @@ impl OpentofuTarget {
 
     /// The environment variables that the target sets itself.
     pub fn environment_values(&self) -> BTreeMap<&str, &str> {
-        self.environment.iter().filter_map(|entry| entry.split_once('=')).collect()
+        self.environment.iter().filter_map(|entry| entry.split_once('=')).collect_map()
     }
 
     /// The names and patterns of the environment variables that the program inherits.

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use countersign_core::collect::CollectMap as _;
+
 use super::Repository;
 use super::commit::Edit;
 use super::environment::GitEnvironment;
@@ -80,7 +82,7 @@ impl Repository {
             names.contains(&name).then(|| (name.to_owned(), value.to_owned()))
         });
         // If a key is repeated, the last value wins.
-        Ok(entries.collect())
+        Ok(entries.collect_map())
     }
 
     /// The Git attributes that are set or unset for each path. Paths are relative to the folder

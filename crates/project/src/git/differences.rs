@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use countersign_core::collect::CollectMap as _;
+
 use super::Repository;
 use super::error::GitError;
 use super::name::ObjectId;
@@ -219,7 +221,7 @@ impl Repository {
             GitCommand::new("git diff-index", &arguments).argument(commit.as_str()).argument("--");
         let found = self.run(call.beneath(beneath)?)?.parse(parse_raw_diff)?;
         let mut found: BTreeMap<String, Difference> =
-            found.into_iter().map(|one| (one.path.clone(), one)).collect();
+            found.into_iter().map(|one| (one.path.clone(), one)).collect_map();
         let arguments =
             ["--literal-pathspecs", "ls-files", "--others", "--exclude-standard", "-z", "--"];
         let call = GitCommand::new("git ls-files", &arguments);

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use countersign_core::collect::CollectMap as _;
 use serde_json::Value;
 
 use super::application::{Application, Kind};
@@ -198,5 +199,8 @@ pub(super) fn data_of(object: &Value) -> BTreeMap<String, String> {
     };
     let entries =
         |field| object.members(field).into_iter().map(|(key, one)| (key.clone(), plain(one)));
-    entries("data").map(|(key, text)| (key, decode(text))).chain(entries("stringData")).collect()
+    entries("data")
+        .map(|(key, text)| (key, decode(text)))
+        .chain(entries("stringData"))
+        .collect_map()
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::split;
 use countersign_plan::built::records::UnknownCause;
@@ -113,7 +114,7 @@ impl Engine {
                 self.assign_failed_downloads(entry, &nodes);
                 note_old_argo_cd(&mut nodes);
                 let clusters = argocd::clusters::declared(&context, "").into_iter();
-                return deployment(nodes, clusters.map(|one| (one.server, one.name)).collect());
+                return deployment(nodes, clusters.map(|one| (one.server, one.name)).collect_map());
             }
         }
         let mut root = Node { output: None, ..context.build(&context.root()) };

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::emit;
 use countersign_project::config::{Config, DirectoryTarget};
 use serde_json::{Value, json};
@@ -216,7 +217,7 @@ fn scopes(nodes: &[&Node]) -> Scopes {
         .iter()
         .filter_map(|node| node.output.as_ref())
         .flat_map(|one| one.scopes.clone())
-        .collect()
+        .collect_map()
 }
 
 fn secret_values_of(nodes: &[&Node]) -> BTreeSet<String> {
@@ -225,7 +226,7 @@ fn secret_values_of(nodes: &[&Node]) -> BTreeSet<String> {
 }
 
 fn texts(layout: Layout<'_>) -> BTreeMap<String, String> {
-    layout.into_iter().map(|(path, (placed, _))| (path, placed.text)).collect()
+    layout.into_iter().map(|(path, (placed, _))| (path, placed.text)).collect_map()
 }
 
 impl Engine {

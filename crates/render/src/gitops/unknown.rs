@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::is_within;
 use countersign_project::config::TargetPath;
 use regex::bytes::Regex;
@@ -64,7 +65,7 @@ impl Engine {
             };
             (if path.is_empty() { ".".to_owned() } else { path.clone() }, found)
         };
-        node.bound = node.inputs.paths.iter().map(digest_of).collect();
+        node.bound = node.inputs.paths.iter().map(digest_of).collect_map();
         // The applications that it would deploy are unknown, and so are their folders.
         if (node.output.is_none() || node.inputs.is_partial) && self.may_have_children(node, local)
         {

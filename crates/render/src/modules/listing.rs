@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::split;
 use countersign_project::files::join_path;
 use countersign_project::git::{EntryKind, GitError, ObjectId, Repository};
@@ -93,7 +94,7 @@ impl Listing {
             let destination = String::from_utf8_lossy(&bytes).into_owned();
             entries.push((link.path, Node::Symlink { id: link.id, destination }));
         }
-        let entries = entries.into_iter().collect();
+        let entries = entries.into_iter().collect_map();
         let listing = Self { id: id.clone(), entries, folder_links: BTreeMap::new() };
         Ok(Self { folder_links: listing.find_folder_links(), ..listing })
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::kustomization::{is_within, resolve, split};
 use countersign_project::config::OpentofuTarget;
@@ -233,7 +234,7 @@ impl<S: Storage> Sources<S> {
         let is_private =
             |path: &str| self.code.variable_files.contains(path) && !self.checkout.is_in_git(path);
         let files = self.checkout.files.iter().filter(|(path, _)| !is_private(path));
-        files.map(|(path, file)| (path.clone(), Digest::of(&file.bytes))).collect()
+        files.map(|(path, file)| (path.clone(), Digest::of(&file.bytes))).collect_map()
     }
 
     /// Whether any bound file contains a text.

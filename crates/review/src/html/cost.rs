@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use askama::Template;
+use countersign_core::collect::CollectMap as _;
 use countersign_policy::cost::{Cost, CostLine};
 
 use super::super::change::ChangeItem;
@@ -34,7 +35,7 @@ struct CostTemplate<'c> {
 /// Renders the table; `None` if no cost changes.
 pub(super) fn render(cost: &Cost, items: &[ChangeItem], id: &str) -> Option<Html> {
     let known: BTreeMap<String, &ChangeItem> =
-        items.iter().map(|item| (item.id.to_string(), item)).collect();
+        items.iter().map(|item| (item.id.to_string(), item)).collect_map();
     // Compare the maximum cost of autoscaled workloads.
     let difference = |line: &CostLine| {
         let ([_, before], [_, after]) = (line.before, line.after);

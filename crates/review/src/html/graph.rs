@@ -6,6 +6,7 @@ mod layout;
 use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Class, Effect};
 use countersign_manifest::document::root_module;
@@ -110,7 +111,7 @@ fn objects<'i>(
     let changes = items.iter().filter(|item| item.action != "keep");
     let changes = changes.map(|item| (&item.id, object(&item.id, Some(item))));
     let reached = effect.impact.dependents.iter().map(|id| (id, object(id, None)));
-    reached.chain(changes).collect()
+    reached.chain(changes).collect_map()
 }
 
 /// The dependencies among `objects`. Edges from a change to an unchanged object are omitted,
@@ -135,7 +136,7 @@ fn assign_depths<'i>(
     needs: &BTreeSet<(&'i ResourceId, &'i ResourceId)>,
 ) {
     let mut users: BTreeMap<&ResourceId, Vec<&ResourceId>> = BTreeMap::new();
-    let mut open: BTreeMap<&ResourceId, usize> = objects.keys().map(|id| (*id, 0)).collect();
+    let mut open: BTreeMap<&ResourceId, usize> = objects.keys().map(|id| (*id, 0)).collect_map();
     for (from, to) in needs {
         users.entry(to).or_default().push(from);
         *open.entry(from).or_default() += 1;

@@ -4,6 +4,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Edge, Effect, Facts, Impact, Step};
@@ -175,7 +176,7 @@ fn walk_from(
 pub fn followed_edges(effect: &Effect) -> BTreeSet<Edge> {
     let worse = effect.changes.iter().filter(|change| change.class >= Class::Disruptive);
     let goes = |change: &Change| change.actions.contains(&Step::Delete);
-    let starts = worse.map(|change| (change.id.clone(), goes(change))).collect();
+    let starts = worse.map(|change| (change.id.clone(), goes(change))).collect_map();
     let changed = effect.changes.iter().map(|change| &change.id).collect();
     walk_from(&changed, &starts, &effect.facts).edges
 }
@@ -197,7 +198,7 @@ pub fn impact(
     let walk = walk_from(&changed, &starts, facts);
     let dependents = walk.reached.iter().filter(|id| !changed.contains(id)).cloned();
     let mut impact = Impact {
-        by_class: Class::ALL.into_iter().map(|class| (class, 0)).collect(),
+        by_class: Class::ALL.into_iter().map(|class| (class, 0)).collect_map(),
         dependents: dependents.take(MAX_DEPENDENTS).collect(),
         unresolved: unresolved.iter().cloned().collect(),
         truncated: walk.truncated,
@@ -251,7 +252,7 @@ pub fn starting_points(
 ) -> BTreeMap<ResourceId, bool> {
     let judged = cases.iter().zip(judgements);
     let worse = judged.filter(|(_, judgement)| judgement.class >= least);
-    worse.map(|(case, _)| (case.id.clone(), deletes_object(case))).collect()
+    worse.map(|(case, _)| (case.id.clone(), deletes_object(case))).collect_map()
 }
 
 fn stateful_objects(
@@ -291,7 +292,7 @@ pub fn radius_stats(
     facts: &Facts,
 ) -> RadiusStats {
     let chosen: Vec<&ChangeView<'_>> = cases.iter().filter(|case| of.contains(&case.id)).collect();
-    let starts = chosen.iter().map(|case| (case.id.clone(), deletes_object(case))).collect();
+    let starts = chosen.iter().map(|case| (case.id.clone(), deletes_object(case))).collect_map();
     let changed: BTreeSet<&ResourceId> = cases.iter().map(|case| &case.id).collect();
     let walk = walk_from(&changed, &starts, facts);
     let ids: BTreeSet<&ResourceId> = walk.reached.iter().chain(starts.keys()).collect();
@@ -299,14 +300,14 @@ pub fn radius_stats(
         .declared
         .iter()
         .map(|fact| (&fact.workload, fact.max.unwrap_or(0).max(fact.n)))
-        .collect();
+        .collect_map();
     let own: BTreeMap<&ResourceId, u64> = cases
         .iter()
         .map(|case| {
             let [before, after] = both_sides(case).map(|object| declared_pods(&case.id, object));
             (&case.id, before.max(after))
         })
-        .collect();
+        .collect_map();
     let workloads = ids.iter().filter(|id| Workload::is_workload(id));
     let replicas = workloads.clone().map(|id| {
         let written = own.get(id).copied().unwrap_or(0);

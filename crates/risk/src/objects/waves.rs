@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, ResourceId};
 use thiserror::Error;
 
@@ -88,7 +89,7 @@ fn rank(item: &WaveItem<'_>) -> usize {
 /// [`OrderError`].
 pub fn waves(items: &[WaveItem<'_>]) -> Result<Vec<Vec<ResourceId>>, OrderError> {
     let by_operation: BTreeMap<&Label, &WaveItem<'_>> =
-        items.iter().map(|item| (item.operation, item)).collect();
+        items.iter().map(|item| (item.operation, item)).collect_map();
     let mut waiting: BTreeMap<&Label, usize> = BTreeMap::new();
     let mut unlocks: BTreeMap<&Label, Vec<&Label>> = BTreeMap::new();
     for item in items {

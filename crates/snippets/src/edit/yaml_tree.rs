@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::json::{list, text};
 use countersign_manifest::document::operation::ResourceRef;
@@ -177,7 +178,7 @@ impl Format for YamlFile<'_> {
         let removals: BTreeMap<_, _> = (documents.iter().filter(|old| is_removed(old, edits)))
             .filter_map(|old| ResourceRef::from_object(&old.value))
             .map(|resource| (resource.id(), editor::Edit::Remove))
-            .collect();
+            .collect_map();
         if !removals.is_empty() {
             let parsed = read::documents(&edited, &Limits::default()).unwrap_or_default();
             let rest = editor::edit_documents(&edited, &parsed, &removals, self.is_json);

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::effect::{Change, Effect};
 use countersign_manifest::document::root_module::{
@@ -41,11 +42,11 @@ pub(crate) fn compare_with_approved(
 ) -> Vec<(ResourceId, ChangeProgress)> {
     let planned = |module: Option<&RootModule>| -> BTreeMap<ResourceId, PlannedChange> {
         let all = module.iter().flat_map(|module| &module.planned);
-        all.map(|one| (one.resource.clone(), one.clone())).collect()
+        all.map(|one| (one.resource.clone(), one.clone())).collect_map()
     };
     let (was, is) = (planned(approved.module()), planned(now.effect.module()));
     let mut left: BTreeMap<&ResourceId, &Change> =
-        now.effect.changes.iter().map(|change| (&change.id, change)).collect();
+        now.effect.changes.iter().map(|change| (&change.id, change)).collect_map();
     let mut found = Vec::new();
     for change in &approved.changes {
         let other = left.remove(&change.id);

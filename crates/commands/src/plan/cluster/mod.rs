@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use countersign_change::request::{ProposalMetadata, is_planned_as, wait_for};
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_gate::observe::LiveObjects;
@@ -163,7 +164,7 @@ impl PlanningContext<'_> {
                 Some((one.id.clone(), capabilities.place(one.action.resource()?, default)))
             });
             let mut gone: BTreeMap<_, _> =
-                named.filter(|(_, one)| target.covers(&one.id())).collect();
+                named.filter(|(_, one)| target.covers(&one.id())).collect_map();
             let live = cluster.read(gone.values().cloned().collect())?;
             gone.retain(|_, one| {
                 !live.contains_key(&one.id())

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::ProposalMetadata;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::ResourceId;
 use countersign_ledger::applied::{AppliedPlan, Group, Record};
@@ -35,7 +36,7 @@ impl PlanningContext<'_> {
         header.intent.clone_from(&self.args.intent);
         header.tracking.undoes = Some(undone.digest());
         let operations: BTreeMap<_, _> =
-            document.proposal.operations.iter().map(|one| (&one.id, one)).collect();
+            document.proposal.operations.iter().map(|one| (&one.id, one)).collect_map();
         let changes = document.effect.changes.iter().filter(|change| change.before != change.after);
         let changes =
             changes.filter_map(|change| Some((change, *operations.get(&change.operation)?)));

@@ -1,8 +1,9 @@
 //! `drift --plan`: plans that bring a target back to what was last applied.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use countersign_change::request::ProposalMetadata;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::canonical;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
@@ -193,9 +194,7 @@ impl Restorer<'_> {
 
     fn files(&mut self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
         let mut edits = Vec::new();
-        for (path, item) in
-            self.drift.items.iter().map(|item| (&item.key, item)).collect::<BTreeMap<_, _>>()
-        {
+        for (path, item) in self.drift.items.iter().map(|item| (&item.key, item)).collect_map() {
             let edit = match self.state(item)? {
                 Some(State::File(after)) => {
                     Some(FileChange { path: path.clone(), before: item.text.clone(), after })

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::split_plan_path;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::statement::ApprovalId;
 use countersign_gate::request::Admission;
 use countersign_project::git::{Difference, ObjectId};
@@ -268,5 +269,5 @@ impl Walk<'_> {
 }
 
 fn used_by(admission: &Admission, commit: &ObjectId) -> Option<UsedApprovals> {
-    Some(admission.approvals()?.into_iter().map(|id| (id, commit.clone())).collect())
+    Some(admission.approvals()?.into_iter().map(|id| (id, commit.clone())).collect_map())
 }

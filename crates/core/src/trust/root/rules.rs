@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::collect::CollectMap as _;
 use crate::document::canonical::MAX_INTEGER;
 use crate::document::class::Class;
 use crate::document::ids::Label;
@@ -278,7 +279,7 @@ fn check_satisfiable(
             .keys()
             .flat_map(|role| root.people_with_role(role))
             .map(|person| (person.id(), person))
-            .collect();
+            .collect_map();
         let mut found = 0;
         for person in people.values() {
             found += u64::from(places.assign(person.id(), person.roles()));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::{Effect, TargetIdentity};
 use countersign_manifest::document::stack::{Deployed, Stack};
 use serde_json::Value;
@@ -26,7 +27,11 @@ pub(crate) fn differences(planned: &Effect, now: &Effect, found: &mut Vec<String
     }
     compare_settings(name, was, is, found);
     let of = |effect: &Effect| -> BTreeMap<_, _> {
-        effect.changes.iter().map(|change| (change.id.clone(), change.resource.clone())).collect()
+        effect
+            .changes
+            .iter()
+            .map(|change| (change.id.clone(), change.resource.clone()))
+            .collect_map()
     };
     let (then, now) = (of(planned), of(now));
     for (_, resource) in now.iter().filter(|(id, _)| !then.contains_key(*id)) {

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::stack::Stack;
@@ -48,7 +49,7 @@ impl Graph {
                     let id = diff::resource_ref(name, text(resource, "/Type"), logical).id();
                     (logical.as_str(), id)
                 })
-                .collect();
+                .collect_map();
             let mut add = |from: &ResourceId, to: &ResourceId, by: String| {
                 if from != to {
                     let sides = found.entry((from.clone(), to.clone(), by)).or_default();

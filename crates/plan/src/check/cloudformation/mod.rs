@@ -15,6 +15,7 @@ pub use lifecycle::lost_exports;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::effect::{
     Because, Certainty, Class, Effect, Facts, PreviewState, Step, TargetIdentity,
@@ -203,7 +204,7 @@ impl<'s> StackAnalysis<'s> {
             Some(TemplateResolver::new(&stack.template, &stack.parameters, target)),
             deployed.map(|old| TemplateResolver::new(&old.template, &old.parameters, target)),
         ];
-        let said = stack.said.iter().map(|said| (&said.resource, said)).collect();
+        let said = stack.said.iter().map(|said| (&said.resource, said)).collect_map();
         Self { stack, graph: Graph::build(place.name(), stack, &filled), filled, said }
     }
 }
@@ -253,7 +254,7 @@ fn assess_changes(
     };
     let places = StackNode::all(target, stack);
     let homes: BTreeMap<&str, StackAnalysis<'_>> =
-        places.iter().map(|place| (place.name(), StackAnalysis::new(place))).collect();
+        places.iter().map(|place| (place.name(), StackAnalysis::new(place))).collect_map();
     let net_effect = rule_files::net_effect(cases);
     let mut judgements: Vec<Assessment> = cases
         .iter()

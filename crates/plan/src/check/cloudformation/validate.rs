@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::effect::{
     Because, Preview, PreviewState, Step, TargetIdentity,
@@ -123,7 +124,7 @@ impl<'s> ExpectedChanges<'s> {
             return refuse("a nested stack is not declared in either template");
         }
         let said: BTreeMap<ResourceId, &Said> =
-            stack.said.iter().map(|said| (said.resource.clone(), said)).collect();
+            stack.said.iter().map(|said| (said.resource.clone(), said)).collect_map();
         let unsaid = diff::unreported_changes(&place.target, stack).into_iter();
         Ok(Self {
             name,
@@ -131,7 +132,7 @@ impl<'s> ExpectedChanges<'s> {
             secrets: place.secrets(),
             unmatched: said.keys().cloned().collect(),
             reported: said,
-            unreported: unsaid.map(|one| (one.resource.id(), one)).collect(),
+            unreported: unsaid.map(|one| (one.resource.id(), one)).collect_map(),
         })
     }
 }

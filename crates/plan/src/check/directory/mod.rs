@@ -8,6 +8,7 @@ mod result;
 mod signed_files;
 mod validate;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::effect::TargetIdentity;
 use countersign_manifest::object;
@@ -73,7 +74,7 @@ impl super::Check for Check {
         let named = |one: &ValidatedChange<'_>| {
             Some((one.observed.resource.id(), one.observed.guard.get(FILE_GUARD)?.clone()))
         };
-        let homes = changes.iter().filter_map(named).collect();
+        let homes = changes.iter().filter_map(named).collect_map();
         let written = match files {
             FileTexts::Before(before, edit) => edit(&cases, before, &homes, default),
             FileTexts::Signed(files) => signed_files::check(&cases, files, &homes, default),

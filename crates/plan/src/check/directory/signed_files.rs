@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::canonical;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::effect::FileChange;
@@ -42,7 +43,7 @@ pub(super) fn check(
     };
     let acting = cases.iter().filter(|case| !case.actions.is_empty());
     let expected = Expected {
-        changes: acting.map(|case| (&case.id, case)).collect(),
+        changes: acting.map(|case| (&case.id, case)).collect_map(),
         homes,
         default,
         added: paths(|file| file.before.is_none()),

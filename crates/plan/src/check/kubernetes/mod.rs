@@ -6,6 +6,7 @@ mod validate;
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::effect::{Effect, TargetIdentity};
@@ -50,8 +51,10 @@ impl super::Check for Check {
             return Err(DeriveError::Target);
         };
         validate::check_namespaces(namespaces, changes)?;
-        let makers: BTreeMap<String, &Label> =
-            changes.iter().map(|seen| (seen.resource.id().to_string(), &seen.operation)).collect();
+        let makers: BTreeMap<String, &Label> = changes
+            .iter()
+            .map(|seen| (seen.resource.id().to_string(), &seen.operation))
+            .collect_map();
         validate_pairs(proposal, changes, None, |operation, seen, difference| {
             validate::validate_change(operation, seen, difference, &makers)
         })

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{
     Certainty, Class, Edge, Facts, Flag, PreviewState, Step,
@@ -65,7 +66,7 @@ pub(super) fn assess_changes(
         net_effect,
         account: accounts.first().filter(|_| accounts.len() == 1).unwrap_or(&""),
         module,
-        planned: module.planned.iter().map(|one| (&one.resource, one)).collect(),
+        planned: module.planned.iter().map(|one| (&one.resource, one)).collect_map(),
         unpinned: files::unpinned_modules(module),
         overridden: files::overridden_modules(module, program),
         renamed: find_renamed(cases),

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::effect::{Change, Effect, Step};
@@ -26,7 +27,7 @@ pub fn disregard_irrelevant(planned: &Effect, now: &Effect) -> Effect {
     }
     // A secret may have appeared in a value that does not matter. Masks that matter are compared.
     aligned.masking.clone_from(&planned.masking);
-    let approved: BTreeMap<_, _> = planned.changes.iter().map(|one| (&one.id, one)).collect();
+    let approved: BTreeMap<_, _> = planned.changes.iter().map(|one| (&one.id, one)).collect_map();
     for change in &mut aligned.changes {
         if let Some(approved) = approved.get(&change.id) {
             let ignored = ignored.get(&change.resource.kind).map_or(&[][..], Vec::as_slice);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::effect::Step;
 use countersign_manifest::document::operation::{Action, Operation};
@@ -30,7 +31,7 @@ pub(super) fn validate_changes<'s>(
         ));
     }
     let mut left: BTreeMap<&ResourceId, &PlannedChange> =
-        module.planned.iter().map(|one| (&one.resource, one)).collect();
+        module.planned.iter().map(|one| (&one.resource, one)).collect_map();
     let mut found = Vec::with_capacity(changes.len());
     for seen in changes {
         if seen.operation != operation.id {

@@ -6,6 +6,7 @@ mod rule_changes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Pointer};
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::edited_file;
@@ -41,7 +42,7 @@ impl super::Check for Check {
         let paths: BTreeMap<String, &ObservedChange> = changes
             .iter()
             .filter_map(|one| Some((edited_file::path_of(&one.resource.id())?, one)))
-            .collect();
+            .collect_map();
         let digest = |text: &Option<String>| text.as_ref().map(|text| Digest::of(text.as_bytes()));
         for FileChange { path, before, after } in files {
             let bound =
@@ -71,7 +72,7 @@ impl super::Check for Check {
             &[]
         };
         let files: BTreeMap<&String, &FileChange> =
-            files.iter().map(|file| (&file.path, file)).collect();
+            files.iter().map(|file| (&file.path, file)).collect_map();
         for (case, found) in cases.iter().zip(&mut found) {
             match edited_file::path_of(&case.id) {
                 Some(path) if input.target.is_rules() => {

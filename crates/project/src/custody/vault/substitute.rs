@@ -6,6 +6,7 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_manifest::document::operation::{ResourceRef, SECRET_REF_KEY};
 use countersign_manifest::mask::{SECRET_DATA_FIELDS, reference};
@@ -274,5 +275,5 @@ fn referenced_secrets(body: &Value) -> BTreeMap<Pointer, Label> {
     let found = secret_values(body).into_iter();
     found
         .filter_map(|(at, value)| Some((normalize_pointer(&at), reference(value)?.ok()?)))
-        .collect()
+        .collect_map()
 }

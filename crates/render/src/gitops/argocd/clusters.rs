@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_project::config::GitopsCluster;
 use serde_json::Value;
 
@@ -25,7 +26,11 @@ pub(in crate::gitops) fn declared(context: &Context<'_>, home: &str) -> Vec<Gito
         let data = data_of(secret);
         let clear = |key| data.get(key).filter(|text| !text.starts_with("ENC[")).cloned();
         let map = |path| {
-            secret.members(path).into_iter().map(|(name, one)| (name.clone(), plain(one))).collect()
+            secret
+                .members(path)
+                .into_iter()
+                .map(|(name, one)| (name.clone(), plain(one)))
+                .collect_map()
         };
         let name = clear("name").unwrap_or_else(|| unknown(secret.text("metadata/name")));
         all.retain(|one| one.name != name);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::emit;
 use countersign_manifest::kustomization::split;
@@ -52,7 +53,7 @@ pub(in crate::gitops) fn to_go(value: &Value) -> Go {
         Value::String(text) => Go::String(text.as_str().into()),
         Value::Array(items) => Go::List(items.iter().map(to_go).collect()),
         Value::Object(members) => Go::Map(Arc::new(
-            members.iter().map(|(name, one)| (name.as_str().into(), to_go(one))).collect(),
+            members.iter().map(|(name, one)| (name.as_str().into(), to_go(one))).collect_map(),
         )),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::io::{self, Read};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::resolve;
 use flate2::read::GzDecoder;
 
@@ -75,5 +76,5 @@ fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Content> {
 /// effect in an archive.
 pub(in crate::gitops) fn chart_root(files: Files) -> Files {
     let inner = |(path, blob): (String, Blob)| Some((path.split_once('/')?.1.to_owned(), blob));
-    files.into_iter().filter_map(inner).filter(|(path, _)| path != ".helmignore").collect()
+    files.into_iter().filter_map(inner).filter(|(path, _)| path != ".helmignore").collect_map()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::{Limits, read, text};
 use serde::{Deserialize, Serialize};
@@ -90,9 +91,9 @@ fn parse_index(bytes: &[u8]) -> Built<Index> {
     })?;
     let charts = documents.iter().take(1).flat_map(|document| document.value.members("entries"));
     let index = charts.map(|(name, versions)| {
-        (name.clone(), versions.list("").iter().filter_map(parse_version).collect())
+        (name.clone(), versions.list("").iter().filter_map(parse_version).collect_map())
     });
-    Ok(index.collect())
+    Ok(index.collect_map())
 }
 
 fn parse_version(entry: &Value) -> Option<(String, Archive)> {

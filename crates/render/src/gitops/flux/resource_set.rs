@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use serde_json::{Value, json};
 
 use super::source::not_in_git;
@@ -99,7 +100,7 @@ fn provider_names(context: &Context<'_>, set: &Application) -> Built<BTreeSet<St
             // Only the selected ones are inputs of the set.
             context.lookup(set, &named, &mut Inputs::default()).is_some_and(|provider| {
                 let labels = provider.members("metadata/labels").into_iter();
-                let labels = labels.map(|(name, value)| (name.clone(), plain(value))).collect();
+                let labels = labels.map(|(name, value)| (name.clone(), plain(value))).collect_map();
                 selects(reference.at("selector"), &labels)
             })
         });

@@ -7,6 +7,7 @@ mod varying;
 
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -73,7 +74,8 @@ impl Release {
     pub(super) fn invocation(&self, chart: &Chart) -> Invocation {
         let is_usable = |schema: &Blob| self.checks_schema && !refers_to_url(schema);
         let kept = chart.files.iter().filter(|(path, blob)| !is_schema(path) || is_usable(blob));
-        let mut files = kept.map(|(path, blob)| (format!("chart/{path}"), blob.clone())).collect();
+        let mut files =
+            kept.map(|(path, blob)| (format!("chart/{path}"), blob.clone())).collect_map();
         let arguments = self.arguments(&mut files);
         Invocation { tool: Tool::Helm, arguments, files }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::split;
 use countersign_project::config::OpentofuTarget;
 use countersign_project::files::join_path;
@@ -50,7 +51,8 @@ impl Code {
         let root = checkout.project_path(&target.path);
         let workspace = target.workspace.clone();
         let environment = target.environment_values().into_iter();
-        let environment = environment.map(|(name, value)| (name.into(), value.into())).collect();
+        let environment =
+            environment.map(|(name, value)| (name.into(), value.into())).collect_map();
         let code = Self { root: root.clone(), workspace, environment, ..Self::default() };
         let mut loader = Loader { code, checkout, parsed: BTreeMap::new() };
         if target.uses_terragrunt() {

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
+
 use super::Node;
 
 /// Width of a node.
@@ -126,7 +128,7 @@ fn reduce_crossings(columns: &mut [Vec<usize>], uses: &BTreeSet<(usize, usize)>)
                 .enumerate()
                 .filter(|(other, _)| *other != at)
                 .flat_map(|(_, column)| column.iter().enumerate().map(|(row, node)| (*node, row)))
-                .collect();
+                .collect_map();
             let middle = |node: &usize| {
                 let rows = neighbours.get(node).into_iter().flatten().filter_map(|n| rows.get(n));
                 let (count, sum) = rows.fold((0, 0), |(count, sum), row| (count + 1, sum + row));

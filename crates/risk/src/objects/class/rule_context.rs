@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::effect::{
     Certainty, Class, ContentFact, DeclaredFact, Edge, Facts, Flag, InstanceFact, Known,
@@ -85,21 +86,21 @@ impl<'a> FactIndex<'a> {
             selection.services.iter().map(move |service| (service, selection))
         };
         Self {
-            selections: selections.iter().flat_map(by_service).collect(),
+            selections: selections.iter().flat_map(by_service).collect_map(),
             selected,
             plan: NetEffect::new(cases, facts),
             incoming: into,
             outgoing: out,
-            volumes: volumes.iter().map(|fact| (&fact.claim, fact)).collect(),
-            roles: roles.iter().map(|fact| (&fact.role, fact)).collect(),
-            instances: instances.iter().map(|fact| (&fact.crd, fact)).collect(),
+            volumes: volumes.iter().map(|fact| (&fact.claim, fact)).collect_map(),
+            roles: roles.iter().map(|fact| (&fact.role, fact)).collect_map(),
+            instances: instances.iter().map(|fact| (&fact.crd, fact)).collect_map(),
             owners: owners
                 .iter()
                 .map(|fact| ((&fact.object, fact.uid.as_str()), fact.state))
-                .collect(),
-            contents: contents.iter().map(|fact| (fact.namespace.as_str(), fact)).collect(),
-            declared: declared.iter().map(|fact| (&fact.workload, fact)).collect(),
-            cases: cases.iter().map(|case| (&case.id, case)).collect(),
+                .collect_map(),
+            contents: contents.iter().map(|fact| (fact.namespace.as_str(), fact)).collect_map(),
+            declared: declared.iter().map(|fact| (&fact.workload, fact)).collect_map(),
+            cases: cases.iter().map(|case| (&case.id, case)).collect_map(),
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::object::is_builtin;
@@ -100,7 +101,7 @@ impl<'a> Graph<'a> {
         let declared = resources.iter().flat_map(|resource| &resource.refers).enumerate();
         declared
             .map(|(place, one)| (place.to_string(), one.resolve(object, &id.namespace)))
-            .collect()
+            .collect_map()
     }
 
     /// Whether a controller creates an object for others after the plan.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::at;
 use countersign_manifest::document::effect::Edge;
 use serde_json::Value;
@@ -39,7 +40,7 @@ impl<'g, 'a> Definitions<'g, 'a> {
                 let object = node.after?;
                 Some(((text(object, "/spec/group"), text(object, "/spec/names/kind")), node))
             });
-            by_kind.collect()
+            by_kind.collect_map()
         });
         let Some(definition) =
             definitions.get(&(change.id.group.as_str(), change.id.kind.as_str()))

@@ -4,6 +4,7 @@
 use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
 use serde_json::Value;
@@ -137,8 +138,11 @@ impl<'a> Graph<'a> {
         surroundings: &'a RelatedObjects,
         target: Coverage,
     ) -> Self {
-        let mut found: BTreeMap<&'a ResourceId, Sides<'a>> =
-            surroundings.objects.iter().map(|(id, v)| (id, (Some(v), Some(v), false))).collect();
+        let mut found: BTreeMap<&'a ResourceId, Sides<'a>> = surroundings
+            .objects
+            .iter()
+            .map(|(id, v)| (id, (Some(v), Some(v), false)))
+            .collect_map();
         let there = |value: &'a Value| (!value.is_null()).then_some(value);
         for case in cases {
             found.insert(&case.id, (there(case.before), there(case.after), true));

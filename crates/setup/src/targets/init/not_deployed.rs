@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use countersign_change::request::is_forge_paperwork;
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::{is_within, split};
 use serde_json::json;
 
@@ -101,7 +102,7 @@ impl<'f> Survey<'f> {
             true => FileKind::Deployed,
             false => FileKind::of(path, files),
         };
-        let kinds: BTreeMap<_, _> = files.paths().map(|path| (path, kind(path))).collect();
+        let kinds: BTreeMap<_, _> = files.paths().map(|path| (path, kind(path))).collect_map();
         let project = files.prefix().trim_end_matches('/');
         // A submodule may have manifests, which are not among the files.
         let modules = files.text(".gitmodules").unwrap_or_default();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use aws_sdk_cloudformation::types;
+use countersign_core::collect::CollectMap as _;
 
 /// The current state of a stack.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -137,12 +138,12 @@ pub(super) fn convert_parameters(
         let resolved = parameter.resolved_value.unwrap_or_default();
         Some((parameter.parameter_key?, Parameter { value, resolved }))
     };
-    all.unwrap_or_default().into_iter().filter_map(one).collect()
+    all.unwrap_or_default().into_iter().filter_map(one).collect_map()
 }
 
 fn convert_tags(all: Option<Vec<types::Tag>>) -> BTreeMap<String, String> {
     let all = all.unwrap_or_default().into_iter();
-    all.filter_map(|tag| Some((tag.key?, tag.value.unwrap_or_default()))).collect()
+    all.filter_map(|tag| Some((tag.key?, tag.value.unwrap_or_default()))).collect_map()
 }
 
 fn convert_rollback(rollback: Option<types::RollbackConfiguration>) -> Rollback {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_gate::apply::Report;
 use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::operation::ResourceRef;
@@ -53,7 +54,7 @@ pub(super) fn build_report(plan: &Plan, ended: &OperationState, vault: &Vault) -
     let effect = &plan.document().effect;
     let deletes = effect.stack().is_some_and(|stack| stack.template.is_null());
     let last: BTreeMap<&str, &StackEvent> =
-        ended.events.iter().map(|event| (event.logical.as_str(), event)).collect();
+        ended.events.iter().map(|event| (event.logical.as_str(), event)).collect_map();
     let failures: Vec<&StackEvent> =
         ended.events.iter().filter(|event| is_root_failure(event)).collect();
     let mut changes: Vec<&Change> = effect.changes.iter().collect();
@@ -148,5 +149,5 @@ fn outputs(plan: &Plan, live: &LiveStack, vault: &Vault) -> BTreeMap<String, Str
         let is_hidden = hidden.contains(&output.key) || is_named(&output.key, &output.value);
         if is_hidden { HIDDEN.to_owned() } else { vault.redact(&output.value) }
     };
-    live.outputs.iter().map(|output| (output.key.clone(), shown(output))).collect()
+    live.outputs.iter().map(|output| (output.key.clone(), shown(output))).collect_map()
 }

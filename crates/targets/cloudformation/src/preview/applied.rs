@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_core::error_chain;
 use countersign_ledger::applied::{
@@ -104,7 +105,7 @@ impl Comparison<'_> {
             Secrets::new(template, &applied.body.template, &self.target.target.not_secret);
         let shown =
             live.parameters.iter().filter(|(name, _)| applied.parameters.contains_key(*name));
-        let parameters: BTreeMap<_, _> = shown.map(|(name, one)| (name, &one.value)).collect();
+        let parameters: BTreeMap<_, _> = shown.map(|(name, one)| (name, &one.value)).collect_map();
         let was = json!({"Template": applied.body.template, "Parameters": applied.parameters, "Tags": applied.tags});
         let mut is = json!({"Template": template, "Parameters": parameters, "Tags": live.tags});
         for part in ["Template", "Parameters", "Tags"] {

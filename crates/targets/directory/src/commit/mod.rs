@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 pub use self::error::CommitError;
+use countersign_core::collect::CollectMap as _;
 use countersign_gate::apply::commit::CommitBase;
 use countersign_manifest::document::effect::FileChange;
 use countersign_plan::Plan;
@@ -153,7 +154,7 @@ fn ensure_target_clean(
 ) -> Result<BTreeSet<String>, CommitError> {
     let beneath = Some(target.trim_end_matches('/')).filter(|path| !path.is_empty());
     let files: BTreeMap<&str, &FileChange> =
-        plan.document().effect.files().iter().map(|file| (file.path.as_str(), file)).collect();
+        plan.document().effect.files().iter().map(|file| (file.path.as_str(), file)).collect_map();
     let inside = |entry: TreeEntry| Some((entry.path.strip_prefix(target)?.to_owned(), entry));
     let entries = repository.tree(head, beneath)?.into_iter().filter_map(inside);
     let is_file = |(_, entry): &(String, TreeEntry)| {
@@ -172,7 +173,7 @@ fn ensure_target_clean(
         .iter()
         .zip(blobs)
         .map(|((path, _), blob)| (path.as_str(), blob.unwrap_or_default()))
-        .collect();
+        .collect_map();
     let live = directory::read_input_files(asked.project, asked.target, asked.limits);
     let mut live = live.map_err(|error| CommitError::TargetUnreadable(Box::new(error)))?;
     // Symlinks are not part of the target, even where they are checked out as regular files.

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::ResourceRef;
@@ -42,7 +43,7 @@ pub(super) fn derive_files(
 ) -> Result<Vec<WrittenFile>, FilesError> {
     let acts = |case: &&ChangeView<'_>| !case.actions.is_empty();
     let acting: ActiveChanges<'_, '_> =
-        cases.iter().filter(acts).map(|case| (&case.id, case)).collect();
+        cases.iter().filter(acts).map(|case| (&case.id, case)).collect_map();
     let reading = FileEditor { acting, default };
     let mut created: BTreeMap<String, Vec<&ChangeView<'_>>> = BTreeMap::new();
     for case in reading.acting.values().filter(|case| case.before.is_null()) {

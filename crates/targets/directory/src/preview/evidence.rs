@@ -1,5 +1,6 @@
 //! Evidence from a folder: what its manifests declare, not what is running.
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::IdParts;
 use countersign_project::config::DirectoryTarget;
 use countersign_target::evidence::object::{describe_containers, safe_fields, summarize, text};
@@ -69,7 +70,7 @@ pub(super) fn gather(question: &Question, tree: Tree, target: &DirectoryTarget) 
         }
         gathered.facts.push(fact);
     }
-    let objects = objects.into_iter().map(|one| (one.resource.id(), one.value)).collect();
+    let objects = objects.into_iter().map(|one| (one.resource.id(), one.value)).collect_map();
     findings::add_facts(objects, &findings::Coverage::Declared, question, &mut gathered);
     gathered
 }

@@ -24,6 +24,7 @@ mod word_search;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_gate::observe::ok_or_combine;
 use countersign_manifest::diagnostic::Problem;
@@ -309,7 +310,7 @@ pub fn read_input_files(
     limits: &Limits,
 ) -> Result<BTreeMap<String, Vec<u8>>, ObserveError> {
     let snapshot = snapshot::Snapshot::take(project, target, limits, (&[], false))?;
-    Ok(snapshot.manifests.into_iter().chain(snapshot.kustomizations).collect())
+    Ok(snapshot.manifests.into_iter().chain(snapshot.kustomizations).collect_map())
 }
 
 /// Whether the target's folder contains any of these objects, not counting Kustomize patches.

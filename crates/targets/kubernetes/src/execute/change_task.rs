@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
 use countersign_ledger::Recorded;
 use countersign_manifest::document::effect::{Change, Facts, PreviewState, Step};
@@ -159,9 +160,9 @@ impl<'p> ChangeTask<'p> {
     pub(super) fn from_plan(plan: &'p Plan) -> Result<Vec<Vec<Self>>, ClusterError> {
         let document = plan.document();
         let changes: BTreeMap<&ResourceId, &Change> =
-            document.effect.changes.iter().map(|change| (&change.id, change)).collect();
+            document.effect.changes.iter().map(|change| (&change.id, change)).collect_map();
         let operations: BTreeMap<&Label, &Operation> =
-            document.proposal.operations.iter().map(|one| (&one.id, one)).collect();
+            document.proposal.operations.iter().map(|one| (&one.id, one)).collect_map();
         let defined = changed_crd_kinds(&document.effect.changes);
         let task = |id: &ResourceId| {
             let odd = |what: &str| ClusterError::Plan(format!("{} {what}", object::display_id(id)));
@@ -367,5 +368,5 @@ fn changed_crd_kinds(changes: &[Change]) -> BTreeMap<(&str, &str), &Change> {
         .filter_map(|change| {
             Some(((text(change, "/spec/group")?, text(change, "/spec/names/kind")?), change))
         })
-        .collect()
+        .collect_map()
 }

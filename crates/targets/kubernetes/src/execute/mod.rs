@@ -29,6 +29,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant as Monotonic};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::{ApprovalId, Fate};
 use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
@@ -180,7 +181,7 @@ impl<'p> PlanExecution<'p> {
         let written = |task: ChangeTask<'_>| {
             Some((task.id, WrittenObject { uid: task.result_uid?, result: task.result }))
         };
-        report.objects = self.tasks.into_iter().filter_map(written).collect();
+        report.objects = self.tasks.into_iter().filter_map(written).collect_map();
     }
 }
 

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_core::document::statement::Fate;
 use countersign_gate::apply::{Report, StopReason};
@@ -138,7 +139,7 @@ fn list_group(
         };
         cluster.list_filter_map(&kind, &namespace, named).await
     });
-    Some(found?.ok()?.into_iter().collect())
+    Some(found?.ok()?.into_iter().collect_map())
 }
 
 /// Keeps the error that is first in plan order, regardless of response order.
@@ -224,7 +225,7 @@ pub(super) fn check_namespaces(
     let made: BTreeMap<&ResourceId, &str> = tasks
         .iter()
         .filter_map(|task| Some((&task.change.id, task.result_uid.as_deref()?)))
-        .collect();
+        .collect_map();
     let uid_of = |name: &String, uid: &String| match uid.as_str() {
         "" => made.get(&namespace_id(name)).map(|uid| (*uid).to_owned()),
         uid => Some(uid.to_owned()),

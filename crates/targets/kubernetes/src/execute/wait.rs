@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant as Monotonic};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::statement::Fate;
 use countersign_gate::apply::{ExecuteContext, Report, StopReason};
 use countersign_remote::kubernetes::{ApiError, Kind, StatusReason};
@@ -64,7 +65,7 @@ pub(super) fn wait(
         run,
         context,
         tasks,
-        awaited: awaited.map(fresh).collect(),
+        awaited: awaited.map(fresh).collect_map(),
         report,
         since,
         in_flight: InFlightRequests::new(context.cluster),
@@ -203,7 +204,7 @@ impl ReadinessPoller<'_, '_, '_> {
             object.pointer("/metadata/name").and_then(Value::as_str).map(str::to_owned)
         };
         let mut found: BTreeMap<String, Value> =
-            objects.into_iter().filter_map(|object| Some((name(&object)?, object))).collect();
+            objects.into_iter().filter_map(|object| Some((name(&object)?, object))).collect_map();
         let one = |at: &usize| {
             let name = self.tasks.get(*at).map(|task| task.change.id.name.as_str());
             let live = name.and_then(|name| found.remove(name));

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::IdParts;
 use countersign_manifest::document::json::text;
 use countersign_manifest::object::display_id;
@@ -111,7 +112,7 @@ async fn detect_aggregated_apis(
             };
             ((text(one, "/spec/group"), text(one, "/spec/version")), display_id(&service.into()))
         })
-        .collect();
+        .collect_map();
     for subject in subjects.iter_mut().filter(|subject| doubtful(subject)) {
         let ApiAvailability::Served(ObjectRef { kind: Kind { group, version, .. }, .. }) =
             &subject.availability

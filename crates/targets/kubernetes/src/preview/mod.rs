@@ -37,6 +37,7 @@ mod resolve;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_gate::observe::{TargetError as _, ok_or_combine};
 use countersign_manifest::document::content::Content;
@@ -144,7 +145,7 @@ async fn preview_all(
     let spaces = namespaces_of(&kinds, &subjects);
     let found = live::read(observer, spaces.iter(), &OptionalPermissions::default()).await?;
     let uid = |object: &CompactObject| text(&object.to_value(), "/metadata/uid").to_owned();
-    let uids = found.iter().map(|(place, object)| (place.name.as_str(), uid(object))).collect();
+    let uids = found.iter().map(|(place, object)| (place.name.as_str(), uid(object))).collect_map();
     let (mut subjects, namespaces) = resolve_namespaces(subjects, &uids, &makes)?;
     let may = permissions::check(observer, &subjects).await?;
     let places = subjects.iter().filter_map(|subject| subject.availability.object_ref());

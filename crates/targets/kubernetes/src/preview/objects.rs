@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_core::error_chain;
 use countersign_gate::observe::{self, Capabilities, LiveObjects};
@@ -99,7 +100,7 @@ impl LiveObjects for ClusterTarget<'_> {
         let ReadObjects { found, unread } = read(&self.observer()?, wanted)?;
         match unread.into_values().next() {
             Some(why) => Err(observe::UnreachableError(why).into()),
-            None => Ok(found.into_iter().map(|(id, object)| (id, object.to_value())).collect()),
+            None => Ok(found.into_iter().map(|(id, object)| (id, object.to_value())).collect_map()),
         }
     }
 

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::subset::quantity_in_nanos;
@@ -47,7 +48,7 @@ pub(super) fn exceeded_quotas(
     let added: BTreeMap<String, UsageIncrease> = usage_increases(changes, &kinds)
         .into_iter()
         .filter(|(_, one)| one.pods || one.changes > 1)
-        .collect();
+        .collect_map();
     let Some(quotas) = kinds.find("v1", "ResourceQuota") else { return Ok(Vec::new()) };
     let mut exceeded = BTreeSet::new();
     for (namespace, added) in &added {
@@ -177,8 +178,8 @@ fn quota_usage(resource: &ResourceRef, plural: &str, object: &Value) -> (Amounts
             resources.and_then(Value::as_object).into_iter().flatten()
         };
         // A missing request defaults to the limit.
-        let requests: BTreeMap<&String, &Value> = of("limits").chain(of("requests")).collect();
-        for (sort, all) in [("requests", requests), ("limits", of("limits").collect())] {
+        let requests: BTreeMap<&String, &Value> = of("limits").chain(of("requests")).collect_map();
+        for (sort, all) in [("requests", requests), ("limits", of("limits").collect_map())] {
             for (name, value) in all {
                 let sum = amounts.entry(format!("{sort}.{name}")).or_default();
                 let more = quantity_in_nanos(value).unwrap_or(0).saturating_mul(count);

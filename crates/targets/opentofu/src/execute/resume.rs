@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_core::document::statement::{ApprovalId, Fate, Outcome};
 use countersign_core::error_chain;
@@ -72,7 +73,7 @@ pub(super) fn check_progress(
         preview::objects_from_plan(&prepared.document, &prepared.mask, &approved.changes)
             .map_err(|error| stale(&error))?;
     let found = compare_with_approved(approved, &LiveModule { effect, live: &live, created: made });
-    Ok((found.into_iter().collect(), prepared))
+    Ok((found.into_iter().collect_map(), prepared))
 }
 
 /// Returns the plan file for the remaining changes, and each change's progress.
@@ -103,7 +104,7 @@ pub(super) fn plan_remaining(
         }
     }
     if !lost.is_empty() {
-        report.snippet = import_blocks(&lost.iter().cloned().collect());
+        report.snippet = import_blocks(&lost.iter().cloned().collect_map());
         record_progress(plan, &found, report);
         return Err(module_error(ModuleError::Orphaned(lost)));
     }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::root_module::Backend;
 use countersign_project::files;
 use serde_json::{Map, Value};
@@ -76,7 +77,7 @@ pub(super) fn describe(noted: Option<&(String, Map<String, Value>)>) -> Backend 
         Some(text) => Value::from(strip_credentials(text)),
         None => value.clone(),
     };
-    let settings = plain.map(|(name, value)| (name.clone(), without_login(value))).collect();
+    let settings = plain.map(|(name, value)| (name.clone(), without_login(value))).collect_map();
     Backend { kind: kind.clone(), settings }
 }
 

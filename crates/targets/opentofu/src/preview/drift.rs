@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_gate::observe::ObserveError;
 use countersign_ledger::applied::{
     AppliedModule, Drift, DriftKind, DriftedField, DriftedItem, FieldPath, MODULE_KEY, Record,
@@ -54,9 +55,9 @@ pub(super) fn compare(target: &ModuleTarget<'_>, record: &Record) -> Result<Drif
             let side = |name: &str| member(member(one, "change"), name);
             (str_field(one, "address"), differences(side("before"), side("after")))
         })
-        .collect();
+        .collect_map();
     let steps: BTreeMap<_, _> =
-        module.planned.iter().map(|one| (&one.resource, one.steps())).collect();
+        module.planned.iter().map(|one| (&one.resource, one.steps())).collect_map();
     for change in &without_ignored(observed.changes.clone(), target.target) {
         let id = change.resource.id();
         let (Some(address), Some(Some(steps))) = (address_of(&id), steps.get(&id)) else {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::operation::ModuleBody;
 use countersign_render::modules::LOCK_FILE;
 use countersign_target::values::{join_path, str_field};
@@ -84,7 +85,7 @@ pub fn inspect_state(module: &ModuleTarget<'_>) -> Result<StateSummary, ObserveE
     let plain = |(key, value): (String, Value)| Some((key, value.as_str()?.to_owned()));
     Ok(StateSummary {
         backend: described.kind,
-        settings: described.settings.into_iter().filter_map(plain).collect(),
+        settings: described.settings.into_iter().filter_map(plain).collect_map(),
         lineage: str_field(&state, "lineage").to_owned(),
         workspaces,
     })

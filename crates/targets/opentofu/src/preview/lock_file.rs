@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::root_module::Provider;
 use countersign_render::modules::code::{LockedProvider, locked_providers};
 
@@ -19,7 +20,7 @@ impl LockFile {
     pub(super) fn parse(text: &str) -> Self {
         let entry =
             |LockedProvider { address, version, hashes }| (address, LockEntry { version, hashes });
-        Self(locked_providers(text).into_iter().map(entry).collect())
+        Self(locked_providers(text).into_iter().map(entry).collect_map())
     }
 
     /// A provider that this file has otherwise than `committed`. `init` may drop unused providers, and
@@ -39,7 +40,7 @@ pub(super) fn parse_providers(text: &str, bundled: bool) -> BTreeMap<String, Pro
     let provider = |(address, LockEntry { version, hashes })| {
         (address, Provider { version, locked: !hashes.is_empty(), bundled })
     };
-    LockFile::parse(text).0.into_iter().map(provider).collect()
+    LockFile::parse(text).0.into_iter().map(provider).collect_map()
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use countersign_risk::objects::observed::ObservedChange;
 use countersign_target::values::{entries, is_blank, items, member, str_field};
@@ -37,7 +38,7 @@ pub(super) fn listed_by_program(document: &Value) -> Vec<String> {
 pub(super) fn note_outside_changes(document: &Value, changes: &mut [ObservedChange]) {
     let drift = items(document, "resource_drift");
     let drift: BTreeMap<ResourceId, &Value> =
-        drift.map(|one| (resource_ref(one).id(), one)).collect();
+        drift.map(|one| (resource_ref(one).id(), one)).collect_map();
     // A refresh turns null into empty values.
     let is_unset = |value: &&Value| is_blank(value);
     for change in changes {

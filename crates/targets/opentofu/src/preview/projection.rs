@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_manifest::document::effect::{Because, Change, Preview, PreviewState};
 use countersign_manifest::document::operation::ResourceRef;
@@ -384,7 +385,7 @@ fn mask_objects<'v>(
     approved: &[Change],
 ) -> Result<BTreeMap<ResourceId, Value>, ObserveError> {
     let changes: BTreeMap<&ResourceId, &Change> =
-        approved.iter().map(|one| (&one.id, one)).collect();
+        approved.iter().map(|one| (&one.id, one)).collect_map();
     let mut found = BTreeMap::new();
     for (reference, value, marks) in all {
         let id = reference.id();

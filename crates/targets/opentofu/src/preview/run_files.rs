@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::kustomization::is_within;
 use countersign_project::files::FileError;
@@ -27,7 +28,7 @@ impl RunFiles {
         let files = sources.checkout.files.iter().filter(|(path, _)| !path.ends_with(LOCK_FILE));
         let digests = files
             .map(|(path, file)| (storage.top.join(path), Digest::of(storage.bytes_on_disk(file))));
-        Self::WorkTree(digests.collect())
+        Self::WorkTree(digests.collect_map())
     }
 
     /// Whether the program lacks a path, or something in it, that the work tree has.

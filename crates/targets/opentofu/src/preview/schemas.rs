@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_project::files::{self, Mode};
 use countersign_target::values::entries;
@@ -18,7 +19,7 @@ pub(super) fn attribute_names(schemas: &Value) -> Attributes {
         let attributes = schema.pointer("/block/attributes").and_then(Value::as_object);
         (kind.clone(), attributes.into_iter().flat_map(|all| all.keys().cloned()).collect())
     };
-    types.flatten().map(names).collect()
+    types.flatten().map(names).collect_map()
 }
 
 /// The lock file has the checksums of the providers, and so identifies their schemas.

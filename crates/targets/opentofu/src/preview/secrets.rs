@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_project::custody::vault::{self, Vault};
 use countersign_target::values::{entries, items, member, to_text};
 use serde_json::Value;
@@ -52,7 +53,7 @@ pub(crate) fn redacted_outputs(
         let text = if secret { vault::HIDDEN.to_owned() } else { vault.redact(&text) };
         (name.clone(), text)
     };
-    all.into_iter().map(shown).collect()
+    all.into_iter().map(shown).collect_map()
 }
 
 /// Collects every value in a document that is marked sensitive or named like a secret.

@@ -21,6 +21,7 @@ mod scan;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use serde_json::Value;
 use thiserror::Error;
 
@@ -83,7 +84,7 @@ pub fn edit_documents(
     json: bool,
 ) -> Result<Option<String>, EditError> {
     let mut open: BTreeMap<&ResourceId, Edit<'_>> =
-        edits.iter().map(|(id, edit)| (id, *edit)).collect();
+        edits.iter().map(|(id, edit)| (id, *edit)).collect_map();
     let kept: Vec<(&Document, Cow<'_, Value>)> = documents
         .iter()
         .filter_map(|document| Some((document, edited_value(&document.value, edits, &mut open)?)))

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
 use serde_json::Value;
 
@@ -90,7 +91,7 @@ impl Successors {
         }
         // Sorted, so that the pairs do not depend on the order of the changes.
         created.values_mut().for_each(|ids| ids.sort());
-        let deleted: BTreeMap<_, _> = deleted().map(|case| (&case.id, case.before)).collect();
+        let deleted: BTreeMap<_, _> = deleted().map(|case| (&case.id, case.before)).collect_map();
         for (id, object) in deleted {
             let equal = created.get_mut(&(place(id), content(id, object)));
             if let Some(successor) = equal.and_then(Vec::pop) {

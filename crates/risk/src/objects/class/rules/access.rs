@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Flag;
 use serde_json::Value;
@@ -200,7 +201,7 @@ fn check_service_account(context: &RuleContext<'_>, out: &mut Findings) {
     };
     let [old, new] = [context.before(), context.after()].map(|object| -> BTreeMap<&str, &str> {
         let all = members(object, "/metadata/annotations").filter(|(key, _)| cloud(key));
-        all.map(|(key, value)| (key, value.as_str().unwrap_or_default())).collect()
+        all.map(|(key, value)| (key, value.as_str().unwrap_or_default())).collect_map()
     });
     if old != new {
         out.flag(

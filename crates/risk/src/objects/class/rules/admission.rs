@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::{Flag, Known};
 use serde_json::Value;
 
@@ -44,7 +45,7 @@ fn fails_closed(webhook: &Value) -> bool {
 
 fn check_webhooks(context: &RuleContext<'_>, out: &mut Findings) {
     let named = |object| -> BTreeMap<&str, &Value> {
-        list(object, "/webhooks").iter().map(|hook| (text(hook, "/name"), hook)).collect()
+        list(object, "/webhooks").iter().map(|hook| (text(hook, "/name"), hook)).collect_map()
     };
     let (before, after) = (named(context.before()), named(context.after()));
     if after.is_empty() && context.after().is_null() {

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::Value;
 
@@ -92,7 +93,7 @@ impl LimitChanges {
 }
 
 fn check_quota(context: &RuleContext<'_>, out: &mut Findings) {
-    let hard = |object| members(object, "/spec/hard").collect::<BTreeMap<_, _>>();
+    let hard = |object| members(object, "/spec/hard").collect_map();
     let (before, after) = (hard(context.before()), hard(context.after()));
     let keys: BTreeSet<&str> = before.keys().chain(after.keys()).copied().collect();
     let mut bounds = LimitChanges::default();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::{Certainty, Class, Edge, Flag};
 use serde_json::Value;
 
@@ -79,7 +80,7 @@ fn check_variables(context: &RuleContext<'_>, out: &mut Findings) {
     let Some(reader) = context.incoming(edge_types::VARIABLES).next() else { return };
     let values =
         |object| DATA_FIELDS.iter().flat_map(move |field| members(object, &format!("/{field}")));
-    let old: BTreeMap<&str, &Value> = values(context.before()).collect();
+    let old: BTreeMap<&str, &Value> = values(context.before()).collect_map();
     let added: BTreeSet<Option<&str>> = values(context.after())
         .filter(|(key, _)| !old.contains_key(key))
         .map(|(_, value)| value.as_str())

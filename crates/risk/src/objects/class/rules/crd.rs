@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::{Flag, Known};
 use serde_json::Value;
 
@@ -40,7 +41,10 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
 }
 
 fn versions_by_name(object: &Value) -> BTreeMap<&str, &Value> {
-    list(object, "/spec/versions").iter().map(|version| (text(version, "/name"), version)).collect()
+    list(object, "/spec/versions")
+        .iter()
+        .map(|version| (text(version, "/name"), version))
+        .collect_map()
 }
 
 fn check_versions(context: &RuleContext<'_>, out: &mut Findings) {

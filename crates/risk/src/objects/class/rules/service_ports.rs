@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use serde_json::Value;
 
 use crate::objects::class::aliases::{DISRUPTIVE, OUTAGE, POSSIBLE};
@@ -21,7 +22,7 @@ fn port_map(service: &Value) -> BTreeMap<(i64, &str), &Value> {
         };
         (number(port, "/port").unwrap_or(0), protocol)
     };
-    list(service, "/spec/ports").iter().map(|port| (key(port), port)).collect()
+    list(service, "/spec/ports").iter().map(|port| (key(port), port)).collect_map()
 }
 
 pub(super) fn check(context: &RuleContext<'_>, out: &mut Findings) {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::document::json::{list, text};
 use countersign_manifest::kustomization::{is_within, resolve, split};
@@ -52,7 +53,7 @@ pub(super) fn find_charts(
         .project_paths()
         .filter(|path| split(path).1 == "Chart.yaml" && is_candidate(split(path).0))
         .map(|path| (split(path).0, files.document(path)))
-        .collect();
+        .collect_map();
     let dependencies: BTreeSet<String> =
         charts.iter().flat_map(|(folder, chart)| local_dependencies(folder, chart)).collect();
     let mut builds = Vec::new();

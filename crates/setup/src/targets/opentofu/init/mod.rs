@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_gate::observe::TargetError as _;
@@ -224,7 +225,7 @@ fn inspect_module(
             .filter(|text| SAVED_SETTINGS.contains(&name.as_str()) && !text.contains(['@', '?']))?;
         Some((name.clone(), text.to_owned()))
     };
-    let saved = saved.into_iter().flatten().filter_map(plain).collect();
+    let saved = saved.into_iter().flatten().filter_map(plain).collect_map();
     let inspected =
         (backend == Backend::Asked).then(|| variants::find(folder, &target, &saved, &inspect));
     if let Some(Err(error)) = &inspected {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_target::evidence::findings::{self, Coverage, fact_id};
 use countersign_target::evidence::object::{describe_containers, list, safe_fields, summarize};
@@ -19,8 +20,9 @@ pub(super) fn add_facts(snapshot: ClusterSnapshot, question: &Question, gathered
         .or_default()
         .retain(|job| list(job, "/metadata/ownerReferences").is_empty());
     let all = objects.into_values().flatten().chain(custom);
-    let all: BTreeMap<_, _> =
-        all.filter_map(|object| Some((ResourceRef::from_object(&object)?.id(), object))).collect();
+    let all: BTreeMap<_, _> = all
+        .filter_map(|object| Some((ResourceRef::from_object(&object)?.id(), object)))
+        .collect_map();
     let known: BTreeSet<String> = gathered.facts.iter().map(|fact| fact.id.clone()).collect();
     for (id, object) in all.iter().filter(|(id, _)| !known.contains(&fact_id(id))) {
         let is_asked_for = question.is_about(&id.kind, &id.namespace, &id.name);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_target::evidence::object::{format_pairs, list, namespace_and_name, number, text};
 use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use serde_json::Value;
@@ -57,7 +58,7 @@ pub(super) fn summarize_pod(pod: Value) -> Option<PodSummary> {
         .iter()
         .flat_map(|at| list(&pod, at))
         .map(|one| (text(one, "/name"), one))
-        .collect();
+        .collect_map();
     let statuses = ["/status/initContainerStatuses", "/status/containerStatuses"];
     let mut containers: Vec<ContainerSummary> = statuses
         .iter()
@@ -107,7 +108,9 @@ pub(super) fn summarize_pod(pod: Value) -> Option<PodSummary> {
 
 pub(super) fn labels(object: &Value, at: &str) -> BTreeMap<String, String> {
     let members = object.pointer(at).and_then(Value::as_object).into_iter().flatten();
-    members.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect()
+    members
+        .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
+        .collect_map()
 }
 
 fn summarize_container(status: &Value, spec: Option<&Value>) -> ContainerSummary {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_target::evidence::object::{bad_conditions, list, number, quantity, text};
 use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use serde_json::Value;
@@ -56,7 +57,7 @@ fn pod_usage_facts(snapshot: &ClusterSnapshot, question: &Question) -> Vec<Fact>
         .of_kind("PodMetrics")
         .iter()
         .map(|one| ((text(one, "/metadata/namespace"), text(one, "/metadata/name")), one))
-        .collect();
+        .collect_map();
     let mut found: BTreeMap<(&str, &str, &str), OwnerUsage> = BTreeMap::new();
     for pod in &snapshot.pods {
         let Some(measured) = metrics.get(&(pod.namespace.as_str(), pod.name.as_str())) else {
