@@ -53,7 +53,7 @@ test: {script: [x]}' "these wait for ours: report" "unless they get \`needs\`: r
 
   # The printed rules let the job gate merges again.
   is_added "test: {script: [x]}
-$(sed -n '/^ *workflow:$/,/when: always/p' "$ROOT/said" | sed "s/^$(grep -o '^ *workflow:$' "$ROOT/said" | tr -dc ' ')//")"
+$(sed -n '/| workflow:/,/when: always/s/^  | //p' "$ROOT/said")"
 }
 
 the_full_set_up_stops_before_it_makes_a_project() {

@@ -15,8 +15,8 @@ const BYTES_PER_UNIT: u64 = if cfg!(target_os = "macos") { 1 } else { 1024 };
 /// Sets this process's limits. Called before any input is read.
 pub(crate) fn set(cpu_seconds: u64, memory_bytes: u64) -> io::Result<()> {
     // macOS refuses a limit below the virtual size of the process, which starts far above any
-    // useful one.
-    if lower(Resource::As, memory_bytes).is_err() {
+    // useful one. Older versions accept it, and do not enforce it.
+    if cfg!(target_os = "macos") || lower(Resource::As, memory_bytes).is_err() {
         watch_memory(memory_bytes)?;
     }
     // The engine stops itself after `cpu_seconds` of wall-clock time. This limit catches a single

@@ -6,8 +6,10 @@ use std::path::Path;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::{Files, ensure_plain};
-use crate::pipeline::gitlab::{Event, Likelihood, MAIN_FILE, TeamConfig, TeamJob, Trigger};
+use super::Files;
+use crate::pipeline::gitlab::{
+    Event, Likelihood, MAIN_FILE, TeamConfig, TeamJob, Trigger, adds_only_our_include,
+};
 use crate::pipeline::{GITLAB_FILE, read_text};
 
 /// How many jobs a message names.
@@ -72,27 +74,32 @@ pub(super) fn place(
     let text = read_text(&top.join(MAIN_FILE)).unwrap_or_default();
     let mut placement = Placement { is_alone: false, ..Placement::default() };
     let mut effects = Effects::default();
-    let mut is_included = text.lines().any(|line| code_of(line).contains(GITLAB_FILE));
+    let is_included;
     match TeamConfig::read(top) {
         Ok(config) => {
-            is_included |= config.includes_ours;
+            is_included = config.includes_ours;
             placement.is_alone = config.jobs().is_empty() && config.unread_include.is_none();
             effects = predict_effects(&config, default_branch, ours);
-            match config.last_stage().filter(|stage| ensure_plain(stage, " ").is_ok()) {
+            match config.last_stage() {
                 Some(stage) => stage.clone_into(&mut placement.stage),
                 None => effects.changes.push(needs_stage(&placement.stage)),
             }
         }
-        Err(error) => effects.changes.extend([error.to_string(), needs_stage(&placement.stage)]),
+        Err(error) => {
+            is_included = text.lines().any(|line| code_of(line).contains(GITLAB_FILE));
+            effects.changes.extend([error.to_string(), needs_stage(&placement.stage)]);
+        }
     }
     if is_included {
         let notes = effects.changes.iter().map(|change| format!("In {MAIN_FILE}, {change}."));
         placement.notes = notes.collect();
         return Ok(placement);
     }
-    placement.main_file = with_include(&text);
-    if placement.main_file.is_none() {
-        effects.changes.push("its `include` is not a list with one item on each line".to_owned());
+    placement.main_file = with_include(&text).filter(|new| adds_only_our_include(&text, new));
+    if placement.main_file.is_none() && effects.changes.is_empty() {
+        effects.changes.push(
+            "it is written in a form to which an `include` cannot be added safely".to_owned(),
+        );
     }
     if effects.changes.is_empty() { Ok(placement) } else { Err(refuse(&effects, default_branch)) }
 }
@@ -162,8 +169,18 @@ fn predict_effects(config: &TeamConfig, default_branch: &str, ours: OurJobs) -> 
             "with `workflow:rules` for merge requests, these jobs would run in their pipelines: {names}"
         ));
     }
-    let is_decided_here = has_request_pipeline && config.workflow_rules().is_some();
-    if let Some(include) = config.unread_include.as_ref().filter(|_| !is_decided_here) {
+    if let Some(name) = config.name_like_ours() {
+        effects.changes.push(format!(
+            "`{name}` has the name of one of Countersign's jobs, and GitLab would merge the two"
+        ));
+    }
+    if ours == OurJobs::CheckAndApply && config.cancels_on_failure() {
+        effects.changes.push(
+            "with `on_job_failure: all`, a check that lacks approvals would cancel your jobs"
+                .to_owned(),
+        );
+    }
+    if let Some(include) = &config.unread_include {
         effects.changes.push(format!(
             "the jobs of the include {include} are not known; those that run only in a branch's \
              pipeline would stop gating merges"
@@ -199,7 +216,7 @@ fn refuse(effects: &Effects, default_branch: &str) -> WorkflowError {
         // GitLab's documented way to switch from branch pipelines to those of merge requests.
         rules.extend([
             format!("- if: {}", condition(Trigger::AnyMergeRequest)),
-            format!("- if: {} && $CI_PIPELINE_SOURCE == \"push\"", condition(Trigger::SourcePush)),
+            format!("- if: {}", condition(Trigger::SourcePush)),
             "  when: never".to_owned(),
             "- when: always".to_owned(),
         ]);
@@ -234,23 +251,78 @@ fn code_of(line: &str) -> &str {
     line.split('#').next().unwrap_or_default().trim()
 }
 
-/// The text with our file as its first `include`. `None` if it has an `include` in another form than
-/// a list with one item on each line.
+/// The text with our file as its first `include`. `None` if its `include` is a map over several lines.
 fn with_include(text: &str) -> Option<String> {
-    let item = format!("- local: {GITLAB_FILE}");
+    let item = format!("local: {GITLAB_FILE}");
     let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let is_key = |line: &&str| line.trim_start_matches('\u{feff}').starts_with("include:");
-    let Some(key) = lines.iter().position(is_key) else {
+    let Some(place) = lines.iter().position(is_key) else {
         let above = text.trim_end();
         let gap = if above.is_empty() { String::new() } else { newline.repeat(2) };
-        return Some(format!("{above}{gap}include:{newline}  {item}{newline}"));
+        return Some(format!("{above}{gap}include:{newline}  - {item}{newline}"));
     };
-    let (above, below) = lines.split_at_checked(key + 1)?;
-    if !code_of(above.last()?).ends_with("include:") {
-        return None;
+    let (above, rest) = lines.split_at_checked(place)?;
+    let (line, below) = rest.split_first()?;
+    let (key, value) = line.split_once(':')?;
+    let edited = if code_of(value).is_empty() {
+        let first = below.iter().find(|line| !code_of(line).is_empty())?;
+        let (indentation, _) = first.split_once("- ")?;
+        if !indentation.trim().is_empty() {
+            return None;
+        }
+        format!("{line}{indentation}- {item}{newline}")
+    } else if let Some(items) = value.trim_start().strip_prefix('[') {
+        format!("{key}: [{{{item}}}, {items}")
+    } else {
+        format!("{key}:{newline}  - {item}{newline}  -{value}")
+    };
+    Some(format!("{}{edited}{}", above.concat(), below.concat()))
+}
+
+#[cfg(test)]
+mod tests {
+    use countersign_manifest::{Limits, read};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn what_may_change_the_jobs_of_the_team_is_named() {
+        let requests = "rules: [{if: $CI_MERGE_REQUEST_IID}]";
+        for (text, cause) in [
+            (
+                format!(".a: {{{requests}}}\ntest: {{extends: .a, rules: null}}"),
+                "gating merges: test",
+            ),
+            ("test: {only: [develop]}".to_owned(), "gating merges: test"),
+            (format!("countersign: {{{requests}}}"), "would merge the two"),
+            (format!("include: [{{template: a}}]\nstages: [a]\ntest: {{{requests}}}"), "not known"),
+            ("workflow: {auto_cancel: {on_job_failure: all}}".to_owned(), "would cancel"),
+            ("'include': [.gitlab-ci.yml]".to_owned(), "cannot be added safely"),
+            ("test: [".to_owned(), "cannot be read: line"),
+        ] {
+            let top = tempfile::tempdir().unwrap();
+            std::fs::write(top.path().join(MAIN_FILE), &text).unwrap();
+            let error = place(top.path(), "main", OurJobs::CheckAndApply).err().unwrap();
+            assert!(error.causes().join("\n").contains(cause), "{text}: {error:?}");
+        }
     }
-    let first = below.iter().find(|line| !code_of(line).is_empty())?;
-    let (indentation, _) = first.split_once("- ").filter(|(before, _)| before.trim().is_empty())?;
-    Some(format!("{}{indentation}{item}{newline}{}", above.concat(), below.concat()))
+
+    #[test]
+    fn our_file_joins_every_form_of_include() {
+        for include in [
+            "include: a.yml # ours",
+            "include: [a.yml]",
+            "include: [\n  a.yml,\n]",
+            "include: # ours\n# first\n- a.yml",
+            "include:\r\n    - 'a.yml'\r",
+        ] {
+            let text = with_include(&format!("a: 1\n{include}\nb: 2\n")).unwrap();
+            let found = read::documents(&text, &Limits::default()).unwrap().remove(0).value;
+            let wanted = json!({"a": 1, "include": [{"local": GITLAB_FILE}, "a.yml"], "b": 2});
+            assert_eq!(found, wanted, "{text}");
+        }
+        assert_eq!(with_include("include:\n  local: a.yml\n"), None);
+    }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::ValueEnum as _;
+use countersign_core::collect::CollectMap as _;
 
 use super::needs::Needs;
 use super::sign_in::SignIn;
@@ -115,7 +116,7 @@ impl Pipeline {
             );
         }
         all.push((install_path(folder), template!("install.sh")));
-        all.into_iter().map(|(path, template)| (path, values.render(template))).collect()
+        all.into_iter().map(|(path, template)| (path, values.render(template))).collect_map()
     }
 
     /// The files that other settings would give it, and these do not.
@@ -161,7 +162,7 @@ impl Pipeline {
         values.set("APP_TOKEN", APP_TOKEN);
         values.set("MERGED", MERGED_BRANCH);
         values.set("READ_ENVIRONMENT", READ_ENVIRONMENT);
-        values.set("STAGE", stage);
+        values.set("STAGE", serde_json::json!(stage).to_string());
         values.set("INSTALL", install_path(folder));
         values.set(
             "TRUSTED_INSTALL",

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_project::config::{Config, Target};
 use countersign_project::files;
 
@@ -57,7 +58,7 @@ pub(crate) fn pins_at_top<'t>(
     tools: impl IntoIterator<Item = &'t Tool>,
 ) -> BTreeMap<&'static str, Vec<Pin>> {
     let find = |tool: &Tool| Some((tool.name, vec![nearest_pin(top, Path::new(""), *tool)?]));
-    tools.into_iter().filter_map(find).collect()
+    tools.into_iter().filter_map(find).collect_map()
 }
 
 fn folder_of(target: &Target) -> String {

@@ -62,8 +62,25 @@ impl TeamConfig {
             }
         }
         // A file overrides what it includes.
-        json_patch::merge(&mut self.merged, &Value::Object(document));
+        merge(&mut self.merged, Value::Object(document));
         Ok(())
+    }
+
+    /// Whether one failed job cancels the others of its pipeline.
+    pub(crate) fn cancels_on_failure(&self) -> bool {
+        let workflow = self.merged.get("workflow");
+        let rules = as_list(workflow.and_then(|workflow| workflow.get("rules")));
+        let mut settings = workflow.into_iter().chain(rules);
+        settings.any(|setting| {
+            setting.pointer("/auto_cancel/on_job_failure").is_some_and(|jobs| jobs == "all")
+        })
+    }
+
+    /// A job or template of the team that GitLab would merge with one of ours.
+    pub(crate) fn name_like_ours(&self) -> Option<&String> {
+        let is_ours =
+            |name: &&String| name.trim_start_matches('.').split(' ').next() == Some("countersign");
+        self.merged.as_object()?.keys().find(is_ours)
     }
 
     /// The last stage before `.post`; `None` if a file that was not read may list the stages.
@@ -74,6 +91,28 @@ impl TeamConfig {
             None => Some("deploy"),
         }
     }
+}
+
+/// Merges maps at every depth; any other value replaces the earlier one. A null stays, because it may
+/// still have to take away what a job inherits.
+pub(super) fn merge(earlier: &mut Value, later: Value) {
+    match (earlier, later) {
+        (Value::Object(members), Value::Object(later)) => {
+            for (name, value) in later {
+                merge(members.entry(name).or_insert(Value::Null), value);
+            }
+        }
+        (earlier, later) => *earlier = later,
+    }
+}
+
+/// Whether `after` means the same as `before` with our file as its first `include`.
+pub(crate) fn adds_only_our_include(before: &str, after: &str) -> bool {
+    let (Ok(mut wanted), Ok(found)) = (parse(before), parse(after)) else { return false };
+    let ours = serde_json::json!({"local": GITLAB_FILE});
+    let includes = [std::slice::from_ref(&ours), as_list(wanted.get("include"))].concat();
+    wanted.insert("include".to_owned(), includes.into());
+    wanted == found
 }
 
 fn parse(text: &str) -> Result<Map<String, Value>, String> {

@@ -2,6 +2,9 @@
 
 use serde_json::Value;
 
+/// A longer expression is not evaluated, which bounds the time and the recursion.
+const MAX_EXPRESSION_BYTES: usize = 4096;
+
 /// Whether something holds for the events of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Likelihood {
@@ -74,7 +77,9 @@ impl<'a> Event<'a> {
                 format!("{source} && $CI_MERGE_REQUEST_TARGET_BRANCH_NAME == \"{branch}\"")
             }
             Trigger::AnyMergeRequest => source,
-            Trigger::SourcePush => "$CI_COMMIT_BRANCH && $CI_OPEN_MERGE_REQUESTS".to_owned(),
+            Trigger::SourcePush => format!(
+                "{source} && $CI_OPEN_MERGE_REQUESTS && $CI_COMMIT_BRANCH != $CI_DEFAULT_BRANCH"
+            ),
             Trigger::Merge => format!("{source} && $CI_COMMIT_BRANCH == \"{branch}\""),
         }
     }
@@ -127,7 +132,9 @@ impl<'a> Event<'a> {
             return self.variable(name);
         }
         let unquote = |quote: char| word.strip_prefix(quote)?.strip_suffix(quote);
-        unquote('"').or(unquote('\'')).map_or(Operand::Unknown, Operand::Text)
+        // GitLab tells an empty text from a variable that is not set, and `Operand` does not.
+        let text = unquote('"').or(unquote('\'')).filter(|text| !text.is_empty());
+        text.map_or(Operand::Unknown, Operand::Text)
     }
 
     fn are_equal(self, left: &str, right: &str) -> Likelihood {
@@ -147,6 +154,9 @@ impl<'a> Event<'a> {
     /// Evaluates an expression of `if` or `variables`. Patterns are not evaluated.
     fn holds(self, expression: &str) -> Likelihood {
         let expression = expression.trim();
+        if expression.len() > MAX_EXPRESSION_BYTES {
+            return Likelihood::Maybe;
+        }
         if let Some((left, right)) = split_at_operator(expression, "||") {
             return self.holds(left).max(self.holds(right));
         }
@@ -155,6 +165,9 @@ impl<'a> Event<'a> {
         }
         if let Some(inner) = expression.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')) {
             return self.holds(inner);
+        }
+        if ["=~", "!~"].iter().any(|operator| split_at_operator(expression, operator).is_some()) {
+            return Likelihood::Maybe;
         }
         if let Some((left, right)) = split_at_operator(expression, "==") {
             return self.are_equal(left, right);
@@ -287,6 +300,7 @@ mod tests {
             ("$CI_MERGE_REQUEST_IID || $CI_COMMIT_TAG", [Always, Never, Never]),
             ("($CI_COMMIT_TAG || $CI_MERGE_REQUEST_ID) && ($DEPLOY)", [Maybe, Never, Never]),
             ("$CI_COMMIT_BRANCH && $CI_COMMIT_TITLE =~ /a||b\\/==(/", [Never, Maybe, Maybe]),
+            ("$CI_MERGE_REQUEST_LABELS !~ /skip/", [Maybe, Maybe, Maybe]),
             ("$CI_COMMIT_TITLE == 'a || $CI_COMMIT_BRANCH'", [Maybe, Maybe, Maybe]),
         ] {
             let found =

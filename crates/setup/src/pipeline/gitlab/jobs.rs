@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::config::{REFERENCE, TeamConfig, as_list};
+use super::config::{REFERENCE, TeamConfig, as_list, merge};
 use super::event::{Event, Likelihood};
 
 /// Top-level keys that are no jobs.
@@ -59,7 +59,7 @@ impl TeamConfig {
     }
 
     pub(crate) fn workflow_rules(&self) -> Option<&Value> {
-        self.merged.pointer("/workflow/rules")
+        self.merged.pointer("/workflow/rules").filter(|rules| !rules.is_null())
     }
 
     fn conditions(
@@ -72,10 +72,10 @@ impl TeamConfig {
         let mut merged = Value::Object(Map::new());
         for template in as_list(job.get("extends")) {
             let template = self.merged.get(template.as_str()?)?;
-            json_patch::merge(&mut merged, &self.conditions(template, depth + 1, steps)?.into());
+            merge(&mut merged, self.conditions(template, depth + 1, steps)?.into());
         }
         let own = job.as_object()?.iter().filter(|(name, _)| CONDITIONS.contains(&name.as_str()));
-        json_patch::merge(&mut merged, &own.map(|(name, value)| (name, value.clone())).collect());
+        merge(&mut merged, own.map(|(name, value)| (name, value.clone())).collect());
         merged.as_object().cloned()
     }
 
@@ -102,11 +102,13 @@ impl TeamConfig {
 impl TeamJob<'_> {
     /// Whether the job is in the pipeline of an event, if there is a pipeline.
     pub(crate) fn runs(&self, event: Event<'_>) -> Likelihood {
-        let Some(conditions) = &self.conditions else { return Likelihood::Maybe };
-        if let Some(rules) = conditions.get("rules") {
+        if self.conditions.is_none() {
+            return Likelihood::Maybe;
+        }
+        if let Some(rules) = self.get("rules") {
             return event.passes_rules(&self.config.flatten(rules));
         }
-        let only = match conditions.get("only") {
+        let only = match self.get("only") {
             Some(only) => event.passes_only(only),
             // `workflow:rules` takes away the default `only: [branches, tags]`.
             None if self.config.workflow_rules().is_some() => Likelihood::Always,
@@ -115,7 +117,7 @@ impl TeamJob<'_> {
             }
             None => event.passes_only(&Value::Null),
         };
-        conditions.get("except").map_or(only, |except| only.min(event.passes_except(except)))
+        self.get("except").map_or(only, |except| only.min(event.passes_except(except)))
     }
 
     /// Whether it has no conditions of its own, so that `workflow:rules` alone decides.
@@ -134,6 +136,6 @@ impl TeamJob<'_> {
     }
 
     fn get(&self, name: &str) -> Option<&Value> {
-        self.conditions.as_ref()?.get(name)
+        self.conditions.as_ref()?.get(name).filter(|value| !value.is_null())
     }
 }

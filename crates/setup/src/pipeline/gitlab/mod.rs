@@ -6,6 +6,6 @@ mod config;
 mod event;
 mod jobs;
 
-pub(crate) use config::{MAIN_FILE, TeamConfig};
+pub(crate) use config::{MAIN_FILE, TeamConfig, adds_only_our_include};
 pub(crate) use event::{Event, Likelihood, Trigger};
 pub(crate) use jobs::TeamJob;

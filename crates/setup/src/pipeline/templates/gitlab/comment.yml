@@ -9,6 +9,8 @@ countersign:
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   allow_failure: true
+  # Otherwise a newer commit could no longer cancel the pipeline.
+  interruptible: true
   variables:
     GIT_DEPTH: "0"
   script:
