@@ -31,30 +31,40 @@ use report::Report;
 pub(super) struct DiffArgs {
     /// A commit, `A..B` or `A...B`; the old one of two files or folders of rendered manifests; or
     /// the output of `terraform show -json`. `-` is standard input. Default: the uncommitted edits,
-    /// or else this branch against the default branch
+    /// or else this branch against the default branch. On another branch, `main` means `--base main`
     #[arg(value_name = "COMMIT|RANGE|FILE")]
     first: Option<PathBuf>,
     /// The new one of two files or folders
     #[arg(value_name = "NEW")]
     second: Option<PathBuf>,
+    /// Look only at the changes of these files and folders
+    #[arg(last = true, value_name = "PATH", conflicts_with = "history")]
+    paths: Vec<PathBuf>,
+    /// Review the commits and edits of the checkout since it left this branch
+    #[arg(long, value_name = "BRANCH", conflicts_with_all = ["first", "history"])]
+    base: Option<String>,
     /// Show which of this many latest commits were risky or would have been denied
     #[arg(long, value_name = "COUNT", conflicts_with_all = ["second", "fail_on", "full"])]
     history: Option<NonZeroUsize>,
     /// Download remote charts and bases without asking
     #[arg(long)]
     download: bool,
-    /// Also evaluate the policies in this folder (repeatable)
+    /// Also evaluate the policies in this folder, which may be conftest's (repeatable)
     #[arg(long = "policy", value_name = "FOLDER")]
     policies: Vec<PathBuf>,
     /// Look only at this environment; for files, the one that policies see
     #[arg(long, value_name = "ENVIRONMENT")]
     env: Option<Label>,
-    /// Exit with 2 for a change of this class or a worse one, or with 10 for a denial (repeatable)
+    /// Exit with 2 for a change of this class or a worse one, with 10 for a denial, and with 1 for a
+    /// part that could not be reviewed (repeatable)
     #[arg(long, value_name = "CLASS|deny", value_delimiter = ',', value_parser = parse_threshold)]
     fail_on: Vec<Threshold>,
     /// Show all changes and diffs, without folding or truncation
     #[arg(long)]
     full: bool,
+    /// Whether `kubectl diff` runs this, which expects 1 for a difference and more for an error.
+    #[arg(skip)]
+    pub(super) is_under_kubectl: bool,
 }
 
 /// What `--fail-on` names.
@@ -68,7 +78,7 @@ enum Threshold {
 enum Input<'a> {
     /// The uncommitted edits, or else the branch.
     Current,
-    /// A commit or a range.
+    /// A commit, a range or a base.
     Revisions(String),
     Manifests {
         old: &'a Path,
@@ -87,8 +97,8 @@ fn parse_threshold(text: &str) -> Result<Threshold, String> {
 }
 
 /// `kubectl diff` puts its two folders before the other words of `KUBECTL_EXTERNAL_DIFF`. This moves
-/// them to the end.
-pub(super) fn reorder_for_kubectl(arguments: &mut [OsString]) {
+/// them to the end, and returns whether it found them.
+pub(super) fn reorder_for_kubectl(arguments: &mut [OsString]) -> bool {
     let is_named = |folder: &OsString, start: &str| {
         Path::new(folder).file_name().is_some_and(|name| name.to_string_lossy().starts_with(start))
     };
@@ -98,7 +108,14 @@ pub(super) fn reorder_for_kubectl(arguments: &mut [OsString]) {
         && is_named(merged, "MERGED-")
     {
         rest.rotate_left(2);
+        return true;
     }
+    false
+}
+
+/// To kubectl, the exit code 1 means a difference, so an error needs a higher one.
+pub(super) fn failure_for_kubectl(code: Code) -> Code {
+    if code == Code::Error { Code::ChangesPresent } else { code }
 }
 
 pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
@@ -110,6 +127,10 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
         return run_history(args, count.get(), rules, session);
     }
     let input = args.input(session)?;
+    if !args.paths.is_empty() && matches!(input, Input::Manifests { .. } | Input::ModulePlan(_)) {
+        return Err(WorkflowError::new(Code::Usage, "paths after `--` need commits, not files")
+            .hint("leave them out, or name a commit: `countersign diff HEAD -- PATH`"));
+    }
     let may_be_live = matches!(input, Input::Manifests { .. });
     let (subject, diff) = match input {
         Input::Manifests { old, new } => {
@@ -122,15 +143,28 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
         }
         Input::Revisions(typed) => {
             let checkout = Checkout::open(&session.workflow())?;
-            let range = checkout.named(&typed)?;
+            let range = if args.base.is_some()
+                || checkout.is_base_of_branch(&typed, &mut session.workflow())?
+            {
+                checkout.since(&typed, &session.workflow())?
+            } else {
+                checkout.named(&typed)?
+            };
+            let range = checkout.narrow(range, &args.paths, &session.workflow())?;
             let diff = compare(&checkout, &range, &mut rules, session)?;
             (range.description, diff)
         }
-        Input::Current => compare_current(&mut rules, session)?,
+        Input::Current if args.paths.is_empty() => compare_current(&mut rules, session)?,
+        Input::Current => compare_current_paths(&args.paths, &mut rules, session)?,
     };
     let detail = if args.full { Detail::Full } else { Detail::Folded };
     Report { subject: &subject, diff: &diff, detail, rules: &rules, may_be_live }.print(session);
-    let code = exit_code(&diff, &args.fail_on, session);
+    let mut code = exit_code(&diff, &args.fail_on, session);
+    if args.is_under_kubectl {
+        let differs = code == Code::Ok && !diff.is_empty();
+        // kubectl knows a difference by the exit code 1.
+        code = if differs { Code::Error } else { failure_for_kubectl(code) };
+    }
     // The process is about to exit, so skip the cost of dropping large plans.
     std::mem::forget(diff);
     Ok(code)
@@ -140,7 +174,7 @@ impl DiffArgs {
     fn input(&self, session: &Session<'_, '_>) -> Result<Input<'_>, WorkflowError> {
         let is_path = |typed: &Path| typed.as_os_str() == "-" || session.path(typed).exists();
         match (self.first.as_deref(), self.second.as_deref()) {
-            (None, _) => Ok(Input::Current),
+            (None, _) => Ok(self.base.clone().map_or(Input::Current, Input::Revisions)),
             (Some(old), Some(new)) if is_path(old) || is_path(new) => {
                 Ok(Input::Manifests { old, new })
             }
@@ -165,7 +199,7 @@ impl DiffArgs {
     }
 }
 
-/// Reviews the uncommitted edits. If they touch nothing that is deployed, the branch is meant.
+/// Reviews the uncommitted edits. If they touch no target, the branch is meant.
 fn compare_current(
     rules: &mut Rules,
     session: &mut Session<'_, '_>,
@@ -184,10 +218,11 @@ fn compare_current(
     }
     match (checkout.branch(), uncommitted) {
         (Ok(Some(range)), uncommitted) => {
-            if uncommitted.is_some() {
-                session.note("The uncommitted edits change nothing that is deployed.");
+            let mut diff = compare(&checkout, &range, rules, session)?;
+            if let Some((_, edits)) = uncommitted {
+                session.note("No target reads the uncommitted edits.");
+                diff.not_understood.extend(edits.not_understood);
             }
-            let diff = compare(&checkout, &range, rules, session)?;
             Ok((range.description, diff))
         }
         (_, Some(uncommitted)) => Ok(uncommitted),
@@ -197,6 +232,29 @@ fn compare_current(
         }
         (Err(error), None) => Err(error),
     }
+}
+
+/// Reviews what the branch and the uncommitted edits do to some paths.
+fn compare_current_paths(
+    paths: &[PathBuf],
+    rules: &mut Rules,
+    session: &mut Session<'_, '_>,
+) -> Result<(String, Diff), WorkflowError> {
+    let checkout = Checkout::open(&session.workflow())?;
+    let base = checkout.branch()?.map_or("HEAD".to_owned(), |branch| branch.before.to_string());
+    let range = checkout.since(&base, &session.workflow())?;
+    let range = checkout.narrow(range, paths, &session.workflow())?;
+    // They may be meant as two files to compare, or as a plan, so this is no all-clear.
+    if checkout.tree().repository().differences(&range.before, &range.after)?.is_empty() {
+        return Err(WorkflowError::new(
+            Code::Usage,
+            "no edit and no commit of this branch changes the paths after `--`",
+        )
+        .hint("to compare two files, or to review a plan, leave out the `--`")
+        .hint("where no change is fine, name the base: `countersign diff --base main -- PATH`"));
+    }
+    let diff = compare(&checkout, &range, rules, session)?;
+    Ok((range.description, diff))
 }
 
 fn compare(
@@ -220,6 +278,9 @@ fn compare(
         }
         if !is_download_wanted(&diff.missing_downloads, session)? {
             discovered.into_iter().for_each(|discovered| discovered.report_to(&mut diff));
+            if !rules.lists_not_deployed() {
+                targets::excuse_not_deployed(&mut diff, checkout, range, rules)?;
+            }
             return Ok(diff);
         }
         rules.allow_downloads();
@@ -286,11 +347,18 @@ fn exit_code(diff: &Diff, thresholds: &[Threshold], session: &mut Session<'_, '_
         session.warn(&format!("Failed, because a change has class {class} (--fail-on)."));
         return Code::ChangesPresent;
     }
-    if !thresholds.is_empty() && !diff.modules.is_empty() {
-        session.warn(
-            "Failed, because a changed root module has no review (--fail-on). Run in its folder: `terraform plan -out tfplan && terraform show -json tfplan | countersign diff -`",
-        );
-        return Code::Error;
+    let gap = if !diff.modules.is_empty() {
+        "a changed root module has no review"
+    } else if !diff.not_understood.is_empty() {
+        "a changed file was not understood"
+    } else if diff.has_unknown_effect() {
+        "a part of the change could not be built"
+    } else {
+        return Code::Ok;
+    };
+    if thresholds.is_empty() {
+        return Code::Ok;
     }
-    Code::Ok
+    session.warn(&format!("Failed, because {gap} (--fail-on)."));
+    Code::Error
 }

@@ -143,12 +143,15 @@ pub fn run(
     process: &mut ProcessContext<'_>,
 ) -> Code {
     let mut arguments: Vec<OsString> = arguments.into_iter().collect();
-    diff::reorder_for_kubectl(&mut arguments);
+    let is_under_kubectl = diff::reorder_for_kubectl(&mut arguments);
     let matches = help::with_grouped_commands(Cli::command()).try_get_matches_from(&arguments);
-    let line = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
+    let mut line = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(line) => line,
         Err(error) => return usage::show(&error, &arguments, process),
     };
+    if let Command::Diff(args) = &mut line.command {
+        args.is_under_kubectl = is_under_kubectl;
+    }
     let output = line.options.output;
     #[cfg(any(feature = "kubernetes", feature = "ledger-kubernetes"))]
     if process.real_streams {
@@ -191,7 +194,7 @@ pub fn run(
             let fault = fault.masked(&masker::for_context(&session));
             let code = fault.code();
             output::write_error(&fault, output, session.process());
-            code
+            if is_under_kubectl { diff::failure_for_kubectl(code) } else { code }
         }
     }
 }

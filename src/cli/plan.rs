@@ -253,9 +253,14 @@ fn print_notes(done: &PlanOutcome, request: &PlanRequest, session: &mut Session<
         if done.has_exempt {
             session.note("Files that match `exempt` in `[requests]` need no plan.");
         }
-        if done.strays.is_empty() && request.base.is_none() {
-            session.note("If your edits are committed, name the branch that they go into: `countersign plan --base main`. To plan a file from elsewhere, name it with `-f`. To find changes made outside of plans, run `countersign drift`.");
-        }
+    }
+    if done.from_edits
+        && done.plans.is_empty()
+        && done.sources.is_empty()
+        && done.strays.is_empty()
+        && request.base.is_none()
+    {
+        session.note("If your edits are committed, name the branch that they go into: `countersign plan --base main`. To plan a file from elsewhere, name it with `-f`. To find changes made outside of plans, run `countersign drift`.");
     }
     if !done.sources.is_empty() && !session.quiet() {
         session.print("\nSource diff, for information. Approvers sign the rendered objects above, not these lines:\n\n");

@@ -40,7 +40,9 @@ fn unknown_words(arguments: &[String], helps: &BTreeMap<String, String>) -> Vec<
         let mut words = help.split_whitespace().chain(helps["countersign"].split_whitespace());
         words.any(|word| word.trim_end_matches(',') == option)
     };
-    let options = arguments.iter().filter(|word| word.starts_with('-') && word.len() > 1);
+    let options = arguments
+        .iter()
+        .filter(|word| word.starts_with('-') && !["-", "--"].contains(&word.as_str()));
     options.filter(|option| !is_known(option.split('=').next().unwrap())).cloned().collect()
 }
 

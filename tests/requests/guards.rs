@@ -278,7 +278,7 @@ fn what_is_exempt_is_not_planned_and_a_template_is_no_comment() {
     );
     std::fs::write(shop.project.file("manifests/shop.png"), [0x89, 0xff, 0x00]).unwrap();
     let said = shop.plan(&[]);
-    assert!(said.out.starts_with("No change"), "{}", said.out);
+    assert!(said.out.starts_with("No file of a target has uncommitted edits"), "{}", said.out);
     shop.commit("A picture");
     shop.verify().assert_code(Code::Ok);
     shop.write("manifests/chart/web.yaml", "# Two.\na: b\n");

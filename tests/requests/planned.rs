@@ -33,7 +33,7 @@ fn an_edit_is_planned_byte_for_byte_and_named_after_its_branch() {
     shop.git(&["add", "manifests"]);
     shop.git(&["commit", "--quiet", "--message", "Edited"]);
     let said = shop.plan(&[]);
-    assert!(said.out.starts_with("No change"), "{}", said.out);
+    assert!(said.out.starts_with("No file of a target has uncommitted edits"), "{}", said.out);
     let said = shop.plan(&["--base", "main", "--locked"]);
     assert!(said.err.contains("is up to date"), "{}", said.err);
 }

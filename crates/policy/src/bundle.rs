@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::ids::Digest;
 use countersign_manifest::Limits;
+use countersign_manifest::cloudformation_tags::Dialect;
 use countersign_manifest::diagnostic::Problem;
 use serde_json::Value;
 use thiserror::Error;
@@ -119,7 +121,7 @@ impl Bundle {
             [of(PolicyInput::Plan)?, of(PolicyInput::Object)?, of(PolicyInput::TerraformPlan)?];
         let some = folders.iter().filter(|folder| !folder.namespaces.is_empty());
         let namespaces = some.map(|folder| (folder.name.clone(), folder.namespaces.clone()));
-        let namespaces = namespaces.collect();
+        let namespaces = namespaces.collect_map();
         let first_folder = folders.iter().find(|folder| folder.input == PolicyInput::Plan);
         let first_folder = first_folder.map(|folder| folder.name.clone());
         Ok(Self { files, data, namespaces, digests, first_folder })
@@ -257,7 +259,9 @@ fn parse(file: &BundleFile) -> Result<Option<Value>, Problem> {
         })?
     } else {
         let limits = Limits { max_bytes: file.text.len().max(1 << 20), ..Limits::default() };
-        let reading = countersign_manifest::read::parse_strict(&file.text, &limits);
+        // conftest reads YAML as Kubernetes does, so a date in its folder is a text, and no error.
+        let dialect = if may_be_sample { Dialect::Kubernetes } else { Dialect::Strict };
+        let reading = countersign_manifest::read::parse_as(&file.text, &limits, dialect);
         let documents = reading.into_result().map_err(|problems| {
             let first = problems.into_iter().next();
             let first = first.unwrap_or_else(|| Problem::new("not YAML"));

@@ -106,7 +106,9 @@ impl Report<'_> {
     /// Never claims that nothing changes if a part was not reviewed.
     fn headline(&self, subject: &str) -> String {
         match self.diff.drafts.len() {
-            0 if self.diff.is_empty() => format!("No object changes in {subject}."),
+            0 if self.diff.is_empty() && self.diff.not_understood.is_empty() => {
+                format!("No object changes in {subject}.")
+            }
             0 => format!("No review of {subject}."),
             1 => format!("Review of {subject}:"),
             count => format!("{count} reviews of {subject}, the most dangerous first:"),
@@ -114,7 +116,15 @@ impl Report<'_> {
     }
 
     fn remarks(&self) -> Vec<Remark> {
-        let Diff { modules, other_paths, failures, build_notes, missing_downloads, .. } = self.diff;
+        let Diff {
+            modules,
+            other_paths,
+            not_understood,
+            failures,
+            build_notes,
+            missing_downloads,
+            ..
+        } = self.diff;
         let mut remarks = Vec::new();
         for failure in failures.iter().take(MAX_LISTED) {
             let details = [&[failure.message().to_owned()], failure.causes()].concat().join(": ");
@@ -134,7 +144,16 @@ impl Report<'_> {
                 list(modules),
                 "To review one, run in its folder: `terraform plan -out tfplan && terraform show -json tfplan | countersign diff -`",
             ),
-            ("Not looked at, because no target reads them", list(other_paths), ""),
+            (
+                "Not understood",
+                list(not_understood),
+                "No target reads these files, but they may be deployed. If another tool renders them, review its output: `countersign diff OLD NEW`",
+            ),
+            (
+                "Not looked at, because no target reads them",
+                list(other_paths.iter().filter(|path| !not_understood.contains(*path))),
+                "",
+            ),
         ];
         for (lead, details, advice) in
             lists.into_iter().filter(|(_, details, _)| !details.is_empty())
@@ -160,6 +179,7 @@ impl Report<'_> {
             "notDownloaded": diff.missing_downloads,
             "modulesNotRun": diff.modules,
             "notLookedAt": diff.other_paths,
+            "notUnderstood": diff.not_understood,
         })
     }
 

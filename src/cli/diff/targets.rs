@@ -9,6 +9,7 @@ use countersign_manifest::object;
 use countersign_project::config::{Config, DownloadConsent, Target};
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_setup::init::default_not_deployed;
 use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::environment::{environment_in, or_default};
 use countersign_setup::targets::init::repository::RepositoryFiles;
@@ -108,6 +109,29 @@ pub(super) fn discover_for_change(
         .survey_error
         .map(|error| error.because("it is needed to follow the applications of Flux or Argo CD"));
     Ok(Discovered { files, config, failure, notes: Vec::new() })
+}
+
+/// Takes the files that `init` would list as not deployed out of those that were not understood.
+pub(super) fn excuse_not_deployed(
+    diff: &mut Diff,
+    checkout: &Checkout,
+    range: &Range,
+    rules: &Rules,
+) -> Result<(), WorkflowError> {
+    let mut undecided = std::mem::take(&mut diff.not_understood);
+    // A deleted file is judged among the files before the change.
+    for side in [&range.after, &range.before] {
+        if undecided.is_empty() {
+            break;
+        }
+        let files = RepositoryFiles::of_tree(checkout.tree().repository(), side)?;
+        let not_deployed = default_not_deployed(rules.config(), &files)?;
+        let present = undecided.extract_if(.., |path| files.contains(path));
+        diff.not_understood.extend(present.filter(|path| !not_deployed.matches(path, false)));
+    }
+    // Such as submodules, which are no files.
+    diff.not_understood.extend(undecided);
+    Ok(())
 }
 
 /// Takes the targets of one commit.

@@ -49,9 +49,16 @@ fn kubectl_may_put_its_folders_before_the_command() {
         ("LIVE-1/v1.PersistentVolumeClaim.shop.uploads", ""),
         ("MERGED-2/v1.PersistentVolumeClaim.shop.uploads", CLAIM),
     ]);
-    let run = shop.run(&["LIVE-1", "MERGED-2", "diff"]).exits(0);
+    let run = shop.run(&["LIVE-1", "MERGED-2", "diff"]).exits(1);
     assert_prints(&run, &["replicas 2 -> 5", "create PersistentVolumeClaim shop/uploads"]);
     assert!(!run.stdout.contains("generation"), "{}", run.stdout);
+
+    // To kubectl, 0 is no difference, 1 a difference, and anything higher an error.
+    shop.run(&["LIVE-1", "MERGED-2", "diff", "--policy", "nowhere"]).exits(2);
+    shop.run(&["diff", "LIVE-1", "MERGED-2"]).exits(0);
+    shop.write(&format!("shop/MERGED-2/{name}"), &live);
+    shop.write("shop/MERGED-2/v1.PersistentVolumeClaim.shop.uploads", "");
+    shop.run(&["LIVE-1", "MERGED-2", "diff"]).exits(0);
 }
 
 #[test]

@@ -1,9 +1,11 @@
 //! `diff` without other programs than Git. `tests/rendered/diff.rs` has overlays, charts and modules.
 
+mod conventions;
 mod files;
 mod history;
 mod module_plans;
 mod repositories;
+mod unread;
 
 use super::init_builds::repository;
 use super::shop::{Run, Shop};

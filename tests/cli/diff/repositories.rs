@@ -43,7 +43,7 @@ fn a_commit_or_a_range_needs_no_checkout() {
     assert_prints(&shop.run(&["diff", "HEAD~"]).exits(0), &["\"More\"", SCALED]);
     assert_prints(&shop.run(&["diff", "HEAD~2..HEAD~"]).exits(0), &[SCALED]);
     assert_prints(&shop.run(&["diff", "HEAD~2"]).exits(0), &["Creates"]);
-    assert_prints(&shop.run(&["diff", "HEAD"]).exits(0), &[LOST, "Not looked at", "notes.txt"]);
+    assert_prints(&shop.run(&["diff", "HEAD"]).exits(0), &[LOST, "Not understood", "notes.txt"]);
     assert_eq!(shop.run(&["diff", "nowhere"]).exits(1).says(&["nowhere"]).stdout, "");
 }
 

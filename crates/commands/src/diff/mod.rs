@@ -59,6 +59,9 @@ pub struct Diff {
     pub modules: BTreeSet<String>,
     /// The changed paths that no review shows.
     pub other_paths: Vec<String>,
+    /// The changed paths that no target reads, although they may be deployed. They include those that
+    /// only a draft of other files shows.
+    pub not_understood: BTreeSet<String>,
     /// Why parts of the change have no review, although they need one.
     pub failures: Vec<WorkflowError>,
     /// What programs and servers said about applications that cannot be built. Untrusted text.
@@ -117,9 +120,18 @@ impl Draft {
 }
 
 impl Diff {
-    /// Whether the change touches nothing that is deployed.
+    /// Whether the change touches no target.
     pub fn is_empty(&self) -> bool {
         self.drafts.is_empty() && self.modules.is_empty() && self.failures.is_empty()
+    }
+
+    /// Whether a part of a target could not be built, so that any effect may hide in it.
+    pub fn has_unknown_effect(&self) -> bool {
+        self.drafts.iter().any(|draft| {
+            let effect = &draft.plan.document().effect;
+            !effect.target.unbuilt_reason().is_empty()
+                || effect.changes.iter().any(|change| is_unknown_effect(&change.id))
+        })
     }
 
     /// The worst class of all changes; `None` if there is no plan.

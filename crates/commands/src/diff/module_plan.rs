@@ -133,7 +133,7 @@ fn make_plan(
 
     let operation = Operation::new(module, Action::Module(ModuleBody::default()));
     let proposal = rules.trusted.bundle.with_risk_rules(names.proposal(vec![operation]));
-    let includes_json = rules.config().policy.needs_terraform_plan();
+    let includes_json = rules.needs_terraform_plan();
     let observed = countersign_opentofu::preview::observe_show_json(
         proposal,
         json,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use countersign_change::request::{
     ChangeSet, ChangedFile, ProposalMetadata, RequestError, WorkTree, edit_proposal, owners,
 };
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_directory::preview::{RenderedDirectory, is_input_file};
@@ -22,7 +23,7 @@ use countersign_render::{Manifests, without_secret_values};
 
 use super::{Diff, Rules, Unjudged};
 use crate::Session;
-use crate::plan::{check_kustomization_lists, plan_observed_edits};
+use crate::plan::{check_kustomization_lists, plan_observed_edits, plan_with_replacements};
 use crate::review::unrendered::render_note;
 
 /// Where the files of a plain folder are.
@@ -143,7 +144,7 @@ fn read_folder(
     Ok(paths
         .into_iter()
         .zip(texts.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
-        .collect())
+        .collect_map())
 }
 
 /// Plans `edits` among `files`, which are those after the edits.
@@ -157,7 +158,9 @@ pub(super) fn plan_in_memory(
     let proposal = edit_proposal(names, edits, Consent::Refused).map_err(WorkflowError::general)?;
     let limits = &rules.config().limits;
     let target = RenderedDirectory { built: files, target: folder, limits, executes: false };
-    let plan = plan_observed_edits(proposal, edits.to_vec(), &target, &rules.trusted)?;
+    let (plan, _) = plan_with_replacements(proposal, rules.config(), |proposal| {
+        Ok((plan_observed_edits(proposal, edits.to_vec(), &target, &rules.trusted)?, Vec::new()))
+    })?;
 
     let problems = mismatches(plan.document());
     let mut planned = Unjudged::new(plan);

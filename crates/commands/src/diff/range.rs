@@ -1,7 +1,10 @@
 //! Finds the two Git trees that a command line means.
 
-use countersign_change::request::{RequestError, WorkTree, protected_tip};
+use std::path::{Path, PathBuf};
+
+use countersign_change::request::{RequestError, WorkTree, protected_name, protected_tip};
 use countersign_core::document::exit_code::Code;
+use countersign_manifest::kustomization::{is_within, resolve};
 use countersign_project::files::Scratch;
 use countersign_project::git::{BranchStep, ObjectId, Repository};
 use countersign_project::workflow_error::WorkflowError;
@@ -99,6 +102,99 @@ impl Checkout {
         let description =
             format!("{name} since {}, where it left the default branch", short_id(&before));
         Ok((before != head).then_some(Range { before, after: head, description }))
+    }
+
+    /// Whether a name is that of the default branch, while another branch is checked out. Warns if
+    /// HEAD is detached, as in most pipelines, because the name then means one commit.
+    ///
+    /// # Errors
+    /// Git fails.
+    pub fn is_base_of_branch(
+        &self,
+        typed: &str,
+        session: &mut Session<'_>,
+    ) -> Result<bool, WorkflowError> {
+        let name = typed.strip_prefix("origin/").unwrap_or(typed);
+        if !matches!(name, "main" | "master") && name != protected_name(&self.tree)? {
+            return Ok(false);
+        }
+        let current = self.tree.branch()?;
+        if current.is_none() && self.repository().head()? != Some(self.resolve(typed)?) {
+            session.warn(&format!(
+                "This reviews the last commit of {typed}. To review the checkout, use `--base {typed}`."
+            ));
+        }
+        Ok(current.is_some_and(|current| current != name))
+    }
+
+    /// What the checkout has since it left `base`, with its uncommitted edits.
+    ///
+    /// # Errors
+    /// `base` is no commit, or has none in common with HEAD.
+    pub fn since(&self, base: &str, session: &Session<'_>) -> Result<Range, WorkflowError> {
+        let head = self.resolve("HEAD")?;
+        let before = self.merge_base(&self.resolve(base)?, &head, &format!("{base} and HEAD"))?;
+        let name = self.tree.branch()?.map_or("HEAD".to_owned(), |name| format!("branch {name}"));
+        Ok(match self.uncommitted(session)? {
+            Some(edits) => Range {
+                before,
+                after: edits.after,
+                description: format!("{name} with its uncommitted edits, against {base}"),
+            },
+            None => Range { before, after: head, description: format!("{name} against {base}") },
+        })
+    }
+
+    /// The part of a change that is in these files and folders, as if nothing else had changed.
+    ///
+    /// # Errors
+    /// A path is outside the repository, or neither side has it.
+    pub fn narrow(
+        &self,
+        range: Range,
+        typed: &[PathBuf],
+        session: &Session<'_>,
+    ) -> Result<Range, WorkflowError> {
+        if typed.is_empty() {
+            return Ok(range);
+        }
+        let mut paths = Vec::new();
+        for path in typed {
+            paths.push(self.locate(path, &range, session)?);
+        }
+        let mut differences = self.repository().differences(&range.before, &range.after)?;
+        differences.retain(|difference| paths.iter().any(|path| is_within(&difference.path, path)));
+        let index = checkout::temp_folder("render", session)?;
+        let after = self.repository().tree_with_differences(&range.before, &differences, &index)?;
+        let names: Vec<_> = typed.iter().map(|path| path.to_string_lossy()).collect();
+        let description = format!("{}, only {}", range.description, names.join(" "));
+        Ok(Range { after, description, ..range })
+    }
+
+    /// A typed path, from the top of the repository. A misspelled one must not pass for unchanged.
+    fn locate(
+        &self,
+        typed: &Path,
+        range: &Range,
+        session: &Session<'_>,
+    ) -> Result<String, WorkflowError> {
+        let unknown = || {
+            WorkflowError::new(
+                Code::Usage,
+                format!("neither side of the change has {}", typed.display()),
+            )
+            .hint("after `--`, name files or folders of this repository")
+        };
+        let directory = session.directory.canonicalize().map_err(WorkflowError::general)?;
+        let whole = directory.join(typed);
+        let inside = whole.strip_prefix(self.tree.top()).map_err(|_| unknown())?;
+        let path = resolve("", &inside.to_string_lossy()).ok_or_else(unknown)?;
+        for side in [&range.before, &range.after] {
+            if path.is_empty() || !self.repository().tree(side, Some(&path))?.is_empty() {
+                return Ok(path);
+            }
+        }
+        Err(unknown())
     }
 
     /// `A..B`, `A...B` or one commit, as `git diff` and `git show` read them.

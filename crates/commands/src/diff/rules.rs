@@ -9,6 +9,7 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::{InitialRoot, TrustRoot};
 use countersign_core::trust::sign::Sign as _;
+use countersign_policy::input::PolicyInput;
 use countersign_project::config::{Config, DownloadConsent};
 use countersign_project::custody::key_file::SecretKey;
 use countersign_project::custody::random;
@@ -75,6 +76,16 @@ impl Rules {
         self.is_project
     }
 
+    /// Whether a policy reads the plan of Terraform as that program prints it.
+    pub(super) fn needs_terraform_plan(&self) -> bool {
+        self.trusted.bundle.files().iter().any(|file| file.input == PolicyInput::TerraformPlan)
+    }
+
+    /// Whether the project says itself which files are not deployed.
+    pub fn lists_not_deployed(&self) -> bool {
+        !self.trusted.config.not_deployed.is_empty()
+    }
+
     /// Takes the targets, and the places to download from, of a configuration that was discovered.
     ///
     /// # Errors
@@ -112,7 +123,8 @@ impl Rules {
         rule_texts(&self.trusted)
     }
 
-    pub(super) fn config(&self) -> &Config {
+    /// The configuration, with the targets that were discovered.
+    pub fn config(&self) -> &Config {
         &self.trusted.config
     }
 
@@ -172,7 +184,45 @@ fn policy_folder(typed: &Path, context: &Context) -> Result<BundleFolder, Workfl
     let folder = files::open_folder(&context.path(typed)).map_err(|error| {
         WorkflowError::from(error).hint("--policy names a folder of Rego files")
     })?;
-    Ok(BundleFolder::for_plans(typed.to_string_lossy().trim_end_matches('/'), folder))
+    let name = typed.to_string_lossy().trim_end_matches('/').to_owned();
+    let mut bundle =
+        BundleFolder { input: PolicyInput::Object, ..BundleFolder::for_plans(name, folder) };
+    // The caller reports a folder that does not load.
+    if let Ok(loaded) = load_bundle(false, std::slice::from_ref(&bundle)) {
+        let rules = loaded.files().iter().filter(|file| file.path.ends_with(".rego"));
+        let rego: String = rules.map(|file| file.text.as_str()).collect();
+        bundle.input = input_of(&rego).ok_or_else(|| {
+            let message =
+                format!("the policies in {} are for both objects and Terraform plans", bundle.name);
+            WorkflowError::new(Code::Error, message)
+                .hint("give each kind a folder, and a --policy, of its own")
+        })?;
+    }
+    Ok(bundle)
+}
+
+/// What policies expect as `input`, by the members that they read. Those written for conftest take
+/// one object, or a plan of Terraform; `None` if some take each.
+fn input_of(rego: &str) -> Option<PolicyInput> {
+    let mentions = |words: &[&str]| words.iter().any(|word| rego.contains(word));
+    let of_plan = [
+        "input.effect",
+        "input.proposal",
+        ".effect.changes",
+        ".effect.impact",
+        "\"effect\", \"changes\"",
+        "data.countersign",
+    ];
+    if mentions(&of_plan) {
+        Some(PolicyInput::Plan)
+    } else if mentions(&["resource_changes", "planned_values"]) {
+        let reads_objects = mentions(&["input.kind", "input.metadata", "input.spec"]);
+        (!reads_objects).then_some(PolicyInput::TerraformPlan)
+    } else if mentions(&[".kind", ".metadata", ".spec"]) {
+        Some(PolicyInput::Object)
+    } else {
+        Some(PolicyInput::Plan)
+    }
 }
 
 /// A trust root that only says which environments there are. Its private keys are thrown away, so

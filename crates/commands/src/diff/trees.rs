@@ -57,7 +57,7 @@ impl<'c> TreeComparer<'c> {
         let (trusted, mut diff) = (&self.rules.trusted, Diff::default());
         let mut changes = ChangeSet::between(self.tree, &range.before, &range.after, trusted)?;
         let rewritten = plain_folder::make_plannable(&mut changes, self.rules, &mut diff);
-        self.skip_untouched(&mut changes)?;
+        let of_other_environments = self.skip_untouched(&mut changes)?;
         self.build(&mut changes, &mut diff, session)?;
         if !self.rules.is_project() {
             // Without a project nobody signs, so only what may be deployed needs a review.
@@ -86,27 +86,37 @@ impl<'c> TreeComparer<'c> {
         }
         diff.judge(planned, DraftOf::Target, self.rules, session)?;
         self.add_unexamined(&changes, &texts, &mut diff);
+        diff.not_understood = self.unread_paths(&changes, &diff.other_paths);
+        diff.not_understood.retain(|path| !of_other_environments.contains(path));
         Ok(diff)
     }
 
-    /// Takes the overlays and charts that read no changed path out of those to build.
-    fn skip_untouched(&mut self, changes: &mut ChangeSet) -> Result<(), WorkflowError> {
+    /// Takes the overlays and charts that read no changed path out of those to build. Returns the
+    /// changed paths that are read in an environment which `--env` leaves out.
+    fn skip_untouched(
+        &mut self,
+        changes: &mut ChangeSet,
+    ) -> Result<BTreeSet<String>, WorkflowError> {
         let config = self.rules.config();
+        let mut of_other_environments = BTreeSet::new();
         for name in changes.not_built.clone() {
             let reads = match self.untouched.remove(&name) {
                 Some(reads) => Some(reads),
                 None => (self.builds.reads(config, &name.0, &name.1, &changes.after))
                     .map_err(|error| error.of_target(&name.1))?,
             };
-            if let Some(reads) = reads
-                && !changes.differences.iter().any(|difference| reads.reads(&difference.path))
-            {
+            let Some(reads) = reads else { continue };
+            let paths = changes.differences.iter().map(|difference| &difference.path);
+            let read: Vec<String> = paths.filter(|path| reads.reads(path)).cloned().collect();
+            if read.is_empty() {
                 changes.not_built.remove(&name);
                 changes.built.insert(name.clone(), BuiltChange::default());
                 self.untouched.insert(name, reads);
+            } else if !self.rules.includes(&name.0) {
+                of_other_environments.extend(read);
             }
         }
-        Ok(())
+        Ok(of_other_environments)
     }
 
     /// Builds all targets. One that fails, as for lack of Helm, does not stop the others.
@@ -161,6 +171,34 @@ impl<'c> TreeComparer<'c> {
         let names = self.rules.metadata(&text.environment, &text.target)?;
         let plan = plan_of_text(names, text.clone(), &Intent::default(), &self.rules.trusted)?;
         Ok(Unjudged::new(plan))
+    }
+
+    /// The changed paths that no target reads, and that the configuration does not let pass.
+    fn unread_paths(&self, changes: &ChangeSet, unshown: &[String]) -> BTreeSet<String> {
+        let config = self.rules.config();
+        let of_other_files = changes
+            .sources
+            .iter()
+            .filter(|(_, source)| source.readers.is_empty() && source.folders.is_empty())
+            .map(|(path, _)| path);
+        let is_in_other_environment = |path: &str| {
+            let owners = path.strip_prefix(&changes.prefix).map(|path| owners(config, path));
+            let owners = owners.unwrap_or_default();
+            !owners.is_empty() && !owners.iter().any(|owner| self.rules.includes(owner.environment))
+        };
+        // Those of an environment that `--env` leaves out have no draft.
+        let read_as_text: BTreeSet<&String> =
+            changes.all_texts().flat_map(|text| &text.paths).collect();
+        let unread = unshown.iter().chain(of_other_files).filter(|path| {
+            self.tree.is_source(path, config)
+                && !changes.rules.contains(path)
+                && !read_as_text.contains(path)
+                && !changes.exempt.contains(*path)
+                && !self.tree.is_exempt(path, config)
+                && !config.not_deployed.matches(path, false)
+                && !is_in_other_environment(path)
+        });
+        unread.cloned().collect()
     }
 
     /// Names what the drafts do not show.

@@ -22,6 +22,7 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
 
+use super::replacements::plan_with_replacements;
 use super::{PlanRequest, PlanningContext, existing, kustomize, observe_and_plan};
 use crate::Session;
 use crate::session::{builds, checkout};
@@ -250,7 +251,7 @@ impl EditsToPlan {
         let mut proposal = edit_proposal(names, files, replace).map_err(WorkflowError::general)?;
         proposal.intent = args.intent.clone();
         let tree = Some(&self.changes.after);
-        let (plan, _) = context.plan_with_replacements(proposal, |proposal| {
+        let (plan, _) = plan_with_replacements(proposal, &context.trusted.config, |proposal| {
             let plan = plan_folder_edits(proposal, files.clone(), tree, &context.trusted, session)?;
             Ok((plan, Vec::new()))
         })?;
@@ -337,7 +338,7 @@ pub(super) fn plan_objects(
     let mut asked = object_proposal(names, files, namespace, &config.limits)?;
     context.add_options(&mut asked);
     let observe = |proposal| context.observe_or_forget(proposal, (namespace, true), session);
-    context.plan_with_replacements(asked, observe).map(Some)
+    plan_with_replacements(asked, &context.trusted.config, observe).map(Some)
 }
 
 /// Shortens a name so that it is a label even with a number. A digest keeps names distinct.

@@ -5,8 +5,15 @@ use countersign_review::Untrusted;
 
 /// The message for when nothing was edited since `base`.
 pub fn no_edits_message(base: Option<&str>) -> String {
-    let since = base.unwrap_or("the last commit");
-    format!("No change: no file of a target was edited since {since}. Nothing was written.\n")
+    match base {
+        Some(base) => {
+            format!(
+                "No change: no file of a target was edited since {base}. Nothing was written.\n"
+            )
+        }
+        // The commits of the branch may well change something.
+        None => "No file of a target has uncommitted edits. Nothing was written.\n".to_owned(),
+    }
 }
 
 /// The message for a target that already matches the proposal.

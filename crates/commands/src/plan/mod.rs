@@ -36,6 +36,7 @@ pub(super) use self::observation::observe_and_plan;
 pub use self::observation::plan_from_input;
 use self::observation::{check_size, observe_with};
 pub use self::pull_request::{PullRequestOptions, PullRequestOutcome, plan_pull_request};
+pub(crate) use self::replacements::plan_with_replacements;
 pub use self::request::{AgentRequest, PlanRequest, PlanSource, SetRequest, StackRequest};
 pub(crate) use self::source_text::plan_of_text;
 use countersign_change::proposal::Source;

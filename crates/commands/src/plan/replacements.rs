@@ -9,42 +9,38 @@ use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::hook;
 use countersign_plan::{Plan, unblock};
+use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::annotation;
 
-use super::PlanningContext;
-
-impl PlanningContext<'_> {
-    /// Plans a proposal with `make`. If it is blocked for want of consent to a replacement that the
-    /// project lets people decide on, plans it once more with that consent.
-    pub(super) fn plan_with_replacements(
-        &self,
-        mut proposal: Proposal,
-        mut make: impl FnMut(Proposal) -> Result<(Plan, Vec<String>), WorkflowError>,
-    ) -> Result<(Plan, Vec<String>), WorkflowError> {
-        let (plan, notes) = make(proposal.clone())?;
-        let people_decide =
-            !self.trusted.config.acceptable_denials_in(&proposal.environment).is_empty();
-        let (mut allowed, mut refused) = (BTreeSet::<&Label>::new(), BTreeSet::new());
-        for change in plan.document().effect.changes.iter().filter(|one| awaits_consent(one)) {
-            let is_forbidden = annotation(&change.after, "countersign/replace") == Some("refused");
-            if !is_forbidden && (people_decide || hook::is_made_anew(&change.after)) {
-                allowed.insert(&change.operation);
-            } else {
-                refused.insert(&change.operation);
-            }
+/// Plans a proposal with `make`. If it is blocked for want of consent to a replacement that the
+/// project lets people decide on, plans it once more with that consent.
+pub(crate) fn plan_with_replacements(
+    mut proposal: Proposal,
+    config: &Config,
+    mut make: impl FnMut(Proposal) -> Result<(Plan, Vec<String>), WorkflowError>,
+) -> Result<(Plan, Vec<String>), WorkflowError> {
+    let (plan, notes) = make(proposal.clone())?;
+    let people_decide = !config.acceptable_denials_in(&proposal.environment).is_empty();
+    let (mut allowed, mut refused) = (BTreeSet::<&Label>::new(), BTreeSet::new());
+    for change in plan.document().effect.changes.iter().filter(|one| awaits_consent(one)) {
+        let is_forbidden = annotation(&change.after, "countersign/replace") == Some("refused");
+        if !is_forbidden && (people_decide || hook::is_made_anew(&change.after)) {
+            allowed.insert(&change.operation);
+        } else {
+            refused.insert(&change.operation);
         }
-        // All edits of a folder are one operation.
-        allowed.retain(|operation| !refused.contains(operation));
-        if allowed.is_empty() {
-            return Ok((plan, notes));
-        }
-        for operation in proposal.operations.iter_mut().filter(|one| allowed.contains(&one.id)) {
-            operation.replace = Consent::Allowed;
-        }
-        drop(plan);
-        make(proposal)
     }
+    // All edits of a folder are one operation.
+    allowed.retain(|operation| !refused.contains(operation));
+    if allowed.is_empty() {
+        return Ok((plan, notes));
+    }
+    for operation in proposal.operations.iter_mut().filter(|one| allowed.contains(&one.id)) {
+        operation.replace = Consent::Allowed;
+    }
+    drop(plan);
+    make(proposal)
 }
 
 fn awaits_consent(change: &Change) -> bool {

@@ -20,7 +20,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{InitialRoot, TrustRoot};
 use countersign_manifest::kustomization::resolve;
-use countersign_project::config::{Config, TargetPath};
+use countersign_project::config::{Config, Exclude, TargetPath};
 use countersign_project::files::{self, Folder};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::missing_program;
@@ -257,6 +257,19 @@ pub(super) fn propose_not_deployed(config: &Config, files: &RepositoryFiles) -> 
     }
     used.extend(config.policy.folders().map(|folder| format!("{}{folder}", files.prefix())));
     NotDeployed::propose(files, &used)
+}
+
+/// What `init` would write as `not-deployed` for these files and targets.
+///
+/// # Errors
+/// A name of a file cannot be written as a pattern.
+pub fn default_not_deployed(
+    config: &Config,
+    files: &RepositoryFiles,
+) -> Result<Exclude, WorkflowError> {
+    let lines = propose_not_deployed(config, files).toml_lines().join("\n");
+    let written = Config::parse(&format!("name = \"{}\"\n{lines}", config.name));
+    Ok(written.map_err(WorkflowError::general)?.not_deployed)
 }
 
 /// The programs that the overlays and charts need, and this machine lacks.

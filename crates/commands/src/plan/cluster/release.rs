@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{ProposalMetadata, release_proposal};
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_gate::observe::Capabilities;
@@ -23,6 +24,7 @@ use super::helm_clients::helm_managers;
 use super::members::{Members, adopting_release, group_of, is_terminating, uid};
 use super::{Cluster, helm_record};
 use crate::Session;
+use crate::plan::plan_with_replacements;
 use crate::plan::{PlanningContext, observe_and_plan};
 use crate::session::checkout;
 use crate::targets::applied_record;
@@ -67,7 +69,7 @@ impl PlanningContext<'_> {
             .as_ref()
             .is_some_and(|one| one.action == ReleaseAction::Upgrade);
         let observe = |proposal| observe_and_plan(proposal, None, &self.trusted, session);
-        let (plan, mut notes) = self.plan_with_replacements(proposal, observe)?;
+        let (plan, mut notes) = plan_with_replacements(proposal, &self.trusted.config, observe)?;
         leaving.check_deletions(&plan)?;
         notes.extend(leaving.adoption_notes());
         // Hooks run on every upgrade, so they are no reason for one.
@@ -244,7 +246,7 @@ impl PlanningContext<'_> {
         let writers = helm.map(|helm| helm.writers).unwrap_or_default();
         let managers: BTreeMap<ResourceId, Vec<String>> = (members.live.iter().chain(&existing))
             .map(|(id, live)| (id.clone(), helm_managers(live, &writers)))
-            .collect();
+            .collect_map();
 
         let hooks: Vec<Value> = chart.hooks.iter().map(|hook| hook.object.clone()).collect();
         members.remove(&objects.iter().chain(&named(&hooks)).map(ResourceRef::id).collect());

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::{first_document, split};
 use countersign_manifest::object;
 use countersign_project::files::{self, FileError, Folder, RawEntryKind};
@@ -64,7 +65,7 @@ impl RepositoryFiles {
         let files = entries.into_iter().filter(|entry| entry.kind.is_file());
         let contents = Contents::Stored {
             repository: Box::new(repository.clone()),
-            ids: files.map(|entry| (entry.path, entry.id)).collect(),
+            ids: files.map(|entry| (entry.path, entry.id)).collect_map(),
             texts: RefCell::default(),
         };
         let files = Self { contents, prefix: String::new(), paths };
@@ -90,7 +91,7 @@ impl RepositoryFiles {
     }
 
     /// Whether there is a file at this path.
-    pub(crate) fn contains(&self, path: &str) -> bool {
+    pub fn contains(&self, path: &str) -> bool {
         self.paths.contains(path)
     }
 

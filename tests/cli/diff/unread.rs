@@ -1,0 +1,89 @@
+//! A file that nothing could read is never called unchanged, and fails every `--fail-on`.
+
+use serde_json::json;
+
+use super::super::shop::Shop;
+use super::{assert_prints, commit, committed, run_git, web};
+
+const VALUES: &str = "environments/prod.libsonnet";
+
+fn with_unread_file() -> Shop {
+    let shop = committed();
+    shop.write(&format!("shop/{VALUES}"), "{store: true}\n");
+    shop.write("shop/docs/old.png", "picture");
+    commit(&shop, "Add what another tool renders");
+    shop
+}
+
+#[track_caller]
+fn assert_not_understood(shop: &Shop) {
+    let run = shop.run(&["diff"]).exits(0);
+    assert_prints(&run, &[&format!("Not understood: {VALUES}")]);
+    assert!(!run.stdout.contains("No object changes"), "{}", run.stdout);
+    for threshold in ["data-loss", "deny"] {
+        shop.run(&["diff", "--fail-on", threshold]).exits(1).says(&["not understood"]);
+    }
+    let report = shop.run(&["diff", "-o", "json"]).exits(0).json();
+    assert_eq!((&report["notUnderstood"], &report["errors"]), (&json!([VALUES]), &json!([])));
+}
+
+#[test]
+fn an_edited_or_deleted_file_of_another_tool_is_not_understood() {
+    let shop = with_unread_file();
+    shop.write(&format!("shop/{VALUES}"), "{store: false}\n");
+    assert_not_understood(&shop);
+    std::fs::remove_file(shop.path(&format!("shop/{VALUES}"))).unwrap();
+    assert_not_understood(&shop);
+}
+
+#[test]
+fn so_it_is_in_a_project() {
+    let shop = with_unread_file();
+    shop.run(&["init"]).exits(0);
+    commit(&shop, "Countersign");
+    shop.write(&format!("shop/{VALUES}"), "{store: false}\n");
+    assert_not_understood(&shop);
+}
+
+#[test]
+fn so_it_is_beside_the_commits_of_a_branch() {
+    let shop = with_unread_file();
+    run_git(&shop, &["switch", "--quiet", "--create", "more"]);
+    shop.write("shop/k8s/web.yaml", web(5, "1.0"));
+    commit(&shop, "More");
+    shop.write(&format!("shop/{VALUES}"), "{store: false}\n");
+    assert_not_understood(&shop);
+    assert_prints(&shop.run(&["diff"]), &["replicas"]);
+}
+
+#[test]
+fn a_root_module_of_another_environment_is_left_out() {
+    let shop = committed();
+    let module = |name: &str| format!("resource \"terraform_data\" \"{name}\" {{}}\n");
+    shop.write("shop/staging/main.tf", module("a"));
+    shop.write("shop/prod/main.tf", module("a"));
+    commit(&shop, "Modules");
+    shop.write("shop/staging/main.tf", module("b"));
+    shop.run(&["diff", "--env", "staging", "--fail-on", "deny"]).exits(1);
+    shop.run(&["diff", "--env", "prod", "--fail-on", "deny"]).exits(0);
+}
+
+#[test]
+fn what_init_would_list_as_not_deployed_passes() {
+    let shop = with_unread_file();
+    shop.write("shop/README.md", "The shop\n");
+    shop.write("shop/app/main.go", "package main\n");
+    std::fs::remove_file(shop.path("shop/docs/old.png")).unwrap();
+    let run = shop.run(&["diff", "--fail-on", "additive,deny"]).exits(0);
+    assert_prints(&run, &["No object changes"]);
+}
+
+#[test]
+fn an_overlay_that_cannot_be_built_fails_every_threshold() {
+    let shop = committed();
+    let overlay = |files: &str| format!("resources: [{files}, 'https://127.0.0.1:1/base.yaml']\n");
+    shop.write("shop/k8s/kustomization.yaml", overlay("web.yaml, claim.yaml"));
+    commit(&shop, "Use a remote base");
+    shop.write("shop/k8s/kustomization.yaml", overlay("web.yaml"));
+    shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
+}
