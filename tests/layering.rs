@@ -130,3 +130,18 @@ fn the_core_and_the_interfaces_match_on_no_target_kind() {
     files.retain(|file| !dispatchers.iter().any(|path| file.starts_with(root().join(path))));
     assert!(files.is_empty(), "ask the target's traits instead: {files:#?}");
 }
+
+#[test]
+fn a_feature_names_no_crate_that_only_the_tests_use() {
+    // `cargo build` accepts that, and `cargo install` does not.
+    for folder in crates() {
+        let manifest = manifest(&folder);
+        let features = manifest.get("features").and_then(toml::Value::as_table);
+        let lists = features.into_iter().flat_map(|features| features.values());
+        for entry in lists.flat_map(|list| list.as_array().unwrap()) {
+            if let Some((name, _)) = entry.as_str().unwrap().split_once('/') {
+                assert!(manifest["dependencies"].get(name).is_some(), "{folder}: {entry}");
+            }
+        }
+    }
+}
