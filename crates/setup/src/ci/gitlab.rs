@@ -121,7 +121,7 @@ fn predict_effects(config: &TeamConfig, default_branch: &str, ours: OurJobs) -> 
         let running = |job: &TeamJob<'_>| job.runs(event) > Likelihood::Never;
         // A comment may be missing now and then. A missing check would let a merge pass.
         let enough = if ours == OurJobs::Comment { Likelihood::Maybe } else { Likelihood::Always };
-        if config.allows_pipeline(event) < enough && config.workflow_rules().is_some() {
+        if config.lacks_rule(event, enough) {
             effects.missing_rules.push(event.condition());
             let mut change = format!(
                 "`workflow:rules` may start no pipeline for {pipelines}, so Countersign needs a rule there"

@@ -201,9 +201,7 @@ fn check_gitlab_file(top: &Path, default_branch: &str, findings: &mut Findings) 
     let missing: Vec<String> = [Trigger::MergeRequest, Trigger::Merge]
         .into_iter()
         .map(|trigger| Event { trigger, default_branch })
-        .filter(|event| {
-            config.workflow_rules().is_some() && config.allows_pipeline(*event) < Likelihood::Always
-        })
+        .filter(|event| config.lacks_rule(*event, Likelihood::Always))
         .map(Event::condition)
         .collect();
     findings.require(

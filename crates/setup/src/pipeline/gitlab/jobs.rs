@@ -58,6 +58,11 @@ impl TeamConfig {
         }
     }
 
+    /// Whether `workflow:rules` makes a pipeline for an event less likely than `needed`.
+    pub(crate) fn lacks_rule(&self, event: Event<'_>, needed: Likelihood) -> bool {
+        self.workflow_rules().is_some() && self.allows_pipeline(event) < needed
+    }
+
     pub(crate) fn workflow_rules(&self) -> Option<&Value> {
         self.merged.pointer("/workflow/rules").filter(|rules| !rules.is_null())
     }

@@ -9,7 +9,7 @@ countersign:
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
   allow_failure: true
-  # Otherwise a newer commit could no longer cancel the pipeline.
+  # Lets a newer commit cancel the pipeline while this job runs.
   interruptible: true
   variables:
     GIT_DEPTH: "0"
