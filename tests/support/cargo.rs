@@ -30,7 +30,8 @@ pub(crate) fn command() -> Command {
     cargo.arg("--frozen").current_dir(env!("CARGO_MANIFEST_DIR"));
     // Cargo sets these for a test. Build scripts that watch them would run again.
     for (name, _) in std::env::vars() {
-        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
+        let of_package = name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+        if of_package || name == "OUT_DIR" {
             cargo.env_remove(name);
         }
     }
@@ -44,6 +45,8 @@ pub(crate) fn libraries() -> Vec<Library> {
     let mut libraries = Vec::new();
     for line in run(&mut cargo).lines() {
         let artifact: Value = serde_json::from_str(line).unwrap();
+        // A build would replace this program, and the tests that start it again would fail.
+        assert_ne!(artifact["fresh"], false, "Cargo built {} again", artifact["package_id"]);
         if let Some(file) = artifact["filenames"][0].as_str()
             && file.ends_with(".rlib")
         {
