@@ -268,9 +268,9 @@ fn compare(
         false => Some(targets::discover_for_change(checkout, range, rules, session)?),
     };
     loop {
-        let workflow = session.workflow();
+        let mut workflow = session.workflow();
         let mut diff =
-            TreeComparer::new(checkout.tree(), rules, &workflow)?.compare(range, &workflow)?;
+            TreeComparer::new(checkout.tree(), rules, &workflow)?.compare(range, &mut workflow)?;
         if let Some(discovered) = &mut discovered
             && discovered.use_test_values(&diff, rules, session)?
         {

@@ -7,10 +7,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use countersign_change::request::ModuleChange;
+use countersign_change::request::ProposalMetadata;
 use countersign_commands::Session;
 use countersign_commands::evidence::module_files;
 use countersign_commands::evidence::project_files::{GIT_TIMEOUT, ProjectFiles, unignored_files};
 use countersign_commands::ledger::open::git_environment;
+use countersign_commands::plan::edits::EditsToPlan;
+use countersign_commands::plan::planner::{Part, Planned, Recipient};
 use countersign_commands::plan::{PlanRequest, PlanSource, PlanningContext, edits, write};
 use countersign_commands::session::{checkout, external_access};
 use countersign_commands::targets::reader;
@@ -208,19 +211,18 @@ fn plan_copy(
     }
     let others = asked.edits.iter().filter(|file| !asked.built_from.contains(&file.path));
     unread::ensure_read(others.collect(), &found, planning, session)?;
-    let mut plans = Vec::new();
-    for target in &found.targets {
-        let Some((plan, notes, _)) = found.plan(target, planning, session)? else { continue };
-        planning.validate_edits(&plan)?;
-        plans.push((plan, notes));
-    }
+    let planner = found.planner(planning);
+    let mut collector = Collector { found: &found, planning, plans: Vec::new() };
+    planner.plan(&found.targets, &[], &mut collector, session)?;
     session.enable_sandbox();
     let mut modules = planning.edited_module_proposals(asked.name, &found, session)?;
     if let Some(own) = asked.module {
         modules.retain(|one| (&one.environment, &one.target) != (&own.environment, &own.target));
         modules.push(own);
     }
-    if let ([only], Some(name), true) = (modules.as_mut_slice(), &args.name, plans.is_empty()) {
+    if let ([only], Some(name), true) =
+        (modules.as_mut_slice(), &args.name, collector.plans.is_empty())
+    {
         only.name = name.clone();
     }
     if !modules.is_empty() && args.agent.as_ref().is_some_and(|agent| !agent.may_run_modules) {
@@ -239,13 +241,43 @@ fn plan_copy(
     planning.add_module_sources(&mut modules, &found)?;
     for planned in planning.plan_in_parallel(modules, session).map_err(asked.on_module_error)? {
         let (plan, notes, _) = planned.map_err(asked.on_module_error)?;
-        plans.push((plan, notes));
+        collector.plans.push((plan, notes));
     }
     // An answer that changes no target is a mistake, and gets no plan of its edits alone.
-    if !plans.is_empty() {
-        for named in planning.name_other_files(&found, found.other_files.clone(), true)? {
-            plans.push((planning.plan_text(named)?.0, Vec::new()));
-        }
+    if !collector.plans.is_empty() {
+        planner.plan(&[], &found.other_files, &mut collector, session)?;
     }
-    Ok(plans)
+    Ok(collector.plans)
+}
+
+/// Keeps the plans of the copy in memory.
+struct Collector<'c> {
+    found: &'c EditsToPlan,
+    planning: &'c PlanningContext<'c>,
+    plans: Plans,
+}
+
+impl Recipient for Collector<'_> {
+    fn name(
+        &mut self,
+        part: Part<'_>,
+        _: &mut Session<'_>,
+    ) -> Result<Option<ProposalMetadata>, WorkflowError> {
+        let name = self.found.name_of(part, false, self.planning)?;
+        let (environment, target) = part.target();
+        Ok(Some(self.planning.metadata(name, &environment, &target)))
+    }
+
+    fn receive(
+        &mut self,
+        _: Part<'_>,
+        planned: Result<Option<Planned>, WorkflowError>,
+        _: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        if let Some(planned) = planned? {
+            let Planned { plan, notes, .. } = planned.accepted()?;
+            self.plans.push((plan, notes));
+        }
+        Ok(())
+    }
 }

@@ -14,8 +14,9 @@ use countersign_render::{BuildDiff, GivenObjects, Manifests};
 use countersign_review::DraftOf;
 
 use super::rules::label;
-use super::{Diff, Rules, module_plan, plain_folder};
+use super::{Diff, Rules, module_plan};
 use crate::Session;
+use crate::plan::planner::plan_in_memory;
 use crate::session::keys::random_hex;
 
 /// The way to say that one side has no objects.
@@ -52,9 +53,8 @@ pub fn compare_manifests(
     let mut folder = DirectoryTarget::new(TargetPath::project());
     folder.namespace = Some(label("default")?);
     let names = rules.metadata(&rules.environment_of_input()?, &label("manifests")?)?;
-    let planned =
-        plain_folder::plan_in_memory(names, &edits, Arc::new(sides.after), &folder, rules)?;
-    diff.judge(vec![planned], DraftOf::Input, rules, session)?;
+    let planned = plan_in_memory(names, &edits, Arc::new(sides.after), &folder, &rules.trusted)?;
+    diff.judge(vec![planned.into()], DraftOf::Input, rules, session)?;
     Ok(diff)
 }
 

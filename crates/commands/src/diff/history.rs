@@ -127,7 +127,7 @@ pub fn judge_history(
     let steps = checkout.tree().repository().branch_steps(tip, count)?;
     let terms = image_tags::terms(rules, session)?;
     // A line for each build of each commit would hide the progress.
-    let silent = Session::silent(&session.shared_context());
+    let mut silent = Session::silent(&session.shared_context());
     let mut comparer = TreeComparer::new(checkout.tree(), rules, &silent)?;
     let (total, mut history) = (steps.len(), History::default());
     for (done, step) in steps.into_iter().enumerate() {
@@ -142,7 +142,7 @@ pub fn judge_history(
             break;
         };
         let mut diff = comparer
-            .compare(&range, &silent)
+            .compare(&range, &mut silent)
             .map_err(|error| error.because(format!("in {}", range.description)))?;
         history.examined += 1;
         history.missing_downloads.append(&mut diff.missing_downloads);

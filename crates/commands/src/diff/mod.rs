@@ -1,6 +1,7 @@
 //! Reviews a change without a key, a ledger or a target. The plans are made as `plan` makes them,
 //! but they are drafts: nobody signs them, and they are not written.
 
+mod drafter;
 mod given;
 mod history;
 mod image_tags;
@@ -28,6 +29,7 @@ pub use self::range::{Checkout, Range};
 pub use self::rules::Rules;
 pub use self::trees::TreeComparer;
 use crate::Session;
+use crate::plan::planner::Planned;
 
 /// A plan that is only shown.
 #[derive(Debug)]
@@ -79,6 +81,21 @@ impl Unjudged {
     fn refuse(&mut self, reason: &str) {
         self.notes.push(format!("`countersign plan` refuses this: {reason}"));
         self.is_refused = true;
+    }
+}
+
+impl From<Planned> for Unjudged {
+    fn from(Planned { plan, notes, refusal, .. }: Planned) -> Self {
+        let mut draft = Self { plan, notes, is_refused: false };
+        if let Some(refusal) = refusal {
+            if refusal.causes().is_empty() {
+                draft.refuse(refusal.message());
+            }
+            for cause in refusal.causes() {
+                draft.refuse(cause);
+            }
+        }
+        draft
     }
 }
 

@@ -3,10 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{
-    BuiltChange, ChangeSet, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree,
-    is_plan_record, owners,
+    BuiltChange, ChangeSet, TargetName, TextChange, WorkTree, is_plan_record, owners,
 };
-use countersign_manifest::document::proposal::Intent;
 use countersign_manifest::object;
 use countersign_project::config::DownloadConsent;
 use countersign_project::workflow_error::WorkflowError;
@@ -14,9 +12,10 @@ use countersign_render::gitops::source_prefix;
 use countersign_render::{Builds, Reads};
 use countersign_review::DraftOf;
 
-use super::{Diff, Range, Rules, Unjudged, plain_folder};
+use super::drafter::Drafter;
+use super::{Diff, Range, Rules, plain_folder};
 use crate::Session;
-use crate::plan::plan_of_text;
+use crate::plan::planner::{Planner, Surroundings};
 use crate::session::builds;
 
 /// Compares trees of one repository under one set of rules.
@@ -53,7 +52,11 @@ impl<'c> TreeComparer<'c> {
     ///
     /// # Errors
     /// Git or the policies fail. A target that fails is among the failures of the result.
-    pub fn compare(&mut self, range: &Range, session: &Session<'_>) -> Result<Diff, WorkflowError> {
+    pub fn compare(
+        &mut self,
+        range: &Range,
+        session: &mut Session<'_>,
+    ) -> Result<Diff, WorkflowError> {
         let (trusted, mut diff) = (&self.rules.trusted, Diff::default());
         let mut changes = ChangeSet::between(self.tree, &range.before, &range.after, trusted)?;
         let rewritten = plain_folder::make_plannable(&mut changes, self.rules, &mut diff);
@@ -68,23 +71,17 @@ impl<'c> TreeComparer<'c> {
 
         let config = self.rules.config();
         let is_wanted = |name: &TargetName| self.rules.includes(&name.0);
-        let mut plans = Vec::new();
-        for edits in changes.edits(config, &is_wanted)? {
-            plans.push(self.plan_target(&edits, &changes, &rewritten, session));
-        }
+        let edits = changes.edits(config, &is_wanted)?;
         let texts = changes.texts.iter().cloned().chain(changes.other_files(config));
         let texts: Vec<TextChange> = texts.filter(|text| is_wanted(&text.name())).collect();
-        plans.extend(texts.iter().map(|text| self.plan_text(text)));
 
-        let mut planned = Vec::new();
-        for plan in plans {
-            match plan {
-                Ok(plan) if plan.plan.is_empty() => {}
-                Ok(plan) => planned.push(plan),
-                Err(error) => diff.failures.push(error),
-            }
-        }
-        diff.judge(planned, DraftOf::Target, self.rules, session)?;
+        let surroundings = Surroundings::Git { tree: self.tree, builds: &self.builds };
+        let planner = Planner { rules: trusted, after: &changes.after, surroundings };
+        let mut drafter =
+            Drafter { rules: self.rules, rewritten, plans: Vec::new(), failures: Vec::new() };
+        planner.plan(&edits, &texts, &mut drafter, session)?;
+        diff.failures.extend(drafter.failures);
+        diff.judge(drafter.plans, DraftOf::Target, self.rules, session)?;
         self.add_unexamined(&changes, &texts, &mut diff);
         diff.not_understood = self.unread_paths(&changes, &diff.other_paths);
         diff.not_understood.retain(|path| !of_other_environments.contains(path));
@@ -140,37 +137,6 @@ impl<'c> TreeComparer<'c> {
             }
         }
         Ok(())
-    }
-
-    fn plan_target(
-        &self,
-        edits: &TargetEdits,
-        changes: &ChangeSet,
-        rewritten: &BTreeSet<String>,
-        session: &Session<'_>,
-    ) -> Result<Unjudged, WorkflowError> {
-        let TargetEdits { environment, target, files, sources } = edits;
-        let config = self.rules.config();
-        let folder = config.target(environment, target).ok().and_then(|one| one.as_directory());
-        let folder = folder.ok_or_else(|| plain_folder::no_folder_error(target))?;
-        let names = self.rules.metadata(environment, target)?;
-        let names = ProposalMetadata { sources: sources.clone(), ..names };
-        let planned = if folder.render.is_some() {
-            let built = self.builds.build(config, environment, target, &changes.after);
-            let built = built.map_err(|error| error.of_target(target))?;
-            plain_folder::plan_in_memory(names, files, built, folder, self.rules)
-        } else {
-            let sources =
-                plain_folder::Sources { tree: self.tree, after: &changes.after, rewritten };
-            plain_folder::plan(names, files, &sources, folder, self.rules, session)
-        };
-        planned.map_err(|error| error.because(format!("in target {target}, {}/", folder.path)))
-    }
-
-    fn plan_text(&self, text: &TextChange) -> Result<Unjudged, WorkflowError> {
-        let names = self.rules.metadata(&text.environment, &text.target)?;
-        let plan = plan_of_text(names, text.clone(), &Intent::default(), &self.rules.trusted)?;
-        Ok(Unjudged::new(plan))
     }
 
     /// The changed paths that no target reads, and that the configuration does not let pass.

@@ -1,10 +1,10 @@
 //! Plans a command that deploys the files of a target as they are, such as `kubectl apply -k`.
 
 use countersign_change::request::protected_tip;
-use countersign_core::document::ids::Digest;
 use countersign_manifest::document::effect::FileChange;
 use countersign_project::workflow_error::WorkflowError;
 
+use super::planner::{Planned, input_digest};
 use super::{PlanOutcome, PlanRequest, PlanningContext, edits};
 use crate::Session;
 use crate::session::{builds, checkout};
@@ -56,12 +56,11 @@ impl PlanningContext<'_> {
             after: Some(text.clone()),
         };
         let files: Vec<FileChange> = built.files.iter().map(as_new_file).collect();
-        let input =
-            Digest::of(built.files.values().map(String::as_str).collect::<String>().as_bytes());
         let names = self.metadata(plan_name.clone(), environment, name);
         if let Some((plan, notes)) = edits::plan_objects(names, &files, self, session)? {
-            self.validate_edits(&plan)?;
-            self.finish(plan, &notes, input, done, session)?;
+            let planned =
+                Planned::new(plan, notes, input_digest(&files), &self.trusted).accepted()?;
+            self.finish(planned.plan, &planned.notes, planned.input, done, session)?;
         }
         Ok(())
     }

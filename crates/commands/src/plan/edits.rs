@@ -7,7 +7,6 @@ use countersign_change::request::{
     ChangeSet, OTHER_FILES_TARGET, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree,
     edit_proposal, object_proposal, protected_tip, removed_plans, taken_names,
 };
-use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_gate::observe::{self, PlanError, Preview};
 use countersign_gate::policy::live_text::withhold_live_text;
@@ -17,13 +16,13 @@ use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_project::config::{Config, Target, TargetPath};
 use countersign_project::files;
-use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
 
+use super::planner::{Planner, Surroundings};
 use super::replacements::plan_with_replacements;
-use super::{PlanRequest, PlanningContext, existing, kustomize, observe_and_plan};
+use super::{PlanRequest, PlanningContext, observe_and_plan};
 use crate::Session;
 use crate::session::{builds, checkout};
 use crate::targets::connect::{self, ConnectOptions};
@@ -162,19 +161,19 @@ pub(crate) fn plan_unattended(
     }
     let proposal =
         edit_proposal(names, &edits.files, Consent::Refused).map_err(WorkflowError::general)?;
-    plan_folder_edits(proposal, edits.files.clone(), None, trusted, session)
+    plan_folder_edits(proposal, edits.files.clone(), trusted, session)
 }
 
-/// Makes the plan of edited files of a folder. A built one is built from `tree`, or else the work tree.
+/// Makes the plan of edited files of a folder. A built one is built from the work tree.
 pub(super) fn plan_folder_edits(
     proposal: Proposal,
     edits: Vec<FileChange>,
-    tree: Option<&ObjectId>,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Plan, WorkflowError> {
-    let (project, options) = (session.project()?, ConnectOptions { tree, ..Default::default() });
-    let target = connect::open_target(&proposal, options, (&project, trusted), session)?;
+    let project = session.project()?;
+    let target =
+        connect::open_target(&proposal, ConnectOptions::default(), (&project, trusted), session)?;
     plan_observed_edits(proposal, edits, &*target, trusted)
 }
 
@@ -229,95 +228,10 @@ impl EditsToPlan {
         Self { name: distinct_label(branch, &self.tree), ..self }
     }
 
-    /// The plan of one target's edits; `None` if its release is up to date.
-    pub fn plan(
-        &self,
-        edits: &TargetEdits,
-        context: &PlanningContext<'_>,
-        session: &mut Session<'_>,
-    ) -> Result<Option<(Plan, Vec<String>, Digest)>, WorkflowError> {
-        let (args, config) = (context.args, &context.trusted.config);
-        let TargetEdits { environment, target, files, sources } = edits;
-        let texts = files.iter().filter_map(|file| file.after.as_deref());
-        let input = Digest::of(texts.collect::<String>().as_bytes());
-        let replace = if args.allow_replace { Consent::Allowed } else { Consent::Refused };
-        let names = context.metadata(self.plan_name(edits, context)?, environment, target);
-        let names = ProposalMetadata { sources: sources.clone(), ..names };
-        let folder = config.target(environment, target).ok().and_then(Target::as_directory);
-        let Some(folder) = folder else {
-            let planned = plan_objects(names, files, context, session)?;
-            return Ok(planned.map(|(plan, notes)| (plan, notes, input)));
-        };
-        let mut proposal = edit_proposal(names, files, replace).map_err(WorkflowError::general)?;
-        proposal.intent = args.intent.clone();
-        let tree = Some(&self.changes.after);
-        let (plan, _) = plan_with_replacements(proposal, &context.trusted.config, |proposal| {
-            let plan = plan_folder_edits(proposal, files.clone(), tree, &context.trusted, session)?;
-            Ok((plan, Vec::new()))
-        })?;
-        let notes = match folder.render {
-            None => kustomize::check(files, folder, context)?,
-            // Unknown values and other people's charts need not match the schemas.
-            Some(renderer) if renderer.is_controller() => {
-                let wrong =
-                    countersign_render::schema::plan::mismatches(plan.document()).into_iter();
-                wrong.map(|(_, problem)| problem.to_string_with_hint()).collect()
-            }
-            Some(_) => Vec::new(),
-        };
-        Ok(Some((plan, notes, input)))
-    }
-
-    /// Returns `name` or its next available numbered form; `None` if that is not a valid label.
-    fn available_name(
-        &self,
-        name: &str,
-        edits: &TargetEdits,
-        context: &PlanningContext<'_>,
-    ) -> Result<Option<Label>, WorkflowError> {
-        let args = context.args;
-        // A plan made with `--base` covers all edits, so earlier plans need not be kept.
-        let since_commit = args.base.is_none() && args.name.is_none();
-        let is_taken = |name: &Label| args.name.is_none() && self.taken.contains(name.as_str());
-        let stays = |name: &Label| {
-            is_taken(name)
-                || super::write::is_protected(context, name)
-                || (since_commit && existing::is_still_current(name, edits, context))
-        };
-        let free = super::write::available_name(&context.root, name, stays);
-        if let Some(name) = free.as_ref().filter(|_| since_commit) {
-            existing::ensure_no_stacked_edits(name, edits, context)?;
-        }
-        Ok(free)
-    }
-
-    /// Names a plan after the branch, plus the target if the project has several folders.
-    pub(super) fn plan_name(
-        &self,
-        edits: &TargetEdits,
-        context: &PlanningContext<'_>,
-    ) -> Result<Label, WorkflowError> {
-        let args = context.args;
-        let folders: Vec<(&Label, &Label)> = context.trusted.config.file_backed_targets().collect();
-        let TargetEdits { environment, target, .. } = edits;
-        let name = args.name.as_ref().or(self.name.as_ref()).ok_or_else(|| {
-            WorkflowError::new(
-                Code::Error,
-                "HEAD is detached, so the plan cannot be named after a branch",
-            )
-            .hint("name the plan with --name")
-        })?;
-        if folders.len() < 2 || (args.name.is_some() && self.targets.len() + self.unbuilt.len() < 2)
-        {
-            return Ok(self.available_name(name.as_str(), edits, context)?.unwrap_or(name.clone()));
-        }
-        let alike = folders.iter().filter(|(_, other)| *other == target).count();
-        let whole = match alike {
-            0 | 1 => format!("{name}-{target}"),
-            _ => format!("{name}-{environment}-{target}"),
-        };
-        let free = self.available_name(&shorten(&whole), edits, context)?;
-        free.ok_or_else(|| super::write::name_too_long(&whole))
+    /// The planner of these edits.
+    pub fn planner<'p>(&'p self, context: &'p PlanningContext<'p>) -> Planner<'p> {
+        let surroundings = Surroundings::Project(context);
+        Planner { rules: &context.trusted, after: &self.changes.after, surroundings }
     }
 }
 

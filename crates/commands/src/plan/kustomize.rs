@@ -12,17 +12,14 @@ use countersign_project::files::{join_path, open_folder};
 
 use super::{PlanningContext, WorkflowError};
 
-/// As [`check_kustomization_lists`], with the files of the work tree.
-pub(crate) fn check(
-    files: &[FileChange],
+/// Reads the files of a target from the work tree, by their paths in the target.
+pub(super) fn work_tree_reader(
     target: &DirectoryTarget,
     context: &PlanningContext<'_>,
-) -> Result<Vec<String>, WorkflowError> {
+) -> impl Fn(&str) -> Option<Vec<u8>> + use<> {
     let most = u64::try_from(context.trusted.config.limits.max_bytes).unwrap_or(u64::MAX);
     let folder = open_folder(&context.project.join(target.path.as_str())).ok();
-    check_kustomization_lists(files, target, &|path| {
-        folder.as_ref()?.read_below(path, most).ok()?
-    })
+    move |path| folder.as_ref()?.read_below(path, most).ok()?
 }
 
 /// Returns a note for each added file that Kustomize would not build. `read` gives a file by its
@@ -30,7 +27,7 @@ pub(crate) fn check(
 ///
 /// # Errors
 /// A Kustomization lists a deleted file, which would fail the build.
-pub(crate) fn check_kustomization_lists(
+pub(super) fn check_lists(
     files: &[FileChange],
     target: &DirectoryTarget,
     read: &dyn Fn(&str) -> Option<Vec<u8>>,

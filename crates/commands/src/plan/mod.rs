@@ -3,6 +3,9 @@
 mod cluster;
 mod deployment;
 mod messages;
+mod names;
+pub mod planner;
+mod save;
 mod replacements;
 mod replan;
 mod existing;
@@ -29,18 +32,17 @@ use std::path::{Path, PathBuf};
 use self::edits::EditsToPlan;
 pub(crate) use self::edits::{plan_observed_edits, plan_unattended};
 use self::input::ReadProposal;
-pub(crate) use self::kustomize::check_kustomization_lists;
 pub use self::messages::{no_edits_message, stray_files_message, unchanged_message};
 pub use self::modules::saved::plan_saved;
 pub(super) use self::observation::observe_and_plan;
+use self::observation::observe_with;
 pub use self::observation::plan_from_input;
-use self::observation::{check_size, observe_with};
+use self::planner::Part;
 pub use self::pull_request::{PullRequestOptions, PullRequestOutcome, plan_pull_request};
 pub(crate) use self::replacements::plan_with_replacements;
 pub use self::request::{AgentRequest, PlanRequest, PlanSource, SetRequest, StackRequest};
-pub(crate) use self::source_text::plan_of_text;
 use countersign_change::proposal::Source;
-use countersign_change::request::{OTHER_FILES_TARGET, RULES_TARGET, TargetEdits};
+use countersign_change::request::{OTHER_FILES_TARGET, RULES_TARGET};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_gate::evaluate_policies;
@@ -54,7 +56,6 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{ApprovalsView, Page, Prerendered};
 
-use self::schema::ProposalInput;
 use crate::review::unrendered::render_note;
 use crate::session::keys::{self, Machine};
 use crate::targets::reader::{ensure_known_environment, select, selected};
@@ -274,13 +275,6 @@ impl<'a> PlanningContext<'a> {
         Ok(Self { args, project, root, trusted, planner, earlier: Vec::new() })
     }
 
-    /// Checks a plan of edits against the schemas and the size limit.
-    pub fn validate_edits(&self, plan: &Plan) -> Result<(), WorkflowError> {
-        let written = ProposalInput::from_edits(plan, &self.trusted);
-        schema::check(plan, Some(&written), &self.trusted.config.limits)?;
-        check_size(plan, &self.trusted)
-    }
-
     /// Plans what was edited in the work tree.
     pub fn plan_edits(&self, session: &mut Session<'_>) -> Result<PlanOutcome, WorkflowError> {
         let config = &self.trusted.config;
@@ -301,19 +295,16 @@ impl<'a> PlanningContext<'a> {
         let mut done = self.plan_each_target(&found, session)?;
         done.has_exempt = !config.requests.exempt.is_empty();
         let texts = self.module_texts(&mut whole, &found, session)?;
-        self.plan_texts(texts, &mut done, session)?;
+        self.save_parts(&[], &texts, &found, &mut done, session)?;
         self.plan_modules(whole, Some(&found), &mut done, session)?;
         // A request changes either targets or rules.
         if done.plans.is_empty()
             && self.args.target.as_ref().is_none_or(|name| name.as_str() == RULES_TARGET)
         {
             let texts = self.rule_texts(&found, session)?;
-            self.plan_texts(texts, &mut done, session)?;
+            self.save_parts(&[], &texts, &found, &mut done, session)?;
         }
-        let texts =
-            self.name_other_files(&found, found.other_files.clone(), !done.plans.is_empty())?;
-        let current = texts.iter().map(|(name, _)| name.to_string()).collect();
-        self.plan_texts(texts, &mut done, session)?;
+        let current = self.save_parts(&[], &found.other_files, &found, &mut done, session)?;
         self.delete_superseded(&found, &current, session)?;
         // A release is compared as a whole, so it needs no edit.
         if done.plans.is_empty()
@@ -334,28 +325,16 @@ impl<'a> PlanningContext<'a> {
         session: &mut Session<'_>,
     ) -> Result<PlanOutcome, WorkflowError> {
         let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
-        for target in &found.targets {
-            let Some((plan, notes, input)) = found.plan(target, self, session)? else {
-                session.notify(Event::Unchanged(&target.target));
-                done.unchanged.push(target.target.clone());
-                continue;
-            };
-            self.validate_edits(&plan)?;
-            match self.covers_edits(&plan, target) {
-                true => self.write_and_show(plan, &notes, input, &mut done, session)?,
-                false => self.finish(plan, &notes, input, &mut done, session)?,
-            }
-        }
-        self.plan_texts(self.unbuilt_texts(found)?, &mut done, session)?;
+        self.save_parts(&found.targets, &found.unbuilt, found, &mut done, session)?;
         done.sources = found.changes.unsigned_source_texts(&found.tree, &self.trusted.config)?;
         done.strays = found.changes.strays(&self.trusted.config);
         Ok(done)
     }
 
     /// Whether a request needs this plan for its edits, even if the cluster has them already.
-    fn covers_edits(&self, plan: &Plan, edits: &TargetEdits) -> bool {
+    fn covers_edits(&self, plan: &Plan, part: Part<'_>) -> bool {
         self.args.base.is_some()
-            && !edits.files.is_empty()
+            && matches!(part, Part::Edits(edits) if !edits.files.is_empty())
             && self.cluster_of(&plan.document().proposal).is_some()
     }
 

@@ -1,54 +1,18 @@
-//! Plans the edits that people must sign although no target has a plan for them.
+//! Keeps or deletes the plans of edits that people must sign although no target has a plan for them.
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{OTHER_FILES_TARGET, TextChange, taken_names};
-use countersign_core::document::ids::Label;
+use countersign_change::request::TextChange;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::edits::{EditsToPlan, shorten};
-use super::source_text::NamedText;
+use super::edits::EditsToPlan;
 use super::{PlanningContext, existing, write};
 use crate::Session;
 use crate::plan_files::removal::remove_brought_back;
 
 impl PlanningContext<'_> {
-    /// Names the plan of each environment. `has_others` says that the command has made other plans,
-    /// which have the name that was asked for.
-    pub fn name_other_files(
-        &self,
-        found: &EditsToPlan,
-        texts: Vec<TextChange>,
-        has_others: bool,
-    ) -> Result<Vec<NamedText>, WorkflowError> {
-        if texts.is_empty() {
-            return Ok(Vec::new());
-        }
-        if let (Some(name), [text], false) = (&self.args.name, texts.as_slice(), has_others) {
-            return Ok(vec![(name.clone(), text.clone())]);
-        }
-        // Without `--base`, the plans of earlier commits stay, and the new one goes on from them.
-        let mut taken = taken_names(&found.tree, Some(found.changes.before.as_str()))?;
-        taken.extend(found.taken.iter().cloned());
-        let start = self.args.name.as_ref().or(found.name.as_ref()).map_or("change", Label::as_str);
-        let mut named = Vec::new();
-        for text in texts {
-            let mut name = format!("{start}-{OTHER_FILES_TARGET}");
-            if self.trusted.config.environments.len() > 1 {
-                name = format!("{name}-{}", text.environment);
-            }
-            let stays = |name: &Label| {
-                taken.contains(name.as_str())
-                    || existing::is_for_other_target(name, (&text.environment, &text.target), self)
-            };
-            let free = write::available_name(&self.root, &shorten(&name), stays);
-            named.push((free.ok_or_else(|| write::name_too_long(&name))?, text));
-        }
-        Ok(named)
-    }
-
     /// Deletes the branch's plans of other files that are not among the `current` ones, and returns
     /// their names. They have edits that were taken back, or that another plan has now, and would fail
     /// the check.

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use countersign_change::request::{TargetEdits, TargetName, changes_nothing};
+use countersign_change::request::{ProposalMetadata, TargetEdits, TargetName, changes_nothing};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_gate::{Author, observe};
+use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::{Plan, live_text};
 use countersign_project::files;
@@ -13,6 +14,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
 
 use super::edits::{self, EditsToPlan};
+use super::planner::{Part, Planned, Recipient};
 use super::{PlanOutcome, PlanRequest, PlanningContext, existing, modules, stray_files_message};
 use crate::Session;
 use crate::session::keys;
@@ -75,51 +77,23 @@ pub fn plan_pull_request(
     let proposals = valid.iter().map(|(_, plan)| &plan.document().proposal);
     planning.earlier =
         proposals.filter(|one| planning.cluster_of(one).is_some()).cloned().collect();
-    let mut names = Vec::new();
-    let config = &planning.trusted.config;
-    for target in &found.targets {
-        if config.requests.exempt_class_none && target.files.iter().all(changes_nothing) {
-            continue;
-        }
-        if asked.covered.contains(&(target.environment.clone(), target.target.clone())) {
-            continue;
-        }
-        if let Some(kept) = planning.plans_of_edits(target, &found, &valid, session) {
-            names.extend(kept);
-            continue;
-        }
-        let Some((plan, notes, input)) = found.plan(target, &planning, session)? else {
-            continue;
-        };
-        if !plan.is_empty() || planning.covers_edits(&plan, target) {
-            planning.validate_edits(&plan)?;
-            names
-                .push(planning.write_unless_present(plan, &notes, input, &found, &valid, session)?);
-        }
-    }
-    let mut texts = planning.unbuilt_texts(&found)?;
-    texts.extend(planning.module_texts(&mut modules::targets(args, config), &found, session)?);
-    if names.is_empty() && texts.is_empty() && asked.plans_rules {
+    let mut modules = modules::targets(args, &planning.trusted.config);
+    let mut texts = found.unbuilt.clone();
+    texts.extend(planning.module_texts(&mut modules, &found, session)?);
+    let mut updater =
+        Updater { asked, context: &planning, found: &found, valid: &valid, names: Vec::new() };
+    let planner = found.planner(&planning);
+    planner.plan(&found.targets, &texts, &mut updater, session)?;
+    // A request changes either targets or rules.
+    let mut texts = Vec::new();
+    if updater.names.is_empty() && asked.plans_rules {
         texts = planning.rule_texts(&found, session)?;
     }
-    texts.retain(|(name, text)| {
-        let kept = valid.iter().find(|(_, plan)| text.matches(plan.document()));
-        names.push(kept.map_or_else(|| name.to_string(), |(name, _)| name.clone()));
-        kept.is_none()
-    });
-    let mut other_files = Vec::new();
-    for text in &found.other_files {
-        match found.plans_of_other_files(text, &valid) {
-            Some(kept) => names.extend(kept),
-            None => other_files.push(text.clone()),
-        }
-    }
-    let other_files = planning.name_other_files(&found, other_files, true)?;
-    names.extend(other_files.iter().map(|(name, _)| name.to_string()));
-    texts.extend(other_files);
+    texts.extend(found.other_files.iter().cloned());
+    planner.plan(&[], &texts, &mut updater, session)?;
+    let mut names = updater.names;
     let withdrawn =
         planning.delete_superseded(&found, &names.iter().cloned().collect(), session)?;
-    planning.plan_texts(texts, &mut PlanOutcome::default(), session)?;
     let mut fault = None;
     if asked.may_run {
         session.enable_sandbox();
@@ -137,6 +111,76 @@ pub fn plan_pull_request(
         }
     }
     Ok(PullRequestOutcome { names, withdrawn, error: fault })
+}
+
+/// Writes the plans that a pull request lacks.
+struct Updater<'u> {
+    asked: PullRequestOptions<'u>,
+    context: &'u PlanningContext<'u>,
+    found: &'u EditsToPlan,
+    /// The plans that the pull request has.
+    valid: &'u [(String, Plan)],
+    /// The plans that were kept or written.
+    names: Vec<String>,
+}
+
+impl Updater<'_> {
+    /// The plans of the pull request that cover a part already; none for a part that needs no plan.
+    fn existing_plans(&self, part: Part<'_>, session: &mut Session<'_>) -> Option<Vec<String>> {
+        match part {
+            Part::Edits(edits) => {
+                let is_exempt = self.context.trusted.config.requests.exempt_class_none
+                    && edits.files.iter().all(changes_nothing);
+                if is_exempt || self.asked.covered.contains(&edits.name()) {
+                    return Some(Vec::new());
+                }
+                self.context.plans_of_edits(edits, self.found, self.valid, session)
+            }
+            Part::Text(text) if text.scope == SourceScope::Edits => {
+                self.found.plans_of_other_files(text, self.valid)
+            }
+            Part::Text(text) => {
+                let (name, _) =
+                    self.valid.iter().find(|(_, plan)| text.matches(plan.document()))?;
+                Some(vec![name.clone()])
+            }
+        }
+    }
+}
+
+impl Recipient for Updater<'_> {
+    fn name(
+        &mut self,
+        part: Part<'_>,
+        session: &mut Session<'_>,
+    ) -> Result<Option<ProposalMetadata>, WorkflowError> {
+        if let Some(kept) = self.existing_plans(part, session) {
+            self.names.extend(kept);
+            return Ok(None);
+        }
+        let name = self.found.name_of(part, false, self.context)?;
+        let (environment, target) = part.target();
+        Ok(Some(self.context.metadata(name, &environment, &target)))
+    }
+
+    fn receive(
+        &mut self,
+        part: Part<'_>,
+        planned: Result<Option<Planned>, WorkflowError>,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        let Some(planned) = planned? else { return Ok(()) };
+        let Planned { plan, notes, input, .. } = planned.accepted()?;
+        let Self { context, found, valid, .. } = *self;
+        if matches!(part, Part::Text(_)) {
+            self.names.push(plan.document().proposal.name.to_string());
+            context.finish(plan, &notes, input, &mut PlanOutcome::default(), session)?;
+        } else if !plan.is_empty() || context.covers_edits(&plan, part) {
+            let name = context.write_unless_present(plan, &notes, input, found, valid, session)?;
+            self.names.push(name);
+        }
+        Ok(())
+    }
 }
 
 impl PlanningContext<'_> {

@@ -34,12 +34,7 @@ pub(super) type Cluster<'c> = (&'c KubernetesTarget, &'c dyn LiveObjects);
 
 impl PlanningContext<'_> {
     /// Names a plan by this planner, for the person who asked.
-    pub(super) fn metadata(
-        &self,
-        name: Label,
-        environment: &Label,
-        target: &Label,
-    ) -> ProposalMetadata {
+    pub fn metadata(&self, name: Label, environment: &Label, target: &Label) -> ProposalMetadata {
         ProposalMetadata {
             project: self.trusted.config.name.clone(),
             name,

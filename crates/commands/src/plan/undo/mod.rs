@@ -125,5 +125,5 @@ pub(super) fn plan_file_edits(
             .because_all(changed)
             .hint("edit them by hand, then run `countersign plan`"));
     }
-    super::edits::plan_folder_edits(asked, edits, None, &context.trusted, session)
+    super::edits::plan_folder_edits(asked, edits, &context.trusted, session)
 }

@@ -1,0 +1,314 @@
+//! The one way from a change in Git to its plans. `diff`, `plan`, `ci request` and MCP all call
+//! [`Planner::plan`]. They differ only in how they name a plan and what they do with it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use countersign_change::request::{
+    ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree, edit_proposal,
+};
+use countersign_core::collect::CollectMap as _;
+use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Digest;
+use countersign_directory::preview::{RenderedDirectory, is_input_file};
+use countersign_gate::observe::Preview;
+use countersign_manifest::document::effect::{FileChange, SourceScope};
+use countersign_manifest::document::operation::Consent;
+use countersign_manifest::document::proposal::{Intent, Proposal};
+use countersign_plan::Plan;
+use countersign_project::config::DirectoryTarget;
+use countersign_project::custody::masked::Masker;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_render::{Builds, Manifests};
+
+use super::edits::{plan_objects, plan_observed_edits};
+use super::observation::check_size;
+use super::replacements::plan_with_replacements;
+use super::schema::ProposalInput;
+use super::{PlanningContext, kustomize, schema};
+use crate::Session;
+use crate::targets::connect::{self, ConnectOptions};
+
+/// A part of a change that becomes one plan.
+#[derive(Clone, Copy, Debug)]
+pub enum Part<'c> {
+    /// The objects of a folder or a cluster.
+    Edits(&'c TargetEdits),
+    /// What is approved as source text: rules, a target that cannot be built, or other files.
+    Text(&'c TextChange),
+}
+
+/// The plan of one part.
+#[derive(Debug)]
+pub struct Planned {
+    /// The plan, which may be empty.
+    pub plan: Plan,
+    /// What the review says beside the plan.
+    pub notes: Vec<String>,
+    /// The digest of the edited texts, for the planner's statement.
+    pub input: Digest,
+    /// Why the plan must not be saved. It can still be shown.
+    pub refusal: Option<WorkflowError>,
+}
+
+/// Names the plans of a change, and takes each as soon as it is made.
+pub trait Recipient {
+    /// The names for the plan of a part; `None` if the part needs no new plan.
+    ///
+    /// # Errors
+    /// No name is available.
+    fn name(
+        &mut self,
+        part: Part<'_>,
+        session: &mut Session<'_>,
+    ) -> Result<Option<ProposalMetadata>, WorkflowError>;
+
+    /// Takes the plan of a part, or the reason why it could not be made. A Helm release that is up to
+    /// date has no plan.
+    ///
+    /// # Errors
+    /// An error ends the planning.
+    fn receive(
+        &mut self,
+        part: Part<'_>,
+        planned: Result<Option<Planned>, WorkflowError>,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError>;
+}
+
+/// Where a planner finds the objects around the edited ones.
+#[derive(Clone, Copy)]
+pub(crate) enum Surroundings<'s> {
+    /// In the folders and clusters of a project, where the plans will be checked again.
+    Project(&'s PlanningContext<'s>),
+    /// In Git alone.
+    Git { tree: &'s WorkTree, builds: &'s Builds },
+}
+
+/// Plans the parts of one change.
+pub struct Planner<'p> {
+    pub(crate) rules: &'p Trusted,
+    /// The commit or tree with the edits.
+    pub(crate) after: &'p ObjectId,
+    pub(crate) surroundings: Surroundings<'p>,
+}
+
+impl Part<'_> {
+    /// The environment and the target.
+    pub fn target(self) -> TargetName {
+        match self {
+            Self::Edits(edits) => edits.name(),
+            Self::Text(text) => text.name(),
+        }
+    }
+}
+
+impl Planned {
+    /// Checks a plan of edited files against the schemas and the size limit.
+    pub(super) fn new(plan: Plan, notes: Vec<String>, input: Digest, rules: &Trusted) -> Self {
+        let edited = ProposalInput::from_edits(&plan, rules);
+        let checked = schema::check(&plan, Some(&edited), &rules.config.limits)
+            .and_then(|()| check_size(&plan, rules));
+        Self { plan, notes, input, refusal: checked.err() }
+    }
+
+    /// The same plan, if it may be saved.
+    ///
+    /// # Errors
+    /// Its refusal.
+    pub fn accepted(mut self) -> Result<Self, WorkflowError> {
+        self.refusal.take().map_or(Ok(self), Err)
+    }
+}
+
+impl Planner<'_> {
+    /// Plans the edits of each target, and then each text.
+    ///
+    /// # Errors
+    /// The first error of the recipient.
+    pub fn plan(
+        &self,
+        edits: &[TargetEdits],
+        texts: &[TextChange],
+        recipient: &mut dyn Recipient,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        for part in edits.iter().map(Part::Edits).chain(texts.iter().map(Part::Text)) {
+            let Some(names) = recipient.name(part, session)? else { continue };
+            let planned = match part {
+                Part::Edits(edits) => self.plan_target(names, edits, session),
+                Part::Text(text) => plan_text(names, text, self.intent(), self.rules).map(Some),
+            };
+            recipient.receive(part, planned, session)?;
+        }
+        Ok(())
+    }
+
+    fn intent(&self) -> Intent {
+        match self.surroundings {
+            Surroundings::Project(context) => context.args.intent.clone(),
+            Surroundings::Git { .. } => Intent::default(),
+        }
+    }
+
+    fn plan_target(
+        &self,
+        names: ProposalMetadata,
+        edits: &TargetEdits,
+        session: &mut Session<'_>,
+    ) -> Result<Option<Planned>, WorkflowError> {
+        let TargetEdits { environment, target, files, sources } = edits;
+        let names = ProposalMetadata { sources: sources.clone(), ..names };
+        let declared = self.rules.config.target(environment, target).ok();
+        match (declared.and_then(|declared| declared.as_directory()), self.surroundings) {
+            (Some(folder), Surroundings::Project(context)) => {
+                self.plan_in_project(names, files, folder, context, session).map(Some)
+            }
+            (Some(folder), Surroundings::Git { tree, builds }) => {
+                let manifests = if folder.render.is_some() {
+                    let built = builds.build(&self.rules.config, environment, target, self.after);
+                    built.map_err(|error| error.of_target(target))?
+                } else {
+                    Arc::new(self.read_folder(folder, tree)?)
+                };
+                plan_in_memory(names, files, manifests, folder, self.rules).map(Some)
+            }
+            (None, Surroundings::Project(context)) => {
+                let Some((plan, notes)) = plan_objects(names, files, context, session)? else {
+                    return Ok(None);
+                };
+                Ok(Some(Planned::new(plan, notes, input_digest(files), self.rules)))
+            }
+            (None, Surroundings::Git { .. }) => Err(WorkflowError::new(
+                Code::Error,
+                format!("target {target} has no folder of manifests"),
+            )),
+        }
+    }
+
+    fn plan_in_project(
+        &self,
+        names: ProposalMetadata,
+        edits: &[FileChange],
+        folder: &DirectoryTarget,
+        context: &PlanningContext<'_>,
+        session: &mut Session<'_>,
+    ) -> Result<Planned, WorkflowError> {
+        let replace = if context.args.allow_replace { Consent::Allowed } else { Consent::Refused };
+        let mut proposal = edit_proposal(names, edits, replace).map_err(WorkflowError::general)?;
+        proposal.intent = self.intent();
+        let options = ConnectOptions { tree: Some(self.after), ..ConnectOptions::default() };
+        let target = connect::open_target(&proposal, options, context.sides(), session)?;
+        let read = kustomize::work_tree_reader(folder, context);
+        plan_folder(
+            proposal,
+            edits,
+            &Folder { settings: folder, objects: &*target, read: &read },
+            self.rules,
+        )
+    }
+
+    /// The manifests and kustomizations of a folder that nothing builds, by their paths in it.
+    fn read_folder(
+        &self,
+        folder: &DirectoryTarget,
+        tree: &WorkTree,
+    ) -> Result<Manifests, WorkflowError> {
+        let repository = tree.repository();
+        let prefix = format!("{}{}", tree.prefix(), folder.path.prefix());
+        let (mut paths, mut ids) = (Vec::new(), Vec::new());
+        for entry in repository.tree(self.after, prefix.strip_suffix('/'))? {
+            if let Some(path) = entry.path.strip_prefix(&prefix)
+                && entry.kind.is_file()
+                && is_input_file(folder, path)
+            {
+                paths.push(path.to_owned());
+                ids.push(entry.id);
+            }
+        }
+        let blobs = repository.blobs(&ids, self.rules.config.limits.max_read_bytes())?;
+        let texts = blobs.into_iter().map(Option::unwrap_or_default);
+        let texts = texts.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        let files: BTreeMap<String, String> = paths.into_iter().zip(texts).collect_map();
+        Ok(Manifests { files, ..Manifests::default() })
+    }
+}
+
+/// A folder target with its files after the edits.
+struct Folder<'f> {
+    settings: &'f DirectoryTarget,
+    objects: &'f dyn Preview,
+    /// Reads a file by its path in the folder.
+    read: &'f dyn Fn(&str) -> Option<Vec<u8>>,
+}
+
+/// Plans `edits` among `manifests`, which are those after the edits.
+pub(crate) fn plan_in_memory(
+    names: ProposalMetadata,
+    edits: &[FileChange],
+    manifests: Arc<Manifests>,
+    settings: &DirectoryTarget,
+    rules: &Trusted,
+) -> Result<Planned, WorkflowError> {
+    let proposal = edit_proposal(names, edits, Consent::Refused).map_err(WorkflowError::general)?;
+    let limits = &rules.config.limits;
+    let objects = RenderedDirectory { built: manifests, target: settings, limits, executes: false };
+    let read = |path: &str| objects.built.files.get(path).map(|text| text.clone().into_bytes());
+    plan_folder(proposal, edits, &Folder { settings, objects: &objects, read: &read }, rules)
+}
+
+fn plan_folder(
+    proposal: Proposal,
+    edits: &[FileChange],
+    folder: &Folder<'_>,
+    rules: &Trusted,
+) -> Result<Planned, WorkflowError> {
+    let (plan, notes) = plan_with_replacements(proposal, &rules.config, |proposal| {
+        Ok((plan_observed_edits(proposal, edits.to_vec(), folder.objects, rules)?, Vec::new()))
+    })?;
+    let mut planned = Planned::new(plan, notes, input_digest(edits), rules);
+    match folder.settings.render {
+        None => match kustomize::check_lists(edits, folder.settings, folder.read) {
+            Ok(notes) => planned.notes.extend(notes),
+            Err(refusal) => planned.refusal = Some(refusal),
+        },
+        // Unknown values and other people's charts need not match the schemas.
+        Some(renderer) if renderer.is_controller() => {
+            let mismatches = countersign_render::schema::plan::mismatches(planned.plan.document());
+            let problems = mismatches.iter().map(|(_, problem)| problem.to_string_with_hint());
+            planned.notes.extend(problems);
+        }
+        Some(_) => {}
+    }
+    Ok(planned)
+}
+
+fn plan_text(
+    names: ProposalMetadata,
+    text: &TextChange,
+    intent: Intent,
+    rules: &Trusted,
+) -> Result<Planned, WorkflowError> {
+    let mut text = text.clone();
+    text.reason = Masker::with_secrets([]).mask_message(&text.reason).as_str().to_owned();
+    let names = ProposalMetadata { sources: text.sources.clone(), ..names };
+    let mut proposal =
+        edit_proposal(names, &text.files, Consent::Allowed).map_err(WorkflowError::general)?;
+    if text.scope == SourceScope::Edits {
+        proposal.intent = intent;
+    }
+    if text.scope != SourceScope::Rules {
+        proposal = rules.bundle.with_risk_rules(proposal);
+    }
+    let plan = Plan::make(text.observe(proposal)).map_err(WorkflowError::general)?;
+    let refusal = check_size(&plan, rules).err();
+    Ok(Planned { plan, notes: Vec::new(), input: input_digest(&text.files), refusal })
+}
+
+/// The digest of the new texts of edited files.
+pub(super) fn input_digest(files: &[FileChange]) -> Digest {
+    let texts: String = files.iter().filter_map(|file| file.after.as_deref()).collect();
+    Digest::of(texts.as_bytes())
+}
