@@ -10,6 +10,7 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use countersign_change::request::ReadState;
 use countersign_commands::diff::{self, Checkout, Diff, Range, Rules, TreeComparer, judge_history};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
@@ -221,7 +222,8 @@ fn compare_current(
             let mut diff = compare(&checkout, &range, rules, session)?;
             if let Some((_, edits)) = uncommitted {
                 session.note("No target reads the uncommitted edits.");
-                diff.not_understood.extend(edits.not_understood);
+                let unread = edits.not_understood().into_iter();
+                diff.paths.extend(unread.map(|path| (path, ReadState::NotUnderstood)));
             }
             Ok((range.description, diff))
         }
@@ -280,6 +282,11 @@ fn compare(
             discovered.into_iter().for_each(|discovered| discovered.report_to(&mut diff));
             if !rules.lists_not_deployed() {
                 targets::excuse_not_deployed(&mut diff, checkout, range, rules)?;
+            }
+            if matches!(session.options().output, OutputFormat::Json) {
+                let workflow = session.workflow();
+                let comparer = TreeComparer::new(checkout.tree(), rules, &workflow)?;
+                diff.of_not_understood = comparer.review_not_understood(range, &diff, &workflow)?;
             }
             return Ok(diff);
         }
@@ -349,7 +356,7 @@ fn exit_code(diff: &Diff, thresholds: &[Threshold], session: &mut Session<'_, '_
     }
     let gap = if !diff.modules.is_empty() {
         "a changed root module has no review"
-    } else if !diff.not_understood.is_empty() {
+    } else if !diff.not_understood().is_empty() {
         "a changed file was not understood"
     } else if diff.has_unknown_effect() {
         "a part of the change could not be built"

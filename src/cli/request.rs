@@ -9,6 +9,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_gate::request::{CoveredFile, PathState, RequestCheck};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_review::sanitize::sanitize_prose;
 use countersign_terminal::session::Session;
 use serde_json::json;
 
@@ -62,6 +63,9 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
     let mut text = String::new();
     for notice in notices(&checked.found) {
         text.push_str(&format!("{notice}\n"));
+    }
+    if let Some(notice) = &checked.found.new_entry_points {
+        text.push_str(&format!("{}\n", sanitize_prose(notice)));
     }
     for name in &checked.found.ended_standing {
         text.push_str(&format!("{}\n", ended_standing_message(name)));

@@ -7,6 +7,8 @@ mod clusters;
 mod diff;
 mod gate;
 mod guards;
+mod new_entry_points;
+mod one_planner;
 mod overlays;
 
 use countersign_manifest::document::effect::TargetIdentity;

@@ -16,6 +16,7 @@ mod folder;
 mod given;
 mod objects;
 mod release;
+pub mod discovery;
 pub mod gitops;
 pub mod modules;
 pub mod schema;

@@ -95,7 +95,10 @@ fn render_comment(
     context: &Context,
 ) -> Masked {
     let coverage = checked.found.judgement.coverage();
-    let notices: String = notices(&checked.found).map(|text| format!("> {text}\n\n")).collect();
+    let mut notices: String = notices(&checked.found).map(|text| format!("> {text}\n\n")).collect();
+    if let Some(notice) = &checked.found.new_entry_points {
+        notices.push_str(&format!("> {}\n\n", prose(notice, masker)));
+    }
     let (emergencies, verdict) = (emergency_notices(checked, masker), checked.verdict());
     let mut text = format!("{MARK}\n{emergencies}{notices}{}", heading(verdict.as_ref(), masker));
     let call_to_sign = signers::call_to_sign(checked, event, trusted);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::request::ReadState;
 use countersign_commands::diff::{Diff, Draft, Rules};
 use countersign_commands::session::masker;
 use countersign_project::custody::masked::Masker;
@@ -106,7 +107,7 @@ impl Report<'_> {
     /// Never claims that nothing changes if a part was not reviewed.
     fn headline(&self, subject: &str) -> String {
         match self.diff.drafts.len() {
-            0 if self.diff.is_empty() && self.diff.not_understood.is_empty() => {
+            0 if self.diff.is_empty() && self.diff.not_understood().is_empty() => {
                 format!("No object changes in {subject}.")
             }
             0 => format!("No review of {subject}."),
@@ -116,16 +117,11 @@ impl Report<'_> {
     }
 
     fn remarks(&self) -> Vec<Remark> {
-        let Diff {
-            modules,
-            other_paths,
-            not_understood,
-            failures,
-            build_notes,
-            missing_downloads,
-            ..
-        } = self.diff;
+        let Diff { modules, failures, build_notes, missing_downloads, .. } = self.diff;
         let mut remarks = Vec::new();
+        if let Some(details) = self.diff.new_entry_points.clone() {
+            remarks.push(Remark { lead: "No target", details, advice: "" });
+        }
         for failure in failures.iter().take(MAX_LISTED) {
             let details = [&[failure.message().to_owned()], failure.causes()].concat().join(": ");
             remarks.push(Remark { lead: "NOT REVIEWED", details, advice: "" });
@@ -146,14 +142,10 @@ impl Report<'_> {
             ),
             (
                 "Not understood",
-                list(not_understood),
+                list(&self.diff.not_understood()),
                 "No target reads these files, but they may be deployed. If another tool renders them, review its output: `countersign diff OLD NEW`",
             ),
-            (
-                "Not looked at, because no target reads them",
-                list(other_paths.iter().filter(|path| !not_understood.contains(*path))),
-                "",
-            ),
+            ("Not deployed", list(&self.diff.paths_in(ReadState::NotDeployed)), ""),
         ];
         for (lead, details, advice) in
             lists.into_iter().filter(|(_, details, _)| !details.is_empty())
@@ -169,17 +161,23 @@ impl Report<'_> {
             diff.failures.iter().map(|error| error.clone().masked(masker)).collect();
         let notes: Vec<_> =
             diff.build_notes.iter().map(|note| masker.mask_message(note).to_string()).collect();
+        let mut reviews: Vec<_> = pages.iter().map(countersign_review::json).collect();
+        reviews.extend(
+            diff.of_not_understood.iter().map(|draft| countersign_review::json(&draft.page())),
+        );
+        let mut not_looked_at = diff.paths_in(ReadState::NotDeployed);
+        not_looked_at.extend(diff.not_understood());
         json!({
             "subject": self.subject,
             "class": diff.class(),
             "denied": diff.is_denied(),
-            "reviews": pages.iter().map(countersign_review::json).collect::<Vec<_>>(),
+            "reviews": reviews,
             "errors": failures,
             "notBuilt": notes,
             "notDownloaded": diff.missing_downloads,
             "modulesNotRun": diff.modules,
-            "notLookedAt": diff.other_paths,
-            "notUnderstood": diff.not_understood,
+            "notLookedAt": not_looked_at,
+            "paths": diff.paths,
         })
     }
 

@@ -1,5 +1,6 @@
 //! Gives `diff` the targets that `init` would write, where there is no project.
 
+use countersign_change::request::ReadState;
 use countersign_commands::diff::{Checkout, Diff, Range, Rules};
 use countersign_commands::targets::gitops::survey_tree;
 use countersign_core::document::ids::Label;
@@ -9,12 +10,12 @@ use countersign_manifest::object;
 use countersign_project::config::{Config, DownloadConsent, Target};
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::environment::{environment_in, or_default};
+use countersign_render::discovery::names::unique_name;
+use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_setup::init::default_not_deployed;
 use countersign_setup::targets::discovery::Discovery;
-use countersign_setup::targets::init::environment::{environment_in, or_default};
-use countersign_setup::targets::init::repository::RepositoryFiles;
 use countersign_setup::targets::init::root_modules::is_module_file;
-use countersign_setup::targets::init::unique_name;
 use countersign_terminal::session::Session;
 use serde_json::json;
 
@@ -118,19 +119,18 @@ pub(super) fn excuse_not_deployed(
     range: &Range,
     rules: &Rules,
 ) -> Result<(), WorkflowError> {
-    let mut undecided = std::mem::take(&mut diff.not_understood);
+    let mut undecided = diff.not_understood();
     // A deleted file is judged among the files before the change.
     for side in [&range.after, &range.before] {
         if undecided.is_empty() {
             break;
         }
-        let files = RepositoryFiles::of_tree(checkout.tree().repository(), side)?;
+        let files = RepositoryFiles::of_tree(checkout.tree().repository(), side, "")?;
         let not_deployed = default_not_deployed(rules.config(), &files)?;
         let present = undecided.extract_if(.., |path| files.contains(path));
-        diff.not_understood.extend(present.filter(|path| !not_deployed.matches(path, false)));
+        let listed = present.filter(|path| not_deployed.matches(path, false));
+        diff.paths.extend(listed.map(|path| (path, ReadState::NotDeployed)));
     }
-    // Such as submodules, which are no files.
-    diff.not_understood.extend(undecided);
     Ok(())
 }
 
@@ -153,7 +153,7 @@ impl Side {
         session: &mut Session<'_, '_>,
     ) -> Result<Self, WorkflowError> {
         session.progress("looking for what is deployed");
-        let files = RepositoryFiles::of_tree(checkout.tree().repository(), tree)?;
+        let files = RepositoryFiles::of_tree(checkout.tree().repository(), tree, "")?;
         let mut survey = || survey_tree(checkout.tree(), tree, &mut session.workflow());
         let discovery = Discovery::of_repository(&files, changed, &mut survey)?;
         let default =

@@ -24,7 +24,10 @@ fn assert_not_understood(shop: &Shop) {
         shop.run(&["diff", "--fail-on", threshold]).exits(1).says(&["not understood"]);
     }
     let report = shop.run(&["diff", "-o", "json"]).exits(0).json();
-    assert_eq!((&report["notUnderstood"], &report["errors"]), (&json!([VALUES]), &json!([])));
+    assert_eq!(report["paths"][VALUES], "not-understood");
+    assert_eq!(report["errors"], json!([]));
+    let review = report["reviews"].as_array().unwrap().last().unwrap();
+    assert_eq!(review["changes"][0]["flags"], json!(["effect-unknown"]), "{review:#}");
 }
 
 #[test]
@@ -54,6 +57,27 @@ fn so_it_is_beside_the_commits_of_a_branch() {
     shop.write(&format!("shop/{VALUES}"), "{store: false}\n");
     assert_not_understood(&shop);
     assert_prints(&shop.run(&["diff"]), &["replicas"]);
+}
+
+#[test]
+fn an_encrypted_manifest_is_not_understood_and_one_that_stops_parsing_is_broken() {
+    let shop = committed();
+    shop.write("shop/k8s/secret.yaml", b"\0GITCRYPT\0\xff");
+    let report = shop.run(&["diff", "-o", "json"]).exits(0).json();
+    assert_eq!(report["paths"], json!({"k8s/secret.yaml": "not-understood"}));
+    assert_eq!((&report["class"], &report["errors"]), (&json!(null), &json!([])));
+    shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
+
+    shop.write("shop/k8s/web.yaml", web(2, "1.0").replace("replicas: 2", "replicas: [2"));
+    let report = shop.run(&["diff", "-o", "json"]).exits(1).json();
+    assert_eq!(report["paths"]["k8s/web.yaml"], "broken");
+}
+
+#[test]
+fn a_cloudformation_template_is_not_understood() {
+    let shop = committed();
+    shop.write("shop/template.yaml", "Resources: {News: {Type: 'AWS::SNS::Topic'}}\n");
+    shop.run(&["diff", "--fail-on", "data-loss"]).exits(1).prints("Not understood: template.yaml");
 }
 
 #[test]

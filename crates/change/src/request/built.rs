@@ -25,11 +25,32 @@ pub struct BuiltChange {
     pub reads: Option<Reads>,
     /// What programs and servers said about applications that cannot be built. Untrusted text.
     pub notes: Vec<String>,
+    /// Whether the change makes the build fail.
+    pub(super) is_broken: bool,
     /// The values of the built Secrets. A generator takes them from files that do not look secret.
     pub(super) secret_values: BTreeSet<String>,
 }
 
 impl BuiltChange {
+    /// Keeps what differs, with paths under `folder`, and which of the `changed` paths are read.
+    pub(super) fn new(
+        diff: BuildDiff,
+        changed: &[Difference],
+        folder: &str,
+        config: &Config,
+    ) -> Self {
+        let paths = changed.iter().map(|difference| &difference.path);
+        Self {
+            files: changed_files(&diff, folder),
+            sources: paths.filter(|path| diff.reads(path)).cloned().collect(),
+            secret_values: if config.sign_sources { secret_values(&diff) } else { BTreeSet::new() },
+            is_broken: (diff.failure.as_ref())
+                .is_some_and(|failure| failure.before_builds && !failure.after_builds),
+            reads: Some(diff.reads),
+            notes: diff.notes,
+        }
+    }
+
     /// The changed files as a plan records them: below `folder`, and without secret values.
     pub(super) fn edits(&self, folder: &str) -> Result<Vec<FileChange>, RequestError> {
         let below = |file: &ChangedFile| {
@@ -91,14 +112,9 @@ impl ChangeSet {
         let folder = settings.folder.prefix();
         let mut read: Vec<Difference> = self.source_differences(tree, config).cloned().collect();
         read.retain(|difference| diff.reads(&difference.path));
-        let mut built = BuiltChange {
-            files: changed_files(&diff, &folder),
-            sources: read.iter().map(|difference| difference.path.clone()).collect(),
-            secret_values: if config.sign_sources { secret_values(&diff) } else { BTreeSet::new() },
-            reads: Some(diff.reads),
-            notes: diff.notes,
-        };
-        if let Some(BuildFailure { reason, before_builds, after_builds }) = diff.failure {
+        let failure = diff.failure.clone();
+        let mut built = BuiltChange::new(diff, &read, &folder, config);
+        if let Some(BuildFailure { reason, before_builds, after_builds }) = failure {
             if !before_builds && !after_builds {
                 read.retain(|difference| !tree.is_exempt(&difference.path, config));
                 if read.is_empty() {

@@ -14,6 +14,7 @@ use countersign_render::Builds;
 use super::built::BuiltChange;
 use super::error::RequestError;
 use super::module_change::ModuleChange;
+use super::new_entry_points::NewEntryPoint;
 use super::plain_files::{self, ChangedFile};
 use super::plan_records::split_plan_path;
 use super::sources::ChangedSource;
@@ -39,6 +40,8 @@ pub struct ChangeSet {
     pub built: BTreeMap<TargetName, BuiltChange>,
     /// The targets that only a build can tell about, and that have not been built.
     pub not_built: BTreeSet<TargetName>,
+    /// The entry points that change although no target declares them, if they were looked for.
+    pub new_entry_points: Vec<NewEntryPoint>,
     /// Root modules whose inputs change.
     pub modules: Vec<ModuleChange>,
     /// Rules that need approval, and targets that cannot be built.
@@ -96,6 +99,7 @@ impl ChangeSet {
                 .filter(|(.., target)| target.render_settings().is_some())
                 .map(|(environment, name, _)| (environment.clone(), name.clone()))
                 .collect(),
+            new_entry_points: Vec::new(),
             modules: Vec::new(),
             texts: Vec::new(),
             sources: BTreeMap::new(),

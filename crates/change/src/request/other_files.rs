@@ -12,22 +12,49 @@ use countersign_manifest::kustomization::first_document;
 use countersign_manifest::secret_values;
 use countersign_plan::check::directory::{EditedObject, edited_objects};
 use countersign_project::config::Config;
+use countersign_project::git::Difference;
 
 use super::sources::ChangedSource;
 use super::target_edits::is_plain_cluster;
-use super::{ChangeSet, TargetName, TextChange};
+use super::{ChangeSet, RequestError, TargetName, TextChange, WorkTree};
 
 /// The name that the plans of these edits have in place of a target.
 pub const OTHER_FILES_TARGET: &str = "other-files";
 
 impl ChangeSet {
-    /// For each environment that needs one, what its plan of other files must contain.
+    /// For each environment, what its plans of other files must contain: one plan for each new entry
+    /// point, and one for the edits that are left.
     pub fn other_files(&self, config: &Config) -> Vec<TextChange> {
         let environments: BTreeSet<&Label> =
             self.sources.values().flat_map(|source| &source.environments).collect();
         let planned = self.targets_with_effect(config);
-        let of_environment = |environment| self.other_files_of(environment, &planned);
-        environments.into_iter().filter_map(of_environment).collect()
+        let mut texts = Vec::new();
+        for environment in environments {
+            let of_entry_points = self.new_entry_point_texts(environment);
+            let others = self.other_files_of(environment, &planned);
+            let others = others.filter(|others| !others.is_within(&of_entry_points));
+            texts.extend(of_entry_points);
+            texts.extend(others);
+        }
+        texts
+    }
+
+    fn new_entry_point_texts(&self, environment: &Label) -> Vec<TextChange> {
+        let mut texts = Vec::new();
+        for entry_point in &self.new_entry_points {
+            let read = entry_point.built.sources.iter().filter_map(|path| self.sources.get(path));
+            let sources: Vec<_> = read.map(ChangedSource::edit).collect();
+            // The configuration may exempt every edit that it reads.
+            if !sources.is_empty() {
+                texts.push(TextChange {
+                    environment: environment.clone(),
+                    paths: sources.iter().map(|edit| edit.path.clone()).collect(),
+                    sources,
+                    ..entry_point.text.clone()
+                });
+            }
+        }
+        texts
     }
 
     fn other_files_of(
@@ -111,8 +138,32 @@ impl ChangeSet {
     }
 }
 
+impl TextChange {
+    /// Whether `others` have all of these paths, and all of these objects in the same form.
+    fn is_within(&self, others: &[Self]) -> bool {
+        self.paths.iter().all(|path| others.iter().any(|other| other.paths.contains(path)))
+            && (self.changes.iter()).all(|(id, change)| {
+                others.iter().any(|other| other.changes.get(id) == Some(change))
+            })
+    }
+
+    /// Binds files by their digests alone, as something that nothing could read.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn of_unread_files(
+        tree: &WorkTree,
+        name: TargetName,
+        files: &[Difference],
+        config: &Config,
+    ) -> Result<Self, RequestError> {
+        let text = Self::new(tree, name, SourceScope::Edits, files, config)?;
+        Ok(Self { files: Vec::new(), ..text })
+    }
+}
+
 /// The objects that the sources change, if they are read as plain manifests.
-fn readable_objects(sources: &[&ChangedSource]) -> Vec<EditedObject> {
+pub(super) fn readable_objects(sources: &[&ChangedSource]) -> Vec<EditedObject> {
     let mut files: Vec<FileChange> = sources.iter().filter_map(|one| as_manifest(one)).collect();
     // One file that does not parse must not hide the objects of the others.
     files.retain(|file| edited_objects(std::slice::from_ref(file), &Clone::clone).is_ok());

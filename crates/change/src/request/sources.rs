@@ -92,7 +92,12 @@ impl ChangeSet {
             .iter()
             .map(|one| (one.path.clone(), self.readers_of(&one.path, config)))
             .collect_map();
-        let is_read = |path: &str| readers.get(path).is_some_and(|targets| !targets.is_empty());
+        let of_new_entry_points: BTreeSet<String> =
+            self.new_entry_points.iter().flat_map(|new| &new.built.sources).cloned().collect();
+        let is_read = |path: &str| {
+            of_new_entry_points.contains(path)
+                || readers.get(path).is_some_and(|targets| !targets.is_empty())
+        };
         candidates.retain(|Difference { path, .. }| {
             is_read(path)
                 || (!config.not_deployed.matches(path, false)
@@ -102,7 +107,8 @@ impl ChangeSet {
         let of_other_projects = records_of_other_projects(unread, tree, &self.before, config)?;
         candidates.retain(|difference| !of_other_projects.contains(&difference.path));
 
-        let secret_values = self.built.values().flat_map(|built| &built.secret_values);
+        let builds = self.built.values().chain(self.new_entry_points.iter().map(|new| &new.built));
+        let secret_values = builds.flat_map(|built| &built.secret_values);
         let secrecy = Arc::new(super::source_secrets::Secrecy::new(secret_values, config));
         let unknown_inputs = self.inputs_of_unknown_effects();
         let contents = read_contents(tree, &candidates, config)?;
@@ -117,7 +123,8 @@ impl ChangeSet {
             let folders = self.folders_of(&path, config);
             let mut environments: BTreeSet<Label> =
                 readers.iter().map(|(environment, _)| environment.clone()).collect();
-            if readers.is_empty() && self.not_built.is_empty() {
+            let is_unread = readers.is_empty() && self.not_built.is_empty();
+            if is_unread || of_new_entry_points.contains(&path) {
                 environments = all_environments(rules);
             }
             let has_unknown_effect = unknown_inputs.reads(&path);
@@ -129,7 +136,7 @@ impl ChangeSet {
         Ok(())
     }
 
-    fn readers_of(&self, path: &str, config: &Config) -> BTreeSet<TargetName> {
+    pub(super) fn readers_of(&self, path: &str, config: &Config) -> BTreeSet<TargetName> {
         let built = self.built.iter().filter(|(_, built)| built.sources.contains(path));
         let modules = self.modules.iter().filter(|module| module.text.paths.contains(path));
         let mut readers: BTreeSet<TargetName> = built.map(|(name, _)| name.clone()).collect();
@@ -149,13 +156,13 @@ impl ChangeSet {
         folders.map(|(environment, _)| environment).collect()
     }
 
-    fn owners_of(&self, path: &str, config: &Config) -> Vec<TargetName> {
+    pub(super) fn owners_of(&self, path: &str, config: &Config) -> Vec<TargetName> {
         let owners = path.strip_prefix(&self.prefix).map(|path| owners(config, path));
         owners.iter().flatten().map(|owner| owner.target()).collect()
     }
 
     /// The paths that changed applications which cannot be built are bound to.
-    fn inputs_of_unknown_effects(&self) -> countersign_render::Reads {
+    pub(super) fn inputs_of_unknown_effects(&self) -> countersign_render::Reads {
         let mut inputs = countersign_render::Reads::default();
         for record in self.built.values().flat_map(|built| built.unknown_effects()) {
             let bound = record.get("sources").and_then(|sources| sources.as_object());

@@ -1,6 +1,6 @@
 //! Turns a change into the edits that the plan of each folder or cluster is made from.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::SourceEdit;
@@ -128,6 +128,23 @@ impl ChangeSet {
             .map(|file| file.masked().ok().filter(|_| file.unplannable_reason.is_none()))
             .collect();
         edits.is_some_and(|edits| changes_no_object(&edits))
+    }
+
+    /// Says which entry points change although no target declares them, if any do.
+    pub fn new_entry_points_notice(&self, config: &Config) -> Option<String> {
+        let folders: BTreeSet<&str> =
+            self.new_entry_points.iter().map(|new| new.target.path.as_str()).collect();
+        let consequence = if config.sign_sources {
+            "so every environment must approve this"
+        } else {
+            "so no plan covers this"
+        };
+        (!folders.is_empty()).then(|| {
+            format!(
+                "The change affects what {} deploys. No target declares that, {consequence}. `countersign doctor` prints the target to add.",
+                Vec::from_iter(folders).join(", ")
+            )
+        })
     }
 
     /// Edited manifests that no target reads and that no plan will have, relative to the project.

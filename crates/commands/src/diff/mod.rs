@@ -11,8 +11,9 @@ mod range;
 mod rules;
 mod trees;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_change::request::ReadState;
 use countersign_gate::policy::evaluate::{WorkerLimits, evaluate_plan};
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Class;
@@ -59,11 +60,13 @@ pub struct Diff {
     pub drafts: Vec<Draft>,
     /// The root modules whose inputs change, by folder. They are not run.
     pub modules: BTreeSet<String>,
-    /// The changed paths that no review shows.
-    pub other_paths: Vec<String>,
-    /// The changed paths that no target reads, although they may be deployed. They include those that
-    /// only a draft of other files shows.
-    pub not_understood: BTreeSet<String>,
+    /// How much is known about each changed path, from the repository root.
+    pub paths: BTreeMap<String, ReadState>,
+    /// The files that were not understood, as changes of unknown effect. It is no part of `drafts`,
+    /// because their class would be a guess.
+    pub of_not_understood: Option<Draft>,
+    /// Names the entry points that change although no target declares them. Untrusted text.
+    pub new_entry_points: Option<String>,
     /// Why parts of the change have no review, although they need one.
     pub failures: Vec<WorkflowError>,
     /// What programs and servers said about applications that cannot be built. Untrusted text.
@@ -142,13 +145,24 @@ impl Diff {
         self.drafts.is_empty() && self.modules.is_empty() && self.failures.is_empty()
     }
 
-    /// Whether a part of a target could not be built, so that any effect may hide in it.
+    /// The changed paths in one state.
+    pub fn paths_in(&self, state: ReadState) -> BTreeSet<String> {
+        self.paths.iter().filter(|(_, own)| **own == state).map(|(path, _)| path.clone()).collect()
+    }
+
+    /// The changed paths that may be deployed, and that nothing could read.
+    pub fn not_understood(&self) -> BTreeSet<String> {
+        self.paths_in(ReadState::NotUnderstood)
+    }
+
+    /// Whether a part of the change could not be built, so that any effect may hide in it.
     pub fn has_unknown_effect(&self) -> bool {
-        self.drafts.iter().any(|draft| {
-            let effect = &draft.plan.document().effect;
-            !effect.target.unbuilt_reason().is_empty()
-                || effect.changes.iter().any(|change| is_unknown_effect(&change.id))
-        })
+        self.paths.values().any(|state| *state > ReadState::Rendered)
+            || self.drafts.iter().any(|draft| {
+                let effect = &draft.plan.document().effect;
+                !effect.target.unbuilt_reason().is_empty()
+                    || effect.changes.iter().any(|change| is_unknown_effect(&change.id))
+            })
     }
 
     /// The worst class of all changes; `None` if there is no plan.

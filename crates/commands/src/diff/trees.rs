@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{
-    BuiltChange, ChangeSet, TargetName, TextChange, WorkTree, is_plan_record, owners,
+    BuiltChange, ChangeSet, TargetName, TextChange, WorkTree, is_plan_record,
 };
+use countersign_manifest::document::proposal::Intent;
 use countersign_manifest::object;
 use countersign_project::config::DownloadConsent;
 use countersign_project::workflow_error::WorkflowError;
@@ -13,10 +14,14 @@ use countersign_render::{Builds, Reads};
 use countersign_review::DraftOf;
 
 use super::drafter::Drafter;
-use super::{Diff, Range, Rules, plain_folder};
+use super::rules::label;
+use super::{Diff, Draft, Range, Rules, plain_folder};
 use crate::Session;
-use crate::plan::planner::{Planner, Surroundings};
+use crate::plan::planner::{Planner, Surroundings, plan_text};
 use crate::session::builds;
+
+/// The name that the review of files which were not understood has in place of a target.
+const NOT_UNDERSTOOD_TARGET: &str = "not-understood";
 
 /// Compares trees of one repository under one set of rules.
 pub struct TreeComparer<'c> {
@@ -59,9 +64,18 @@ impl<'c> TreeComparer<'c> {
     ) -> Result<Diff, WorkflowError> {
         let (trusted, mut diff) = (&self.rules.trusted, Diff::default());
         let mut changes = ChangeSet::between(self.tree, &range.before, &range.after, trusted)?;
-        let rewritten = plain_folder::make_plannable(&mut changes, self.rules, &mut diff);
+        let set_aside = plain_folder::make_plannable(&mut changes, self.rules);
         let of_other_environments = self.skip_untouched(&mut changes)?;
         self.build(&mut changes, &mut diff, session)?;
+        if self.rules.is_project() && changes.not_built.is_empty() {
+            changes.build_new_entry_points(self.tree, &self.builds, trusted)?;
+        }
+        diff.paths = changes.read_states(self.tree, self.rules.config());
+        diff.paths.retain(|path, _| {
+            !of_other_environments.contains(path) && !is_plan_record(&changes.prefix, path)
+        });
+        diff.paths.extend(set_aside.states);
+        diff.failures.extend(set_aside.errors);
         if !self.rules.is_project() {
             // Without a project nobody signs, so only what may be deployed needs a review.
             changes.sources.retain(|path, source| {
@@ -77,14 +91,16 @@ impl<'c> TreeComparer<'c> {
 
         let surroundings = Surroundings::Git { tree: self.tree, builds: &self.builds };
         let planner = Planner { rules: trusted, after: &changes.after, surroundings };
-        let mut drafter =
-            Drafter { rules: self.rules, rewritten, plans: Vec::new(), failures: Vec::new() };
+        let mut drafter = Drafter {
+            rules: self.rules,
+            rewritten: set_aside.rewritten,
+            plans: Vec::new(),
+            failures: Vec::new(),
+        };
         planner.plan(&edits, &texts, &mut drafter, session)?;
         diff.failures.extend(drafter.failures);
         diff.judge(drafter.plans, DraftOf::Target, self.rules, session)?;
-        self.add_unexamined(&changes, &texts, &mut diff);
-        diff.not_understood = self.unread_paths(&changes, &diff.other_paths);
-        diff.not_understood.retain(|path| !of_other_environments.contains(path));
+        self.add_gaps(&changes, &texts, &mut diff);
         Ok(diff)
     }
 
@@ -139,63 +155,50 @@ impl<'c> TreeComparer<'c> {
         Ok(())
     }
 
-    /// The changed paths that no target reads, and that the configuration does not let pass.
-    fn unread_paths(&self, changes: &ChangeSet, unshown: &[String]) -> BTreeSet<String> {
+    /// Plans the files that were not understood as changes of unknown effect, for programs that read
+    /// the reviews. Call it once the states of the paths are final.
+    ///
+    /// # Errors
+    /// Git or the policies fail.
+    pub fn review_not_understood(
+        &self,
+        range: &Range,
+        diff: &Diff,
+        session: &Session<'_>,
+    ) -> Result<Option<Draft>, WorkflowError> {
+        let not_understood = diff.not_understood();
+        let mut files = self.tree.repository().differences(&range.before, &range.after)?;
+        files.retain(|file| not_understood.contains(&file.path));
+        if files.is_empty() {
+            return Ok(None);
+        }
         let config = self.rules.config();
-        let of_other_files = changes
-            .sources
-            .iter()
-            .filter(|(_, source)| source.readers.is_empty() && source.folders.is_empty())
-            .map(|(path, _)| path);
-        let is_in_other_environment = |path: &str| {
-            let owners = path.strip_prefix(&changes.prefix).map(|path| owners(config, path));
-            let owners = owners.unwrap_or_default();
-            !owners.is_empty() && !owners.iter().any(|owner| self.rules.includes(owner.environment))
-        };
-        // Those of an environment that `--env` leaves out have no draft.
-        let read_as_text: BTreeSet<&String> =
-            changes.all_texts().flat_map(|text| &text.paths).collect();
-        let unread = unshown.iter().chain(of_other_files).filter(|path| {
-            self.tree.is_source(path, config)
-                && !changes.rules.contains(path)
-                && !read_as_text.contains(path)
-                && !changes.exempt.contains(*path)
-                && !self.tree.is_exempt(path, config)
-                && !config.not_deployed.matches(path, false)
-                && !is_in_other_environment(path)
-        });
-        unread.cloned().collect()
+        let first = config.environments.keys().next().cloned();
+        let environment = self.rules.environment_of_input().or_else(|error| first.ok_or(error))?;
+        let target = label(NOT_UNDERSTOOD_TARGET)?;
+        let names = self.rules.metadata(&environment, &target)?;
+        let text = TextChange::of_unread_files(self.tree, (environment, target), &files, config)?;
+        let planned = plan_text(names, &text, Intent::default(), &self.rules.trusted)?;
+        let mut judged = Diff::default();
+        judged.judge(vec![planned.into()], DraftOf::Target, self.rules, session)?;
+        Ok(judged.drafts.pop())
     }
 
     /// Names what the drafts do not show.
-    fn add_unexamined(&self, changes: &ChangeSet, texts: &[TextChange], diff: &mut Diff) {
+    fn add_gaps(&self, changes: &ChangeSet, texts: &[TextChange], diff: &mut Diff) {
         let config = self.rules.config();
-        let mut explained: BTreeSet<&String> = texts.iter().flat_map(|text| &text.paths).collect();
         for text in changes.modules.iter().map(|module| &module.text) {
             let target = config.target(&text.environment, &text.target).ok();
             let folder = target.and_then(|target| target.source_folder());
             if self.rules.includes(&text.environment) {
                 diff.modules.extend(folder.map(ToString::to_string));
-                explained.extend(&text.paths);
             }
         }
-        for built in changes.built.values() {
-            explained.extend(&built.sources);
+        let of_entry_points = changes.new_entry_points.iter().map(|new| &new.built);
+        for built in changes.built.values().chain(of_entry_points) {
             diff.build_notes.extend(built.notes.iter().cloned());
         }
-        let is_in_folder = |path: &str| {
-            let owners = path.strip_prefix(&changes.prefix).map(|path| owners(config, path));
-            owners.iter().flatten().any(|owner| self.rules.includes(owner.environment))
-                && !self.tree.is_exempt(path, config)
-                && self.tree.is_source(path, config)
-        };
-        let paths = changes.differences.iter().map(|difference| &difference.path);
-        let others = paths.filter(|path| {
-            !explained.contains(path)
-                && !is_in_folder(path)
-                && !is_plan_record(&changes.prefix, path)
-        });
-        diff.other_paths.extend(others.cloned());
+        diff.new_entry_points = changes.new_entry_points_notice(config);
 
         let reasons = diff.build_notes.iter().chain(texts.iter().map(|text| &text.reason));
         let missing = reasons.filter(|reason| reason.contains(DownloadConsent::MISSING));

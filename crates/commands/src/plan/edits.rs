@@ -66,9 +66,9 @@ pub fn find(
         ChangeSet::between(&tree, &base, &checkout::snapshot(&tree, session)?, trusted)?;
 
     let wanted = |(environment, target): &TargetName| is_selected(args, environment, target);
-    let has_all_other_files = config.sign_sources
-        && args.source.files().is_empty()
+    let is_whole_change = args.source.files().is_empty()
         && args.target.as_ref().is_none_or(|name| name.as_str() == OTHER_FILES_TARGET);
+    let has_all_other_files = config.sign_sources && is_whole_change;
     // That no target reads a file is known only once all of them are built.
     let is_needed = |name: &TargetName| has_all_other_files || wanted(name);
     let mut failed_downloads = Vec::new();
@@ -77,7 +77,14 @@ pub fn find(
         changes.build(&tree, &builds, trusted, &is_needed)?;
         failed_downloads = builds.failed_downloads();
     }
-    for (_, built) in changes.built.iter().filter(|(name, _)| wanted(name)) {
+    if is_whole_change && changes.not_built.is_empty() {
+        changes.build_new_entry_points(&tree, &*builds::builds(config, session)?, trusted)?;
+    }
+    if let Some(notice) = changes.new_entry_points_notice(config) {
+        session.note(&sanitize_prose(&notice));
+    }
+    let of_targets = changes.built.iter().filter(|(name, _)| wanted(name)).map(|(_, built)| built);
+    for built in of_targets.chain(changes.new_entry_points.iter().map(|new| &new.built)) {
         built.notes.iter().take(MAX_NOTES).for_each(|note| session.note(&sanitize_prose(note)));
     }
 
@@ -85,7 +92,7 @@ pub fn find(
     unbuilt.retain(|text| changes.built.contains_key(&text.name()) && wanted(&text.name()));
     let mut other_files =
         if has_all_other_files { changes.other_files(config) } else { Vec::new() };
-    other_files.retain(|text| wanted(&text.name()));
+    other_files.retain(|text| args.env.as_ref().is_none_or(|wanted| *wanted == text.environment));
     let mut found = EditsToPlan {
         targets: changes.edits(config, &wanted)?,
         unbuilt,

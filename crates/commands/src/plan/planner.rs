@@ -285,7 +285,7 @@ fn plan_folder(
     Ok(planned)
 }
 
-fn plan_text(
+pub(crate) fn plan_text(
     names: ProposalMetadata,
     text: &TextChange,
     intent: Intent,

@@ -1,11 +1,11 @@
-//! Looks for the entry points of Flux and Argo CD, before a project has a configuration.
+//! Looks for the entry points that no configuration has yet.
 
 use std::path::Path;
 use std::time::Duration;
 
 use countersign_change::request::WorkTree;
 use countersign_core::document::exit_code::Code;
-use countersign_project::config::Gitops;
+use countersign_project::config::{Config, DirectoryTarget, Gitops};
 use countersign_project::files;
 use countersign_project::git::{ObjectId, Remote, Repository};
 use countersign_project::workflow_error::WorkflowError;
@@ -56,6 +56,20 @@ fn survey_project(
     }
     let tree = WorkTree::discover(project, &environment)?;
     survey_checkout(settings, &tree, &tree.repository().snapshot_work_tree(&scratch)?, session)
+}
+
+/// The entry points in the work tree that no target declares; none outside Git.
+pub fn undeclared_entry_points(
+    config: &Config,
+    session: &mut Session<'_>,
+) -> Result<Vec<DirectoryTarget>, WorkflowError> {
+    if files::git_work_tree_above(&session.project()?).is_ok_and(|top| top.is_none()) {
+        return Ok(Vec::new());
+    }
+    let tree = checkout::open(GIT_TIMEOUT, session)?;
+    let files = checkout::snapshot(&tree, session)?;
+    let builds = builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?;
+    builds.undeclared_entry_points(config, &files).map_err(WorkflowError::general)
 }
 
 /// Like [`survey`], in the files of a commit or tree.

@@ -148,6 +148,7 @@ pub fn admit(
                 ended_standing: Vec::new(),
                 unguarded_rules: false,
                 unsigned_sources: false,
+                new_entry_points: None,
             };
             return Ok(Admission { check, left_out, misfits });
         }

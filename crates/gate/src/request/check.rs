@@ -66,6 +66,8 @@ pub struct RequestCheck {
     pub ended_standing: Vec<String>,
     /// Whether the rules change, and those before want no approval for that.
     pub unguarded_rules: bool,
+    /// Names the entry points that change although no target declares them. Untrusted text.
+    pub new_entry_points: Option<String>,
     /// Whether files pass only because no effect of theirs is known, which `sign-sources` would end.
     pub unsigned_sources: bool,
 }
@@ -143,6 +145,7 @@ pub fn check(
     let proposed_standing =
         proposed.iter().filter_map(|folder| Standing::open(folder, trusted, now).ok()).collect();
     Ok(RequestCheck {
+        new_entry_points: changes.new_entry_points_notice(&trusted.config),
         changes,
         plans,
         judgement,
@@ -173,6 +176,10 @@ fn find_changes(
     changes.plans.extend(planned.iter().cloned());
     if !changes.not_built.is_empty() {
         changes.build(tree, &*surroundings.builds()?, trusted, &|_| true)?;
+    }
+    // A merge is judged by what its pull request had to have, whatever has been found since.
+    if stage != Stage::Merged {
+        changes.build_new_entry_points(tree, &*surroundings.builds()?, trusted)?;
     }
     if !changes.modules.is_empty() {
         let checkout = repository.snapshot_work_tree(&surroundings.scratch()?)?;

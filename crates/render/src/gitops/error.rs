@@ -115,6 +115,14 @@ impl RenderError {
         }
     }
 
+    /// Whether Kustomize or Helm is not installed.
+    pub fn is_missing_program(&self) -> bool {
+        if let Self::Shared(error) = self {
+            return error.is_missing_program();
+        }
+        matches!(self, Self::NoProgram(_))
+    }
+
     /// Whether a server stayed busy.
     pub fn is_busy(&self) -> bool {
         if let Self::Shared(error) = self {

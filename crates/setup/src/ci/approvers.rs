@@ -13,13 +13,13 @@ use countersign_core::trust::root::{NewPrincipal, TrustRoot};
 use countersign_manifest::document::effect::Class;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::names::label;
 use countersign_review::Untrusted;
 use countersign_terminal::session::Session;
 
 use super::SetupArgs;
 use super::enrol::root_error;
 use crate::pipeline::{Api, is_login};
-use crate::targets::init::label;
 
 /// `LOGIN` or `NAME=LOGIN`.
 #[derive(Clone, Debug)]

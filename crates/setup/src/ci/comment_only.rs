@@ -8,6 +8,8 @@ use countersign_manifest::kustomization::split;
 use countersign_manifest::object;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::may_have_applications;
+use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_review::sanitize::sanitize_prose;
 use countersign_terminal::session::Session;
 use serde_json::json;
@@ -17,8 +19,6 @@ use super::{Files, SetupArgs, ensure_plain, ensure_replaceable, programs, write}
 use crate::GIT_TIMEOUT;
 use crate::init::list_files;
 use crate::pipeline::{self, Forge, Needs, Pipeline, read_text};
-use crate::targets::discovery::may_have_applications;
-use crate::targets::init::repository::RepositoryFiles;
 
 const NEXT: [&str; 3] =
     ["git add -A", "git commit -m 'Review requests with Countersign'", "git push origin HEAD"];

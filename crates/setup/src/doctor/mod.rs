@@ -148,7 +148,7 @@ pub fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
         session.trusted(false),
     ) {
         project::check(&trusted, &mut findings, &mut session.workflow());
-        targets::check(&trusted.config, &mut findings, &session.workflow());
+        targets::check(&trusted.config, &mut findings, &mut session.workflow());
         pipeline::check(&trusted, &mut findings, &mut session.workflow());
     }
     level::report(&session.directory, &mut findings);

@@ -2,15 +2,18 @@
 //! deployed unsigned.
 
 use countersign_commands::Session;
+use countersign_commands::targets::gitops::undeclared_entry_points;
 use countersign_core::document::ids::Label;
 use countersign_manifest::kustomization::is_within;
 use countersign_project::config::{Config, Target, TargetPath};
+use countersign_render::discovery::builds::{Build, find_builds, render_lines, target_lines};
+use countersign_render::discovery::environment::environment_in;
+use countersign_render::discovery::names::{MANIFESTS, unique_name};
+use countersign_render::discovery::repository::RepositoryFiles;
 
 use super::{Findings, State};
 use crate::init::{list_files, missing_renderers, propose_not_deployed};
-use crate::targets::directory::init::builds::{Build, find_builds};
 use crate::targets::directory::init::name_targets;
-use crate::targets::init::repository::RepositoryFiles;
 
 /// A target whose manifests are planned as they are written.
 struct PlainTarget<'c> {
@@ -38,12 +41,13 @@ impl PlainTarget<'_> {
     }
 }
 
-pub(super) fn check(config: &Config, findings: &mut Findings, session: &Session<'_>) {
+pub(super) fn check(config: &Config, findings: &mut Findings, session: &mut Session<'_>) {
     for program in missing_renderers(config, session) {
         let fix = "install it on this machine, if you plan or apply here";
         findings.add(State::Advice, format!("{program} is not on the PATH"), fix);
     }
     check_saved_plans(config, findings);
+    check_entry_points(config, findings, session);
     let files = session.project().and_then(|project| list_files(&project, session));
     match files {
         Ok(files) => {
@@ -56,6 +60,37 @@ pub(super) fn check(config: &Config, findings: &mut Findings, session: &Session<
             "the files cannot be listed, so the targets were not compared with them",
             error.message(),
         ),
+    }
+}
+
+/// Names each cluster, overlay and chart that no target declares.
+fn check_entry_points(config: &Config, findings: &mut Findings, session: &mut Session<'_>) {
+    let targets = match undeclared_entry_points(config, session) {
+        Ok(targets) => targets,
+        Err(error) => {
+            let check = "every entry point has a target";
+            let found = "the entry points of Flux and Argo CD cannot be followed";
+            return findings.fail(State::Unknown, check, found, error.message());
+        }
+    };
+    let mut taken: Vec<Label> = config.all_targets().map(|(_, name, _)| name.clone()).collect();
+    for target in targets {
+        let suggested = environment_in(target.path.as_str());
+        let environment = suggested.filter(|name| config.environments.contains_key(name));
+        let environment = environment.or_else(|| config.environments.keys().next().cloned());
+        let folder = if target.path.is_project() { MANIFESTS } else { target.path.as_str() };
+        let name = unique_name(folder, |name| taken.contains(name));
+        let (Some(environment), Some(name), Some(renderer)) = (environment, name, target.render)
+        else {
+            continue;
+        };
+        findings.add_with_lines(
+            State::Advice,
+            format!("{} builds {}, and no target plans the result", renderer.name(), target.path),
+            "if it is not deployed, list it in `not-deployed`; else check the environment, and add this to countersign.toml:",
+            target_lines(&target, &environment, &name),
+        );
+        taken.push(name);
     }
 }
 
@@ -88,7 +123,7 @@ fn check_signed_sources(config: &Config, files: &RepositoryFiles, findings: &mut
     );
 }
 
-/// Reports each overlay and chart that a target without `render` holds or feeds.
+/// Reports each overlay and chart that a target without `render` holds.
 fn check_render(config: &Config, files: &RepositoryFiles, findings: &mut Findings) {
     let plain: Vec<PlainTarget<'_>> = config
         .all_targets()
@@ -118,7 +153,7 @@ fn check_render(config: &Config, files: &RepositoryFiles, findings: &mut Finding
         let own = plain.iter().find(|target| target.folder == path && !reported.contains(&path));
         if let Some(PlainTarget { environment, name, target, .. }) = own {
             reported.push(path);
-            let mut lines = build.render_lines();
+            let mut lines = render_lines(&build.target());
             // A cluster takes the release as it is; which values it has is for its owner to say.
             lines.truncate(if target.as_cluster().is_some() { 1 } else { lines.len() });
             findings.add_with_lines(
@@ -132,17 +167,7 @@ fn check_render(config: &Config, files: &RepositoryFiles, findings: &mut Finding
                 State::Problem,
                 format!("{}/{} has no `render`, so policies and reviews miss what {tool} builds from {path}", holder.environment, holder.name),
                 "add this to countersign.toml, or `exclude` the folder if it is not deployed:",
-                build.target_lines(holder.environment, &name),
-            );
-        } else if let Some(base) = plain.iter().find(|target| target.feeds(build, files)) {
-            findings.add_with_lines(
-                State::Advice,
-                format!(
-                    "{tool} builds {path} from {}/{}, and no target plans the result",
-                    base.environment, base.name
-                ),
-                "if it is deployed, add this to countersign.toml:",
-                build.target_lines(base.environment, &name),
+                target_lines(&build.target(), holder.environment, &name),
             );
         }
     }

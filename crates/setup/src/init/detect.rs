@@ -8,10 +8,10 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::key::PublicKey;
 use countersign_project::custody::signer::Candidate;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::names::label;
 use countersign_terminal::session::Session;
 
 use super::InitArgs;
-use crate::targets::init::label;
 
 pub(super) fn project_name(args: &InitArgs, path: &Path) -> Result<Label, WorkflowError> {
     let of_folder = || {

@@ -8,6 +8,7 @@ use countersign_core::document::ids::Label;
 use countersign_project::config::{Config, Target};
 use countersign_project::files::{self, Folder};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_review::sanitize::sanitize_prose;
 use countersign_review::shell_quote;
 use countersign_terminal::session::Session;
@@ -16,7 +17,6 @@ use serde_json::{Value, json};
 use super::InitArgs;
 use crate::targets::directory::init::existing_folder;
 use crate::targets::discovery::Discovery;
-use crate::targets::init::repository::RepositoryFiles;
 use crate::targets::init::unreached::Unreached;
 
 /// The maximum number of targets to display for one environment. The configuration has all of them.

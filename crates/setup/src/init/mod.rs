@@ -23,14 +23,14 @@ use countersign_manifest::kustomization::resolve;
 use countersign_project::config::{Config, Exclude, TargetPath};
 use countersign_project::files::{self, Folder};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::builds::kustomized_paths;
+use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_render::gitops::missing_program;
 use countersign_review::sanitize::{TextKind, sanitize};
 use countersign_terminal::session::Session;
 use serde_json::json;
 
-use crate::targets::directory::init::builds::kustomized_paths;
 use crate::targets::init::not_deployed::NotDeployed;
-use crate::targets::init::repository::RepositoryFiles;
 use crate::targets::init::{DiscoveredTarget, Host, MAIN, Message};
 use attributes::Attributes;
 use discovered::Discovered;

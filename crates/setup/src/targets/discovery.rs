@@ -6,25 +6,17 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::Label;
 use countersign_project::config::TargetPath;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::environment::is_production;
+use countersign_render::discovery::may_have_applications;
+use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_render::gitops::Survey;
 
 use super::directory::init as folders;
-use super::directory::init::builds::is_sample;
 use super::directory::init::{Folders, Search};
 use super::directory::init_gitops::{self, Gitops};
 use super::init::DiscoveredTarget as _;
 use super::init::downloads::allow_lines;
-use super::init::environment::is_production;
-use super::init::repository::RepositoryFiles;
 use super::init::root_modules::{self, RootModule};
-
-/// Only a file with one of these can declare an application.
-const CONTROLLER_GROUPS: [&str; 4] = [
-    "argoproj.io/v1alpha1",
-    "kustomize.toolkit.fluxcd.io",
-    "helm.toolkit.fluxcd.io",
-    "fluxcd.controlplane.io/",
-];
 
 /// Follows the applications of Flux and Argo CD. Also gives the names of the protected branch.
 pub(crate) type SurveyEntryPoints<'s> =
@@ -161,13 +153,4 @@ impl Discovery {
         }
         notes
     }
-}
-
-/// Whether any manifest may declare an application. Following them runs programs, so ask this first.
-pub(crate) fn may_have_applications(files: &RepositoryFiles) -> bool {
-    let is_yaml = |path: &&str| path.ends_with(".yaml") || path.ends_with(".yml");
-    let paths = || files.project_paths().filter(is_yaml).filter(|path| !is_sample(path));
-    files.read_ahead(paths());
-    let mut texts = paths().filter_map(|path| files.text(path));
-    texts.any(|text| CONTROLLER_GROUPS.iter().any(|group| text.contains(group)))
 }

@@ -109,7 +109,7 @@ impl super::Check for Check {
             Some(SourceScope::Rules) => {
                 "who approves and what is checked; the approvers before this change decide"
             }
-            Some(SourceScope::Edits) => "edited files that change no known object",
+            Some(SourceScope::Edits) => "edits that no target's plan covers",
             Some(SourceScope::Unbuilt) | None => "source text, effect unknown",
         })]
     }

@@ -7,26 +7,27 @@ use countersign_commands::Session;
 use countersign_commands::targets::gitops;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_manifest::kustomization::{is_within, split};
+use countersign_manifest::kustomization::split;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::environment::{environment_in, environment_of_variant};
+use countersign_render::discovery::names::unique_name;
+use countersign_render::discovery::repository::{RepositoryFiles, ancestors};
 use countersign_render::gitops::{EntryPoint, ProposedEntryPoint, Survey};
 use countersign_review::sanitize::sanitize_prose;
 use serde_json::{Value, json};
 
 use super::init as folders;
 use super::init::{Folders, Search};
+use crate::targets::init::DiscoveredTarget;
 use crate::targets::init::downloads::allow_lines;
-use crate::targets::init::environment::{environment_in, environment_of_variant};
-use crate::targets::init::repository::{RepositoryFiles, ancestors};
 use crate::targets::init::unreached::Unreached;
-use crate::targets::init::{DiscoveredTarget, unique_name};
 
 /// The maximum number of lines of one kind to display.
 const MAX_LISTED: usize = 5;
 
 /// What Argo CD and Flux deploy from this repository.
 pub(crate) struct Gitops {
-    survey: Survey,
+    pub(super) survey: Survey,
     branches: Vec<String>,
     unreached: Unreached,
     /// Targets for what the applications in an unread repository may deploy.
@@ -121,13 +122,6 @@ impl Gitops {
     /// Whether an entry point reads a file, given from the repository root.
     pub(crate) fn reaches(&self, file: &str) -> bool {
         ancestors(file).any(|path| self.survey.reached.contains(path))
-    }
-
-    /// Whether an entry point reads anything in a folder, given from the repository root.
-    pub(crate) fn reaches_within(&self, folder: &str) -> bool {
-        let from_there = self.survey.reached.range(folder.to_owned()..);
-        let mut alike = from_there.take_while(|path| path.starts_with(folder));
-        self.reaches(folder) || alike.any(|path| is_within(path, folder))
     }
 
     /// What was not taken as an entry point, and what cannot be built.

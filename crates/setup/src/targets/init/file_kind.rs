@@ -2,8 +2,7 @@
 
 use countersign_manifest::kustomization::split;
 use countersign_manifest::object;
-
-use super::repository::RepositoryFiles;
+use countersign_render::discovery::repository::RepositoryFiles;
 
 /// Extensions of infrastructure code.
 const INFRASTRUCTURE: &str =

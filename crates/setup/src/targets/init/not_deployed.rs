@@ -7,10 +7,10 @@ use std::ops::Bound;
 use countersign_change::request::is_forge_paperwork;
 use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::{is_within, split};
+use countersign_render::discovery::repository::{RepositoryFiles, ancestors};
 use serde_json::json;
 
 use super::file_kind::{FileKind, extension, is_settings_name};
-use super::repository::{RepositoryFiles, ancestors};
 
 /// Folders of rules and of plans, which are never listed as a whole.
 const RULE_FOLDERS: [&str; 8] = [

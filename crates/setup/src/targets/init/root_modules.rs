@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use countersign_manifest::kustomization::{is_within, resolve, split};
+use countersign_render::discovery::repository::RepositoryFiles;
 use regex::Regex;
-
-use super::repository::RepositoryFiles;
 
 const TERRAGRUNT_FILE: &str = "terragrunt.hcl";
 const LOCK_FILE: &str = ".terraform.lock.hcl";

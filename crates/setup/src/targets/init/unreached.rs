@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use countersign_manifest::kustomization::is_within;
+use countersign_render::discovery::repository::{RepositoryFiles, ancestors};
 use countersign_review::Untrusted;
-
-use super::repository::{RepositoryFiles, ancestors};
 
 /// The maximum number of places to display.
 const MAX_LISTED: usize = 12;

@@ -9,6 +9,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_remote::kubernetes::{
     ApiError, Cluster, ClusterConfig, ClusterIdentity, ConnectError,
 };
+use countersign_render::discovery::names::label;
 use countersign_review::sanitize;
 use serde_json::{Value, json};
 
@@ -137,7 +138,7 @@ fn connect_error(error: &ConnectError) -> WorkflowError {
 
 impl DiscoveredTarget for DiscoveredCluster {
     fn name(&self) -> Option<Label> {
-        crate::targets::init::label(&self.context)
+        label(&self.context)
     }
 
     fn toml(&self, environment: &Label, name: &Label) -> String {

@@ -1,8 +1,6 @@
 //! Finds the folders that become targets: each overlay and chart, and the other manifests as they
 //! are written.
 
-pub(crate) mod builds;
-mod charts;
 mod plain;
 mod plain_folders;
 
@@ -15,20 +13,14 @@ use countersign_manifest::object;
 use countersign_project::config::TargetPath;
 use countersign_project::files::Folder;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::builds::{Build, BuildSearch, target_lines};
+use countersign_render::discovery::environment::or_default;
+use countersign_render::discovery::names::{MANIFESTS, unique_name};
+use countersign_render::discovery::repository::RepositoryFiles;
 
 use super::init_gitops::Gitops;
-use crate::targets::init::environment::or_default;
-use crate::targets::init::repository::RepositoryFiles;
 use crate::targets::init::root_modules::RootModule;
-use crate::targets::init::unique_name;
-use builds::{Build, BuildSearch};
 use plain::PlainFolder;
-
-/// The name of a project's only folder.
-const MANIFESTS: &str = "manifests";
-
-/// The default namespace of `kubectl`.
-const DEFAULT_NAMESPACE: &str = "default";
 
 /// Where to look for folders, and what is known already.
 pub(crate) struct Search<'s> {
@@ -64,12 +56,9 @@ impl Search<'_> {
         self.entry_points.is_some_and(|found| found.reaches(path))
     }
 
-    /// Whether a folder of the project is apart from what the entry points deploy. Among their
-    /// folders, whatever they leave out is not deployed.
+    /// Whether a folder of the project is apart from what the entry points deploy.
     fn is_apart(&self, folder: &str) -> bool {
-        let top = folder.split('/').next().unwrap_or_default();
-        let top = format!("{}{}", self.files.prefix(), if top == "." { "" } else { top });
-        self.entry_points.is_none_or(|found| !found.reaches_within(top.trim_end_matches('/')))
+        self.entry_points.is_none_or(|found| found.survey.is_apart(folder, self.files.prefix()))
     }
 
     fn builds(&self) -> Vec<Build> {
@@ -171,10 +160,9 @@ impl Folders {
             .plain
             .iter()
             .map(|(name, folder)| folder.target_lines(&environment(folder.environment()), name));
-        let built = self
-            .built
-            .iter()
-            .map(|(name, build)| build.target_lines(&environment(build.environment()), name));
+        let built = self.built.iter().map(|(name, build)| {
+            target_lines(&build.target(), &environment(build.environment()), name)
+        });
         plain.chain(built).map(|lines| lines.join("\n") + "\n").collect()
     }
 

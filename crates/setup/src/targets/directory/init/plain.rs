@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Label;
 use countersign_directory::preview::{InventoryObject, ManifestInventory};
-use countersign_manifest::kustomization::{is_within, split};
+use countersign_manifest::kustomization::is_within;
 use countersign_manifest::object;
 use countersign_project::config::TargetPath;
+use countersign_render::discovery::builds::DEFAULT_NAMESPACE;
+use countersign_render::discovery::environment::environment_of_folder;
+use countersign_render::discovery::repository::ancestors;
 use serde_json::json;
-
-use super::DEFAULT_NAMESPACE;
-use crate::targets::init::environment::{environment_in, is_environment_name, is_variant_folder};
-use crate::targets::init::repository::ancestors;
 
 /// Conventional names of manifest folders.
 const COMMON_FOLDERS: [&str; 5] = ["manifests", "k8s", "kubernetes", "deploy", "base"];
@@ -91,16 +90,6 @@ impl PlainFolder {
         }
         lines
     }
-}
-
-/// The environment of a folder like `staging` or `envs/eu-dev`. An application may be called
-/// `test-runner`, so elsewhere a part of the name is not enough.
-pub(super) fn environment_of_folder(folder: &str) -> Option<Label> {
-    let (above, name) = split(folder);
-    let parent = split(above).1;
-    let is_variant = is_environment_name(name) || is_variant_folder(parent);
-    environment_in(&format!("{}/{name}", if is_variant_folder(parent) { parent } else { "" }))
-        .filter(|_| is_variant)
 }
 
 pub(super) fn is_below(path: &str, folder: &str) -> bool {

@@ -10,11 +10,11 @@ use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
 use countersign_project::config::{DirectoryTarget, Limits, TargetPath};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::builds::{Build, is_sample};
+use countersign_render::discovery::environment::{environment_of_folder, is_production};
+use countersign_render::discovery::repository::ancestors;
 
-use super::builds::{Build, is_sample};
 use super::{Search, plain};
-use crate::targets::init::environment::is_production;
-use crate::targets::init::repository::ancestors;
 use crate::targets::init::root_modules::is_module_file;
 
 /// API groups of files that look like manifests, and configure a tool outside any cluster.
@@ -81,7 +81,7 @@ pub(super) fn find(
 fn has_no_build(folder: &str, search: &Search<'_>, builds: &[Build]) -> bool {
     let from_root = format!("{}{folder}", search.files.prefix());
     !builds.iter().any(|build| build.reads_within(&from_root))
-        && search.entry_points.is_none_or(|found| !found.reaches_within(&from_root))
+        && search.entry_points.is_none_or(|found| !found.survey.reaches_within(&from_root))
 }
 
 /// The largest folders with manifests that no other target has a part in.
@@ -128,12 +128,11 @@ fn split_by_environment(folder: &str, objects: &[&InventoryObject]) -> Option<Ve
     let mut parts = BTreeSet::new();
     for object in objects.iter().filter(|object| plain::is_below(&object.path, folder)) {
         let inner = ancestors(split(&object.path).0).take_while(|above| *above != folder);
-        let outermost = inner.filter(|above| plain::environment_of_folder(above).is_some()).last();
+        let outermost = inner.filter(|above| environment_of_folder(above).is_some()).last();
         parts.insert(outermost.unwrap_or(folder));
     }
     let is_other = |part: &&str| {
-        *part != folder
-            && plain::environment_of_folder(part).is_some_and(|name| !is_production(&name))
+        *part != folder && environment_of_folder(part).is_some_and(|name| !is_production(&name))
     };
     parts.iter().any(is_other).then(|| parts.into_iter().map(str::to_owned).collect())
 }

@@ -21,14 +21,15 @@ use countersign_project::config::{Limits, OpentofuTarget, TargetPath};
 use countersign_project::custody::vault::Vault;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::environment::or_default;
+use countersign_render::discovery::names::{label, unique_name};
+use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_review::sanitize;
 use serde_json::{Value, json};
 
 use self::surroundings::{detect_program, provider_mirror, required_variables};
-use crate::targets::init::environment::or_default;
-use crate::targets::init::repository::RepositoryFiles;
 use crate::targets::init::root_modules::{self, RootModule};
-use crate::targets::init::{DiscoveredTarget, Host, MAIN, Message, label, unique_name};
+use crate::targets::init::{DiscoveredTarget, Host, MAIN, Message};
 
 /// The backend settings that are taken over from an earlier `tofu init`. None is a credential.
 const SAVED_SETTINGS: [&str; 12] = [

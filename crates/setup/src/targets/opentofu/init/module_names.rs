@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Label;
-
-use crate::targets::init::environment::{
+use countersign_render::discovery::environment::{
     environment_in, environment_of_variant, is_environment_name,
 };
-use crate::targets::init::label;
+use countersign_render::discovery::names::{label, unique_name};
 
 /// Words that identify a folder as an environment.
 const ENVIRONMENTS: [&str; 30] = [
@@ -96,7 +95,7 @@ pub(super) fn in_environments(
             name.as_str() == "rules"
                 || placed.iter().any(|(other, its)| other == environment && its == name)
         };
-        let name = crate::targets::init::unique_name(name.as_str(), is_taken).unwrap_or(name);
+        let name = unique_name(name.as_str(), is_taken).unwrap_or(name);
         placed.push((environment.clone(), name));
     }
     placed

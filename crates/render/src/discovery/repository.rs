@@ -44,7 +44,7 @@ enum Contents {
 
 impl RepositoryFiles {
     /// Lists the files. A project outside Git counts as the root of its future repository.
-    pub(crate) fn list(project: &Path, git: GitEnvironment) -> Result<Self, FileError> {
+    pub fn list(project: &Path, git: GitEnvironment) -> Result<Self, FileError> {
         let checkout = files::git_work_tree_above(project)?;
         let real = project.canonicalize().unwrap_or_else(|_| project.to_owned());
         let top_path = checkout.as_deref().unwrap_or(&real);
@@ -58,8 +58,12 @@ impl RepositoryFiles {
         Ok(Self { contents: Contents::WorkTree(top), prefix, paths })
     }
 
-    /// Lists the files of a commit or tree, all of which count as the project.
-    pub fn of_tree(repository: &Repository, tree: &ObjectId) -> Result<Self, GitError> {
+    /// Lists the files of a commit or tree. `prefix` is the project's path, each segment followed by `/`.
+    pub fn of_tree(
+        repository: &Repository,
+        tree: &ObjectId,
+        prefix: &str,
+    ) -> Result<Self, GitError> {
         let entries = repository.tree(tree, None)?;
         let paths = entries.iter().map(|entry| entry.path.clone()).collect();
         let files = entries.into_iter().filter(|entry| entry.kind.is_file());
@@ -68,14 +72,14 @@ impl RepositoryFiles {
             ids: files.map(|entry| (entry.path, entry.id)).collect_map(),
             texts: RefCell::default(),
         };
-        let files = Self { contents, prefix: String::new(), paths };
+        let files = Self { contents, prefix: prefix.to_owned(), paths };
         let names_others = |name: &str| object::is_kustomization_name(name) || name == "Chart.yaml";
         files.read_ahead(files.paths().filter(|path| names_others(split(path).1)));
         Ok(files)
     }
 
     /// Reads files from Git with one process, so that [`Self::text`] needs none for each.
-    pub(crate) fn read_ahead<'p>(&self, paths: impl Iterator<Item = &'p str>) {
+    pub fn read_ahead<'p>(&self, paths: impl Iterator<Item = &'p str>) {
         let Contents::Stored { repository, ids, texts } = &self.contents else { return };
         let mut texts = texts.borrow_mut();
         let unread = paths.filter(|path| !texts.contains_key(*path));
@@ -96,12 +100,12 @@ impl RepositoryFiles {
     }
 
     /// The project's path, each segment followed by `/`.
-    pub(crate) fn prefix(&self) -> &str {
+    pub fn prefix(&self) -> &str {
         &self.prefix
     }
 
     /// Every file.
-    pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
+    pub fn paths(&self) -> impl Iterator<Item = &str> {
         self.paths.iter().map(String::as_str)
     }
 
@@ -124,7 +128,7 @@ impl RepositoryFiles {
     }
 
     /// The text of a file; `None` if it is a symlink, too large or unreadable.
-    pub(crate) fn text(&self, path: &str) -> Option<String> {
+    pub fn text(&self, path: &str) -> Option<String> {
         match &self.contents {
             Contents::WorkTree(top) => {
                 let bytes = top.read_below(path, MAX_FILE_BYTES).ok()??;
@@ -138,14 +142,14 @@ impl RepositoryFiles {
     }
 
     /// The first YAML document of a file; null if there is none.
-    pub(crate) fn document(&self, path: &str) -> Value {
+    pub fn document(&self, path: &str) -> Value {
         let text = self.text(path).unwrap_or_default();
         first_document(text.as_bytes()).ok().flatten().unwrap_or_default()
     }
 
     /// Whether a file is a chart's `Chart.yaml`, or seems to declare Kubernetes objects. It is not
     /// parsed, so that templates count too.
-    pub(crate) fn is_manifest(&self, path: &str) -> bool {
+    pub fn is_manifest(&self, path: &str) -> bool {
         let (_, name) = split(path);
         let declares_objects =
             |text: String| ["apiVersion", "kind", "metadata"].iter().all(|key| text.contains(key));
@@ -155,7 +159,7 @@ impl RepositoryFiles {
 }
 
 /// A path followed by the folders above it, without the root.
-pub(crate) fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+pub fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(path), |path| path.rsplit_once('/').map(|(above, _)| above))
 }
 

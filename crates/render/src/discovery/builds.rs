@@ -8,59 +8,52 @@ use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::document::json::{list, text};
 use countersign_manifest::kustomization::{self, is_within, resolve, split};
 use countersign_manifest::object;
-use countersign_project::config::TargetPath;
-use countersign_render::gitops::source_prefix;
+use countersign_project::config::{DirectoryTarget, TargetPath};
 use serde_json::{Value, json};
 
 use super::charts::{Chart, find_charts};
-use crate::targets::init::environment::{
-    environment_in, environment_of_variant, is_environment_name,
+use super::environment::{
+    environment_in, environment_of_folder, environment_of_variant, is_environment_name,
 };
-use crate::targets::init::repository::{RepositoryFiles, ancestors};
+use super::names::MANIFESTS;
+use super::repository::{RepositoryFiles, ancestors};
+use crate::gitops::source_prefix;
 
+/// The default namespace of `kubectl`.
+pub const DEFAULT_NAMESPACE: &str = "default";
 /// Folders that keep parts for overlays elsewhere, whether or not each part is in use.
 const LIBRARY_FOLDERS: [&str; 4] = ["base", "bases", "bundles", "components"];
 /// Folders whose overlays and charts show or test something. `test` is often an environment.
 const SAMPLE_FOLDERS: [&str; 6] = ["docs", "example", "examples", "fixtures", "testdata", "tests"];
 
 /// An overlay, or a chart with one set of values.
-pub(crate) struct Build {
+pub struct Build {
     /// Relative to the project.
-    pub(crate) path: TargetPath,
-    pub(crate) renderer: Renderer,
+    pub path: TargetPath,
+    /// Kustomize or Helm.
+    pub renderer: Renderer,
     /// The namespace that it sets.
-    pub(crate) namespace: Option<Label>,
+    pub namespace: Option<Label>,
     pub(super) chart: Option<Chart>,
     /// The files and whole folders that it reads, from the repository root.
     pub(super) reads: BTreeSet<String>,
     /// Where its remote bases and charts come from, as entries of `allow`.
-    pub(super) sources: BTreeSet<String>,
+    pub sources: BTreeSet<String>,
 }
 
 impl Build {
-    /// The lines that make a target of its folder plan what is built.
-    pub(crate) fn render_lines(&self) -> Vec<String> {
-        let mut lines = vec![format!("render = {}", json!(self.renderer))];
-        lines.extend(self.chart.iter().flat_map(Chart::option_lines));
-        lines
-    }
-
-    /// The lines of a target for it.
-    pub(crate) fn target_lines(&self, environment: &Label, name: &Label) -> Vec<String> {
-        let namespace = self.namespace.as_ref().map_or(super::DEFAULT_NAMESPACE, Label::as_str);
-        let mut lines = vec![
-            format!("[environments.{environment}.targets.{name}]"),
-            "kind = \"directory\"".to_owned(),
-            format!("path = {}", json!(self.path)),
-            format!("namespace = \"{namespace}\"   # for objects without a namespace"),
-        ];
-        lines.extend(self.render_lines());
-        lines
+    /// The target that plans what it builds.
+    pub fn target(&self) -> DirectoryTarget {
+        let mut target = DirectoryTarget::new(self.path.clone());
+        target.namespace = self.namespace.clone().or_else(|| DEFAULT_NAMESPACE.parse().ok());
+        target.render = Some(self.renderer);
+        target.helm = self.chart.as_ref().map(Chart::options).unwrap_or_default();
+        target
     }
 
     /// Its path, followed by the name of its values if the chart has several.
-    pub(crate) fn full_name(&self) -> String {
-        let folder = if self.path.is_project() { super::MANIFESTS } else { self.path.as_str() };
+    pub fn full_name(&self) -> String {
+        let folder = if self.path.is_project() { MANIFESTS } else { self.path.as_str() };
         match self.chart.as_ref().and_then(Chart::variant) {
             Some(variant) => format!("{folder}-{variant}"),
             None => folder.to_owned(),
@@ -68,45 +61,71 @@ impl Build {
     }
 
     /// The environment that its path or its values suggest. The name of a chart suggests none.
-    pub(super) fn environment(&self) -> Option<Label> {
+    pub fn environment(&self) -> Option<Label> {
         match &self.chart {
             Some(chart) => (chart.variant().and_then(environment_of_variant))
                 .or_else(|| environment_in(split(self.path.as_str()).0))
-                .or_else(|| super::plain::environment_of_folder(self.path.as_str())),
+                .or_else(|| environment_of_folder(self.path.as_str())),
             None => environment_in(self.path.as_str()),
         }
     }
 
     /// Its values or its kustomization, relative to the project.
-    pub(super) fn example(&self, files: &RepositoryFiles) -> Option<String> {
+    pub fn example(&self, files: &RepositoryFiles) -> Option<String> {
         let names = ["values.yaml"].into_iter().chain(object::KUSTOMIZATION_NAMES);
         let mut paths = names.map(|name| format!("{}{name}", self.path.prefix()));
         paths.find(|path| files.contains(&format!("{}{path}", files.prefix())))
     }
 
     /// Whether it reads a file, given from the repository root.
-    pub(crate) fn reads(&self, path: &str) -> bool {
+    pub fn reads(&self, path: &str) -> bool {
         ancestors(path).chain([""]).any(|above| self.reads.contains(above))
     }
 
     /// Whether it reads anything in a folder, given from the repository root.
-    pub(crate) fn reads_within(&self, folder: &str) -> bool {
+    pub fn reads_within(&self, folder: &str) -> bool {
         self.reads.iter().any(|path| is_within(path, folder) || is_within(folder, path))
     }
 }
 
+/// The table of countersign.toml for a target that was discovered.
+pub fn target_lines(target: &DirectoryTarget, environment: &Label, name: &Label) -> Vec<String> {
+    let mut lines = vec![
+        format!("[environments.{environment}.targets.{name}]"),
+        "kind = \"directory\"".to_owned(),
+        format!("path = {}", json!(target.path)),
+    ];
+    if let Some(namespace) = &target.namespace {
+        lines.push(format!("namespace = \"{namespace}\"   # for objects without a namespace"));
+    }
+    lines.extend(render_lines(target));
+    lines
+}
+
+/// The lines that make a target plan what is built from its folder.
+pub fn render_lines(target: &DirectoryTarget) -> Vec<String> {
+    let mut lines = vec![format!("render = {}", json!(target.render))];
+    if let Some(release) = &target.helm.release {
+        lines.push(format!("helm.release = {}", json!(release)));
+    }
+    if !target.helm.values.is_empty() {
+        lines.push(format!("helm.values = {}", json!(target.helm.values)));
+    }
+    lines
+}
+
 /// Which builds are wanted beside those that are deployed.
 #[derive(Clone, Copy, Default)]
-pub(super) struct BuildSearch {
+pub struct BuildSearch {
     /// Kustomizations that only list files.
-    pub(super) builds_lists: bool,
+    pub builds_lists: bool,
     /// Examples and tests.
-    pub(super) includes_samples: bool,
+    pub includes_samples: bool,
 }
 
 impl BuildSearch {
     /// The builds in `scope`, a folder of the project.
-    pub(super) fn find(self, files: &RepositoryFiles, scope: &TargetPath) -> Vec<Build> {
+    pub fn find(self, files: &RepositoryFiles, scope: &TargetPath) -> Vec<Build> {
         let scope = format!("{}{}", files.prefix(), scope.prefix());
         let scope = scope.trim_end_matches('/');
         let is_candidate = |folder: &str| {
@@ -120,7 +139,7 @@ impl BuildSearch {
 }
 
 /// The builds in `scope` that are deployed.
-pub(crate) fn find_builds(files: &RepositoryFiles, scope: &TargetPath) -> Vec<Build> {
+pub fn find_builds(files: &RepositoryFiles, scope: &TargetPath) -> Vec<Build> {
     BuildSearch::default().find(files, scope)
 }
 
@@ -143,12 +162,12 @@ fn with_charts(
 }
 
 /// Whether a folder is below one with a name like `examples`.
-pub(crate) fn is_sample(folder: &str) -> bool {
+pub fn is_sample(folder: &str) -> bool {
     folder.split('/').any(|part| SAMPLE_FOLDERS.contains(&part))
 }
 
 /// The files and folders that any kustomization of the repository names.
-pub(crate) fn kustomized_paths(files: &RepositoryFiles) -> BTreeSet<String> {
+pub fn kustomized_paths(files: &RepositoryFiles) -> BTreeSet<String> {
     let all = Kustomizations::read(files).by_folder;
     all.into_values().flat_map(|kustomization| kustomization.entries).collect()
 }

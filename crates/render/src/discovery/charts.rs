@@ -6,13 +6,13 @@ use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::document::json::{list, text};
 use countersign_manifest::kustomization::{is_within, resolve, split};
-use countersign_project::config::TargetPath;
-use countersign_render::gitops::source_prefix;
-use serde_json::{Value, json};
+use countersign_project::config::{HelmOptions, TargetPath};
+use serde_json::Value;
 
 use super::builds::Build;
-use crate::targets::init::label;
-use crate::targets::init::repository::{RepositoryFiles, ancestors};
+use super::names::label;
+use super::repository::{RepositoryFiles, ancestors};
+use crate::gitops::source_prefix;
 
 /// Helm refuses longer names of releases.
 const MAX_RELEASE_LENGTH: usize = 53;
@@ -36,11 +36,12 @@ impl Chart {
         self.values.as_ref().map(|values| values.variant.as_str())
     }
 
-    pub(super) fn option_lines(&self) -> Vec<String> {
-        let mut lines = vec![format!("helm.release = {}", json!(self.release))];
-        lines
-            .extend(self.values.iter().map(|file| format!("helm.values = {}", json!([file.path]))));
-        lines
+    pub(super) fn options(&self) -> HelmOptions {
+        HelmOptions {
+            release: Some(self.release.clone()),
+            values: self.values.iter().map(|file| file.path.clone()).collect(),
+            ..HelmOptions::default()
+        }
     }
 }
 

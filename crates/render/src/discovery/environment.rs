@@ -1,6 +1,7 @@
 //! Reads the environment of a target from its path.
 
 use countersign_core::document::ids::Label;
+use countersign_manifest::kustomization::split;
 
 /// Words that name an environment. The first in this order wins, so that doubt means production.
 const WORDS: &str = "preprod production prod prd staging stage stg integration acceptance uat qa \
@@ -36,22 +37,32 @@ pub fn environment_in(text: &str) -> Option<Label> {
 }
 
 /// The environment that the name of a set of values suggests, such as `usdfdev`.
-pub(crate) fn environment_of_variant(name: &str) -> Option<Label> {
+pub fn environment_of_variant(name: &str) -> Option<Label> {
     environment_in(name).or_else(|| known_ending(&name.to_lowercase())?.parse().ok())
 }
 
+/// The environment of a folder like `staging` or `envs/eu-dev`. An application may be called
+/// `test-runner`, so elsewhere a part of the name is not enough.
+pub fn environment_of_folder(folder: &str) -> Option<Label> {
+    let (above, name) = split(folder);
+    let parent = split(above).1;
+    let is_variant = is_environment_name(name) || is_variant_folder(parent);
+    environment_in(&format!("{}/{name}", if is_variant_folder(parent) { parent } else { "" }))
+        .filter(|_| is_variant)
+}
+
 /// Whether a folder has just the name of an environment.
-pub(crate) fn is_environment_name(name: &str) -> bool {
+pub fn is_environment_name(name: &str) -> bool {
     WORDS.split_whitespace().any(|word| word.eq_ignore_ascii_case(name))
 }
 
 /// Whether the subfolders of a folder with this name are variants of one deployment.
-pub(crate) fn is_variant_folder(name: &str) -> bool {
+pub fn is_variant_folder(name: &str) -> bool {
     VARIANT_FOLDERS.contains(&name)
 }
 
 /// Whether an environment is production by another name.
-pub(crate) fn is_production(environment: &Label) -> bool {
+pub fn is_production(environment: &Label) -> bool {
     matches!(environment.as_str(), "production" | "prod" | "prd" | "live")
 }
 

@@ -1,0 +1,83 @@
+//! Finds the entry points that no target of a project declares, such as a cluster or an overlay that
+//! was added after `init`.
+
+use countersign_manifest::kustomization::is_within;
+use countersign_project::config::{Config, DirectoryTarget, DownloadConsent, Target, TargetPath};
+use countersign_project::git::ObjectId;
+
+use super::builds::{Build, BuildSearch};
+use super::may_have_applications;
+use super::repository::{RepositoryFiles, ancestors};
+use crate::gitops::{EntryPoint, Survey};
+use crate::{Builds, RenderError};
+
+impl Builds {
+    /// A target for each entry point of Flux or Argo CD, overlay and chart in a commit or tree that the
+    /// configuration neither declares nor lists in `not-deployed`. Downloads nothing.
+    ///
+    /// # Errors
+    /// A fault of this machine, such as a missing program.
+    pub fn undeclared_entry_points(
+        &self,
+        config: &Config,
+        tree: &ObjectId,
+    ) -> Result<Vec<DirectoryTarget>, RenderError> {
+        let files = RepositoryFiles::of_tree(self.repository(), tree, &self.setup.prefix)?;
+        let mut survey = Survey::default();
+        if may_have_applications(&files) {
+            let mut settings = config.gitops.clone();
+            settings.consent = DownloadConsent::Withheld;
+            survey = self.survey(&settings, tree)?;
+        }
+        let mut builds = BuildSearch::default().find(&files, &TargetPath::project());
+        builds.retain(|build| survey.is_apart(build.path.as_str(), files.prefix()));
+
+        let of_controllers = survey.entry_points.iter().map(|found| target_of(&found.entry));
+        let mut targets: Vec<DirectoryTarget> =
+            of_controllers.chain(builds.iter().map(Build::target)).collect();
+        targets.retain(|found| {
+            let folder = format!("{}{}", files.prefix(), found.path.prefix());
+            let is_listed = config.not_deployed.matches(folder.trim_end_matches('/'), true);
+            !is_listed && !config.all_targets().any(|(.., declared)| covers(declared, found))
+        });
+        Ok(targets)
+    }
+}
+
+impl Survey {
+    /// Whether a folder of the project at `prefix` is apart from what the entry points deploy. Among
+    /// their folders, whatever they leave out is not deployed.
+    pub fn is_apart(&self, folder: &str, prefix: &str) -> bool {
+        let top = folder.split('/').next().filter(|top| *top != ".").unwrap_or_default();
+        !self.reaches_within(format!("{prefix}{top}").trim_end_matches('/'))
+    }
+
+    /// Whether an entry point reads anything in a folder, given from the repository root.
+    pub fn reaches_within(&self, folder: &str) -> bool {
+        let from_there = self.reached.range(folder.to_owned()..);
+        let mut alike = from_there.take_while(|path| path.starts_with(folder));
+        ancestors(folder).any(|path| self.reached.contains(path))
+            || alike.any(|path| is_within(path, folder))
+    }
+}
+
+fn target_of(entry: &EntryPoint) -> DirectoryTarget {
+    let mut target = DirectoryTarget::new(entry.path.clone());
+    target.render = Some(entry.controller);
+    target.helm = entry.helm.clone();
+    target
+}
+
+/// Whether a declared target stands for the one that was found.
+fn covers(declared: &Target, found: &DirectoryTarget) -> bool {
+    if let Some(settings) = declared.render_settings() {
+        // Another file of values for the same chart is another deployment.
+        return *settings.folder == found.path
+            && found.helm.values.iter().all(|file| settings.helm.values.contains(file));
+    }
+    // The project plans these files as they are written, and `doctor` says what that misses.
+    let below = declared.folder().and_then(|folder| found.path.relative_to(folder));
+    below.is_some_and(|below| {
+        below.is_empty() || declared.as_directory().is_none_or(|plain| plain.includes(&below, true))
+    })
+}
