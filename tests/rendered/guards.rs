@@ -68,7 +68,7 @@ fn a_generator_that_needs_a_plugin_has_an_unknown_effect() {
     let text = format!("{OVERLAY}\ngenerators: [secrets.yaml]\n{old}");
     shop.write("overlays/prod/kustomization.yaml", &text);
     assert_effect_unknown(&shop, "it needs the Kustomize plugin ksops");
-    assert_effect_unknown(&shop, "plugins such as ksops are never run");
+    assert_effect_unknown(&shop, "plugins are never run");
 }
 
 /// A shop where `kubectl` is this script.

@@ -227,6 +227,15 @@ pub fn with_default_namespace(named: &ResourceRef, default: Option<&Label>) -> O
     Some(ResourceRef { namespace, ..named.clone() })
 }
 
+/// Drops the namespace of a built-in cluster-scoped object, as the API server does.
+pub fn without_ignored_namespace(named: &ResourceRef) -> ResourceRef {
+    let mut stored = named.clone();
+    if is_cluster_scoped(named.group(), &named.kind) == Some(true) {
+        stored.namespace.clear();
+    }
+    stored
+}
+
 /// Server-owned fields that an object carries.
 pub fn server_owned(value: &Value) -> impl Iterator<Item = Pointer> + '_ {
     SERVER_OWNED

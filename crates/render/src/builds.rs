@@ -12,7 +12,7 @@ use countersign_project::files::Scratch;
 use countersign_project::git::{ObjectId, Repository};
 
 use crate::folder::FolderTarget;
-use crate::gitops::{Destinations, Engine, EntryPoint, FolderSources, Setup, Survey};
+use crate::gitops::{Depth, Destinations, Engine, EntryPoint, FolderSources, Setup, Survey};
 use crate::{Chart, Manifests, Reads, RenderError};
 
 /// What builds need from their surroundings.
@@ -160,9 +160,17 @@ impl Builds {
     ///
     /// # Errors
     /// [`RenderError`].
-    pub fn survey(&self, settings: &Gitops, tree: &ObjectId) -> Result<Survey, RenderError> {
+    pub fn survey(
+        &self,
+        settings: &Gitops,
+        tree: &ObjectId,
+        depth: Depth,
+    ) -> Result<Survey, RenderError> {
+        // New projects sign their sources.
+        let setup =
+            Setup { signs_sources: true, ..self.engine_setup(settings, &Limits::default()) };
         // The survey changes the settings of its engine, so no other build can share it.
-        self.start_engine(self.engine_setup(settings, &Limits::default()), "survey")?.survey(tree)
+        self.start_engine(setup, "survey")?.survey(tree, depth)
     }
 
     /// The allowed sources that the builds so far could not download.

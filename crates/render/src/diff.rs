@@ -10,14 +10,14 @@ use countersign_project::git::ObjectId;
 
 use crate::builds::Recipe;
 use crate::folder::FolderTarget;
-use crate::gitops::{Comparison, Destinations, Engine, EntryPoint};
+use crate::gitops::{Comparison, Destinations, Engine, EntryPoint, FolderSources};
 use crate::{BUILD_INPUTS_FILE, Builds, Manifests, Reads, RenderError};
 
 /// How a change affects one target.
 #[derive(Clone, Debug, Default)]
 pub struct BuildDiff {
-    /// The files before the change; none if that side fails. Files that are the same on both sides
-    /// may be left out of both.
+    /// The files before the change. A side that fails has none, or those that need no missing download
+    /// or plugin. Files that are the same on both sides may be left out of both.
     pub before: Manifests,
     /// The files after the change, like `before`.
     pub after: Manifests,
@@ -141,9 +141,18 @@ impl Builds {
             reads.extend(old_sources.nearby().chain(new_sources.nearby()).cloned());
         }
         let (before_builds, after_builds) = (old.is_ok(), new.is_ok());
+        let old = self.or_available_part(old.ok(), engine, folder, &old_sources)?;
+        let new = self.or_available_part(new.ok(), engine, folder, &new_sources)?;
+        let (before, after) = match (old, new) {
+            (Some(old), Some(new)) => (old, new),
+            (Some(old), None) if before_builds => (old, Manifests::default()),
+            (None, Some(new)) if after_builds => (Manifests::default(), new),
+            // Compared with nothing, all objects of a part would seem to come or go.
+            _ => Default::default(),
+        };
         let mut diff = BuildDiff {
-            before: old.unwrap_or_default(),
-            after: new.unwrap_or_default(),
+            before,
+            after,
             reads,
             failure: reason.map(|reason| BuildFailure { reason, before_builds, after_builds }),
             notes: Vec::new(),
@@ -156,6 +165,18 @@ impl Builds {
             diff.after.files.remove(BUILD_INPUTS_FILE);
         }
         Ok(Some(diff))
+    }
+
+    /// A whole build, or else what builds without the downloads and plugins that are missing.
+    fn or_available_part(
+        &self,
+        whole: Option<Manifests>,
+        engine: &Engine,
+        folder: &FolderTarget,
+        sources: &FolderSources,
+    ) -> Result<Option<Manifests>, RenderError> {
+        let Some(part) = sources.available_part() else { return Ok(whole) };
+        Ok(separate_faults(self.build_folder(engine, folder, &part))?.ok())
     }
 }
 
@@ -175,6 +196,9 @@ fn compare_applications(
     destinations: &Destinations,
     change: &Change<'_>,
 ) -> Result<Option<BuildDiff>, RenderError> {
+    if !engine.may_be_affected(entry, [change.before, change.after], change.paths)? {
+        return Ok(None);
+    }
     let old = engine.discover(entry, change.before)?;
     let configured = engine.discover(entry, change.after)?;
     let new = engine.follow_root(&old, &configured)?;

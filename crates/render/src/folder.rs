@@ -40,6 +40,7 @@ impl FolderTarget {
             namespace: namespace.map_or_else(|| "default".to_owned(), ToString::to_string),
             helm: helm.clone(),
             is_upgrade: false,
+            lists_all_apis: false,
             has_deployer: target.as_directory().is_some(),
             hides_secrets: config.sign_sources,
         };
@@ -100,6 +101,7 @@ impl FolderTarget {
         job.namespace = release.namespace.to_string();
         job.helm.kube_version = Some(release.kube_version.clone());
         job.helm.api_versions = release.api_versions.iter().cloned().collect();
+        job.lists_all_apis = true;
         job.is_upgrade = release.action == ReleaseAction::Upgrade;
         let events = [HookPhase::Pre, HookPhase::Post].map(|phase| release.action.event(phase));
         let is_own = |event: &str| events.iter().any(|own| own == event);

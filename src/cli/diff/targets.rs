@@ -1,5 +1,7 @@
 //! Gives `diff` the targets that `init` would write, where there is no project.
 
+use std::collections::BTreeMap;
+
 use countersign_change::request::ReadState;
 use countersign_commands::diff::{Checkout, Diff, Range, Rules};
 use countersign_commands::targets::gitops::survey_tree;
@@ -34,6 +36,8 @@ pub(super) struct Discovered {
     failure: Option<WorkflowError>,
     /// Which charts are built with other values than their defaults.
     notes: Vec<String>,
+    /// The changed paths of what seems to be an entry point and does not build, each with a note.
+    unbuilt: BTreeMap<String, String>,
 }
 
 impl Discovered {
@@ -74,6 +78,15 @@ impl Discovered {
     pub(super) fn report_to(self, diff: &mut Diff) {
         diff.failures.extend(self.failure);
         diff.build_notes.extend(self.notes);
+        for (path, note) in self.unbuilt {
+            // It is broken instead if the entry point was built before the change.
+            if let Some(state) = diff.paths.get_mut(&path)
+                && *state != ReadState::Broken
+            {
+                *state = ReadState::NotUnderstood;
+                diff.build_notes.insert(note);
+            }
+        }
     }
 }
 
@@ -100,6 +113,14 @@ pub(super) fn discover_for_change(
     let deleted = differences.iter().filter(|difference| difference.after.is_none());
     let mut orphans: Vec<String> = deleted.map(|difference| difference.path.clone()).collect();
     orphans.retain(|path| may_be_deployed(path) && !discovery.reaches(path, &files));
+    let mut unbuilt = BTreeMap::new();
+    for path in &changed {
+        if let Some(found) = discovery.unbuilt_entry_point_of(path) {
+            unbuilt.insert(path.clone(), format!("{}/: {}", found.entry.path, found.reason));
+        }
+    }
+    // If the change breaks an entry point, that was a target before it.
+    orphans.extend(unbuilt.keys().cloned());
     if !orphans.is_empty() {
         let before = Side::discover(checkout, &range.before, &changed, session)?;
         add_removed_targets(&mut config, before.config, &orphans);
@@ -109,7 +130,7 @@ pub(super) fn discover_for_change(
     let failure = discovery
         .survey_error
         .map(|error| error.because("it is needed to follow the applications of Flux or Argo CD"));
-    Ok(Discovered { files, config, failure, notes: Vec::new() })
+    Ok(Discovered { files, config, failure, notes: Vec::new(), unbuilt })
 }
 
 /// Takes the files that `init` would list as not deployed out of those that were not understood.
@@ -189,12 +210,12 @@ fn may_be_deployed(path: &str) -> bool {
     object::is_manifest_name(path) || is_module_file(path) || path.ends_with(".hcl")
 }
 
-/// Adds the targets from before the change that had one of the `deleted` files, and are gone.
-fn add_removed_targets(config: &mut Config, before: Config, deleted: &[String]) {
+/// Adds the targets from before the change that had one of the `orphans`, and are gone.
+fn add_removed_targets(config: &mut Config, before: Config, orphans: &[String]) {
     for (environment, name, target) in before.all_targets() {
         let folder = target.source_folder().map(|folder| folder.prefix()).unwrap_or_default();
         let has_lost_file =
-            deleted.iter().any(|path| is_within(path, folder.trim_end_matches('/')));
+            orphans.iter().any(|path| is_within(path, folder.trim_end_matches('/')));
         if !has_lost_file || config.all_targets().any(|(.., other)| is_same_target(target, other)) {
             continue;
         }

@@ -15,6 +15,7 @@ use countersign_project::config::{Config, DirectoryTarget, Target, TargetPath};
 use countersign_project::git::Difference;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::Undeclared;
 use countersign_render::discovery::names::unique_name;
 use countersign_render::{BuildDiff, BuildFailure, Builds, Reads, RenderError};
 
@@ -75,11 +76,12 @@ impl Search<'_> {
         if !self.has_edit_outside_plain_folders(&|_| true) {
             return Ok(Vec::new());
         }
-        let (targets, survey_failure) = match self.undeclared_targets() {
-            Ok(targets) => (targets, None),
+        let (Undeclared { targets, unbuilt }, survey_failure) = match self.undeclared() {
+            Ok(undeclared) => (undeclared, None),
             // Any manifest of the project may belong to an application then.
             Err(error) if error.is_missing_program() => {
-                (vec![DirectoryTarget::new(TargetPath::project())], Some(error))
+                let targets = vec![DirectoryTarget::new(TargetPath::project())];
+                (Undeclared { targets, ..Undeclared::default() }, Some(error))
             }
             Err(error) => return Err(undeclared_error(&error, None)),
         };
@@ -98,6 +100,10 @@ impl Search<'_> {
             {
                 found.extend(self.assess(target, name, diff)?);
             }
+        }
+        for (target, failed) in unbuilt {
+            let name = (environment.clone(), declare(&target, environment, &mut extended)?);
+            found.extend(self.assess(target, name, failed)?);
         }
         Ok(found)
     }
@@ -125,19 +131,20 @@ impl Search<'_> {
     }
 
     /// Those after the change, and those that it may have deleted.
-    fn undeclared_targets(&self) -> Result<Vec<DirectoryTarget>, RenderError> {
-        let mut trees = vec![&self.changes.after];
+    fn undeclared(&self) -> Result<Undeclared, RenderError> {
+        let after = self.builds.undeclared_entry_points(self.config, &self.changes.after)?;
+        let mut all = after.targets;
         let mut deleted = self.changed.iter().filter(|difference| difference.after.is_none());
         if deleted.any(|difference| self.is_unread(&difference.path)) {
-            trees.push(&self.changes.before);
+            all.extend(
+                self.builds.undeclared_entry_points(self.config, &self.changes.before)?.targets,
+            );
         }
         let mut targets = BTreeMap::new();
-        for tree in trees {
-            for target in self.builds.undeclared_entry_points(self.config, tree)? {
-                targets.entry((target.path.clone(), target.helm.values.clone())).or_insert(target);
-            }
+        for target in all {
+            targets.entry((target.path.clone(), target.helm.values.clone())).or_insert(target);
         }
-        Ok(targets.into_values().collect())
+        Ok(Undeclared { targets: targets.into_values().collect(), unbuilt: after.unbuilt })
     }
 
     /// A pipeline installs only the programs that the targets need. Lacking another one makes an effect

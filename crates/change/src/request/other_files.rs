@@ -9,7 +9,7 @@ use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::kustomization::first_document;
-use countersign_manifest::secret_values;
+use countersign_manifest::{object, secret_values};
 use countersign_plan::check::directory::{EditedObject, edited_objects};
 use countersign_project::config::Config;
 use countersign_project::git::Difference;
@@ -168,7 +168,8 @@ pub(super) fn readable_objects(sources: &[&ChangedSource]) -> Vec<EditedObject> 
     // One file that does not parse must not hide the objects of the others.
     files.retain(|file| edited_objects(std::slice::from_ref(file), &Clone::clone).is_ok());
     // Read together, an object that moves to another file does not change.
-    let mut objects = edited_objects(&files, &Clone::clone).unwrap_or_default();
+    let mut objects =
+        edited_objects(&files, &object::without_ignored_namespace).unwrap_or_default();
     objects.retain(|object| object.resource.group() != edited_file::GROUP);
     objects
 }

@@ -95,7 +95,8 @@ impl TextChange {
         namespace: Option<&Label>,
     ) -> Result<(), String> {
         let place = |named: &ResourceRef| {
-            object::with_default_namespace(named, namespace).unwrap_or_else(|| named.clone())
+            object::with_default_namespace(named, namespace)
+                .unwrap_or_else(|| object::without_ignored_namespace(named))
         };
         for one in edited_objects(files, &place)? {
             if one.resource.group() != edited_file::GROUP {
@@ -112,12 +113,20 @@ impl TextChange {
     /// Adds the objects that can be read in the source text itself, so that policies see them too.
     pub fn add_source_objects(&mut self, namespace: Option<&Label>) {
         let files = self.files.clone();
+        let built: BTreeSet<ResourceId> = self.changes.keys().cloned().collect();
         if self.add_objects(&files, namespace).is_err() {
             for file in files.chunks(1) {
                 // A file that is no manifest stays bound as text.
                 let _no_objects = self.add_objects(file, namespace);
             }
         }
+        // An overlay often gives a namespace to objects whose files have none.
+        let names: BTreeSet<_> = built.iter().map(|id| (&id.group, &id.kind, &id.name)).collect();
+        self.changes.retain(|id, _| {
+            built.contains(id)
+                || !id.namespace.is_empty()
+                || !names.contains(&(&id.group, &id.kind, &id.name))
+        });
     }
 
     /// Adds a resource that policies must judge as deleted.

@@ -9,7 +9,7 @@ use countersign_project::config::{Config, DirectoryTarget, Gitops};
 use countersign_project::files;
 use countersign_project::git::{ObjectId, Remote, Repository};
 use countersign_project::workflow_error::WorkflowError;
-use countersign_render::gitops::Survey;
+use countersign_render::gitops::{Depth, Survey};
 
 use crate::Session;
 use crate::ledger::open::git_environment;
@@ -52,10 +52,11 @@ fn survey_project(
     if files::git_work_tree_above(project).is_ok_and(|top| top.is_none()) {
         let repository = Repository::create_bare(scratch.path(), environment)?;
         let files = repository.import_folder(project)?;
-        return survey_with(settings, repository, "", &files, session);
+        return survey_with(settings, repository, "", &files, Depth::Full, session);
     }
     let tree = WorkTree::discover(project, &environment)?;
-    survey_checkout(settings, &tree, &tree.repository().snapshot_work_tree(&scratch)?, session)
+    let files = tree.repository().snapshot_work_tree(&scratch)?;
+    survey_checkout(settings, &tree, &files, Depth::Full, session)
 }
 
 /// The entry points in the work tree that no target declares; none outside Git.
@@ -69,22 +70,31 @@ pub fn undeclared_entry_points(
     let tree = checkout::open(GIT_TIMEOUT, session)?;
     let files = checkout::snapshot(&tree, session)?;
     let builds = builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?;
-    builds.undeclared_entry_points(config, &files).map_err(WorkflowError::general)
+    Ok(builds.undeclared_entry_points(config, &files).map_err(WorkflowError::general)?.targets)
 }
 
-/// Like [`survey`], in the files of a commit or tree.
+/// Like [`survey`], in the files of a commit or tree, and only as deep as needed to find the entry
+/// points. Applications that name the checked-out branch mean these files too.
 pub fn survey_tree(
     tree: &WorkTree,
     files: &ObjectId,
     session: &mut Session<'_>,
 ) -> Result<(Survey, Vec<String>), WorkflowError> {
-    survey_checkout(Gitops::default(), tree, files, session)
+    let mut settings = Gitops::default();
+    add_branch(&mut settings, tree.branch().ok().flatten());
+    survey_checkout(settings, tree, files, Depth::Outline, session)
+}
+
+fn add_branch(settings: &mut Gitops, branch: Option<String>) {
+    let new = branch.filter(|name| !settings.branches.contains(name));
+    settings.branches.extend(new);
 }
 
 fn survey_checkout(
     mut settings: Gitops,
     tree: &WorkTree,
     files: &ObjectId,
+    depth: Depth,
     session: &mut Session<'_>,
 ) -> Result<(Survey, Vec<String>), WorkflowError> {
     let repository = tree.repository().clone();
@@ -92,9 +102,8 @@ fn survey_checkout(
     settings.repositories.extend(origin.ok().filter(|url| url.contains(':')));
     let default = repository.symbolic_ref("refs/remotes/origin/HEAD")?;
     let default = default.map(|name| name.as_str().replace("refs/remotes/origin/", ""));
-    let branch = default.or(tree.branch().ok().flatten());
-    settings.branches.extend(branch.filter(|name| !Gitops::default().branches.contains(name)));
-    survey_with(settings, repository, tree.prefix(), files, session)
+    add_branch(&mut settings, default.or(tree.branch().ok().flatten()));
+    survey_with(settings, repository, tree.prefix(), files, depth, session)
 }
 
 fn survey_with(
@@ -102,10 +111,12 @@ fn survey_with(
     repository: Repository,
     prefix: &str,
     files: &ObjectId,
+    depth: Depth,
     session: &mut Session<'_>,
 ) -> Result<(Survey, Vec<String>), WorkflowError> {
     session.progress("looking for entry points");
-    let survey = builds::start(repository, prefix.to_owned(), session)?.survey(&settings, files);
+    let survey =
+        builds::start(repository, prefix.to_owned(), session)?.survey(&settings, files, depth);
     let survey = survey
         .map_err(|error| WorkflowError::from_error(Code::Error, &error).hint(error.hint()))?;
     Ok((survey, settings.branches))

@@ -7,6 +7,8 @@ pub mod names;
 pub mod repository;
 mod undeclared;
 
+pub use self::undeclared::Undeclared;
+
 use self::builds::is_sample;
 use self::repository::RepositoryFiles;
 

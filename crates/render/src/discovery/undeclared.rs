@@ -8,8 +8,17 @@ use countersign_project::git::ObjectId;
 use super::builds::{Build, BuildSearch};
 use super::may_have_applications;
 use super::repository::{RepositoryFiles, ancestors};
-use crate::gitops::{EntryPoint, Survey};
-use crate::{Builds, RenderError};
+use crate::gitops::{Depth, EntryPoint, Survey, UnbuiltEntryPoint};
+use crate::{BuildDiff, BuildFailure, Builds, RenderError};
+
+/// The entry points that no target declares.
+#[derive(Debug, Default)]
+pub struct Undeclared {
+    /// A target for each.
+    pub targets: Vec<DirectoryTarget>,
+    /// Those that only seem to be entry points and do not build, each with its files and its failure.
+    pub unbuilt: Vec<(DirectoryTarget, BuildDiff)>,
+}
 
 impl Builds {
     /// A target for each entry point of Flux or Argo CD, overlay and chart in a commit or tree that the
@@ -21,13 +30,13 @@ impl Builds {
         &self,
         config: &Config,
         tree: &ObjectId,
-    ) -> Result<Vec<DirectoryTarget>, RenderError> {
+    ) -> Result<Undeclared, RenderError> {
         let files = RepositoryFiles::of_tree(self.repository(), tree, &self.setup.prefix)?;
         let mut survey = Survey::default();
         if may_have_applications(&files) {
             let mut settings = config.gitops.clone();
             settings.consent = DownloadConsent::Withheld;
-            survey = self.survey(&settings, tree)?;
+            survey = self.survey(&settings, tree, Depth::Outline)?;
         }
         let mut builds = BuildSearch::default().find(&files, &TargetPath::project());
         builds.retain(|build| survey.is_apart(build.path.as_str(), files.prefix()));
@@ -35,12 +44,15 @@ impl Builds {
         let of_controllers = survey.entry_points.iter().map(|found| target_of(&found.entry));
         let mut targets: Vec<DirectoryTarget> =
             of_controllers.chain(builds.iter().map(Build::target)).collect();
-        targets.retain(|found| {
+        let is_undeclared = |found: &DirectoryTarget| {
             let folder = format!("{}{}", files.prefix(), found.path.prefix());
             let is_listed = config.not_deployed.matches(folder.trim_end_matches('/'), true);
             !is_listed && !config.all_targets().any(|(.., declared)| covers(declared, found))
-        });
-        Ok(targets)
+        };
+        targets.retain(is_undeclared);
+        let mut unbuilt: Vec<_> = survey.unbuilt.into_iter().map(failed_comparison).collect();
+        unbuilt.retain(|(target, _)| is_undeclared(target));
+        Ok(Undeclared { targets, unbuilt })
     }
 }
 
@@ -59,6 +71,12 @@ impl Survey {
         ancestors(folder).any(|path| self.reached.contains(path))
             || alike.any(|path| is_within(path, folder))
     }
+}
+
+fn failed_comparison(unbuilt: UnbuiltEntryPoint) -> (DirectoryTarget, BuildDiff) {
+    let UnbuiltEntryPoint { entry, reason, reads } = unbuilt;
+    let failure = BuildFailure { reason, before_builds: false, after_builds: false };
+    (target_of(&entry), BuildDiff { reads, failure: Some(failure), ..BuildDiff::default() })
 }
 
 fn target_of(entry: &EntryPoint) -> DirectoryTarget {

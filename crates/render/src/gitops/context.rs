@@ -15,6 +15,7 @@ use super::download::Revision;
 use super::engine::Engine;
 use super::failure::{Built, Failure};
 use super::inputs::Inputs;
+use super::outline::Outline;
 use super::output::{Output, is_cluster_secret};
 use super::root::NewRoot;
 use super::tree::{Tree, locate};
@@ -47,6 +48,8 @@ pub(super) struct Context<'c> {
     pub(super) local: &'c Arc<Tree>,
     /// What the controller deploys in place of the entry point's folder.
     pub(super) new_root: Option<&'c NewRoot>,
+    /// Without one, every application is built.
+    pub(super) outline: Option<Outline>,
     pub(super) capabilities: Capabilities,
     /// The result of the previous pass.
     previous: Index,
@@ -65,6 +68,7 @@ impl<'c> Context<'c> {
             entry,
             local,
             new_root: None,
+            outline: None,
             capabilities,
             previous,
             current,

@@ -256,7 +256,7 @@ impl Context<'_> {
         let folder = &tree.follow(&self.folder(), inputs)?;
         let place = Place { tree, folder };
         if !tree.contains(folder) {
-            return engine.step(&"nothing", |_| Ok(Vec::new()));
+            return engine.nothing();
         }
         if tree.contains(&join(folder, "Chart.yaml")) {
             let file = |path: &String| inputs.file(tree, &locate(&engine.setup.prefix, path)?);
@@ -272,14 +272,14 @@ impl Context<'_> {
         if entry.controller == Renderer::Flux {
             let tree = &flux::source::artifact(engine, tree, &Value::Null, inputs)?;
             return flux::kustomization::kustomize(
-                engine,
+                self,
                 Place { tree, folder },
                 &Value::Null,
                 inputs,
             );
         }
         match tree.kustomization(folder) {
-            Some(_) => engine.kustomize(place, engine.kustomization(place, inputs)?, inputs),
+            Some(_) => self.kustomize(place, engine.kustomization(place, inputs)?, inputs),
             None => argocd::directory::build(engine, place, &Value::Null, inputs),
         }
     }

@@ -18,6 +18,8 @@ use super::engine::Engine;
 use super::failure::Built;
 use super::inputs::Inputs;
 use super::kustomize::Place;
+use super::outline::Depth;
+use super::reads::Reads;
 use super::tree::{Tree, ancestors, join, locate, relative};
 use super::unknown::declares_applications;
 use super::value::Fields;
@@ -37,6 +39,18 @@ pub struct ProposedEntryPoint {
     pub failed: Vec<String>,
 }
 
+/// A folder that seems to be an entry point, and does not build. It gets no target, but nobody knows
+/// what an edit of its files does.
+#[derive(Clone, Debug)]
+pub struct UnbuiltEntryPoint {
+    /// The entry point.
+    pub entry: EntryPoint,
+    /// Why it does not build. Untrusted text.
+    pub reason: String,
+    /// Its folder, and what it is known to read.
+    pub reads: Reads,
+}
+
 /// The settings that a repository needs.
 #[derive(Debug, Default)]
 pub struct Survey {
@@ -54,6 +68,8 @@ pub struct Survey {
     pub application_repositories: BTreeSet<String>,
     /// Folders with applications that were not chosen, each with the reason.
     pub rejected: BTreeMap<String, String>,
+    /// Those among them that do not build.
+    pub unbuilt: Vec<UnbuiltEntryPoint>,
     /// The files and whole folders that the entry points read, from the repository root.
     pub reached: BTreeSet<String>,
 }
@@ -101,24 +117,45 @@ impl Deployment {
             has_source.iter().any(|field| one.application.spec().has(field))
                 && (one.output.is_some() || !one.inputs.paths.contains(""))
         });
+        // An application without a known source is bound to every file of the repository. Unless
+        // another one builds, it would only add an unknown effect to every change.
+        if others.iter().all(|node| node.output.is_none())
+            && let Some(sourceless) = others
+                .iter()
+                .find(|node| node.inputs.paths.contains("") && node.inputs.unavailable.is_empty())
+        {
+            return sourceless.inputs.gaps.first().map(|gap| gap.reason.clone());
+        }
         let gap = self.nodes.iter().find_map(|node| node.inputs.gaps.first());
         let reason = gap.map_or("it deploys no application", |gap| &gap.reason);
         (!works && root.inputs.unavailable.is_empty()).then(|| reason.to_owned())
+    }
+
+    /// `None` if all of it builds.
+    fn as_unbuilt(&self, folder: &str, reason: &str) -> Option<UnbuiltEntryPoint> {
+        if self.nodes.iter().all(|node| node.inputs.gaps.is_empty()) {
+            return None;
+        }
+        let paths = self.nodes.iter().flat_map(|node| &node.inputs.paths).map(String::as_str);
+        let mut reads = Reads::default();
+        // The empty path stands for all that it might read.
+        reads.extend(paths.chain([folder]).filter(|path| !path.is_empty()).map(str::to_owned));
+        Some(UnbuiltEntryPoint { entry: self.entry.clone(), reason: reason.to_owned(), reads })
     }
 }
 
 impl Engine {
     /// Finds and builds the entry points. `settings.repositories` are guesses, such as the URL of
-    /// the remote `origin`.
+    /// the remote `origin`. An outline counts skipped applications as built, and omits their sources.
     ///
     /// # Errors
     /// [`RenderError`].
-    pub fn survey(mut self, commit: &ObjectId) -> Result<Survey, RenderError> {
-        let found = self.local_tree(commit).and_then(|tree| self.choose(&tree));
+    pub fn survey(mut self, commit: &ObjectId, depth: Depth) -> Result<Survey, RenderError> {
+        let found = self.local_tree(commit).and_then(|tree| self.choose(&tree, depth));
         self.conclude(found)
     }
 
-    fn choose(&mut self, tree: &Arc<Tree>) -> Built<Survey> {
+    fn choose(&mut self, tree: &Arc<Tree>, depth: Depth) -> Built<Survey> {
         let mut candidates = Vec::from_iter(self.candidates(tree)?);
         // Building the likely ones first makes most of the others unnecessary.
         candidates.sort_by_key(|(folder, _)| {
@@ -138,11 +175,12 @@ impl Engine {
                 continue;
             }
             for entry in self.variants(tree, folder, candidate.controller) {
-                let mut deployment = self.settle(&entry, tree)?;
+                let mut deployment = self.settle_to(depth, &entry, tree)?;
                 if survey.repositories.is_empty() && self.learn_own_url(&deployment, &mut survey) {
-                    deployment = self.settle(&entry, tree)?;
+                    deployment = self.settle_to(depth, &entry, tree)?;
                 }
                 if let Some(reason) = deployment.defect() {
+                    survey.unbuilt.extend(deployment.as_unbuilt(folder, &reason));
                     survey.rejected.insert(folder.clone(), reason);
                     continue;
                 }

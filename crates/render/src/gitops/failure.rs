@@ -11,11 +11,17 @@ pub(super) struct Failure {
     pub(super) reason: String,
     /// What a program or server said, or the next step. Only displayed.
     pub(super) detail: String,
+    /// Whether it is about a download or a plugin, which the controller may well have.
+    pub(super) is_external: bool,
 }
 
 impl Failure {
     pub(super) fn new(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), detail: String::new() }
+        Self { reason: reason.into(), detail: String::new(), is_external: false }
+    }
+
+    pub(super) fn external(reason: impl Into<String>) -> Self {
+        Self { is_external: true, ..Self::new(reason) }
     }
 
     pub(super) fn missing(path: &str) -> Self {

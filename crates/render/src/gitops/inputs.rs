@@ -32,8 +32,12 @@ pub(super) struct Inputs {
     pub(super) assumes_clusters: bool,
     /// Why parts were left out.
     pub(super) gaps: BTreeSet<Failure>,
-    /// Whether one of several sources was left out as a whole.
+    /// Whether one of several sources, or a dependency of a chart, was left out as a whole.
     pub(super) is_partial: bool,
+    /// Whether an outline had no need to build it, so that it has no objects.
+    pub(super) is_skipped: bool,
+    /// Whether Secrets have placeholders for values that a plugin would decrypt.
+    pub(super) has_undecrypted_secrets: bool,
     /// URLs that could not be downloaded.
     pub(super) unavailable: BTreeSet<String>,
     /// Those of them that may mean this repository, because it has the path that was asked for.
@@ -63,6 +67,8 @@ impl Inputs {
             assumes_clusters,
             gaps,
             is_partial,
+            is_skipped,
+            has_undecrypted_secrets,
             unavailable,
             aliases,
         } = other.clone();
@@ -78,8 +84,21 @@ impl Inputs {
         self.assumes_clusters |= assumes_clusters;
         self.gaps.extend(gaps);
         self.is_partial |= is_partial;
+        self.is_skipped |= is_skipped;
+        self.has_undecrypted_secrets |= has_undecrypted_secrets;
         self.unavailable.extend(unavailable);
         self.aliases.extend(aliases);
+    }
+
+    /// Whether all that was left out is a download or a plugin.
+    pub(super) fn has_only_external_gaps(&self) -> bool {
+        self.gaps.iter().all(|gap| gap.is_external)
+    }
+
+    /// Whether `path` is a chart whose side values files only count if a release names them. A build
+    /// that failed may use any file of a chart.
+    pub(super) fn ignores_side_values_of(&self, path: &str) -> bool {
+        self.has_only_external_gaps() && self.charts_without_files.contains(path)
     }
 
     /// Records a file, or everything in a folder.

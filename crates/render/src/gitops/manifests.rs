@@ -158,7 +158,7 @@ impl Node {
     }
 
     /// Differs if its files may.
-    fn fingerprint(&self) -> String {
+    pub(super) fn fingerprint(&self) -> String {
         let Self { application: one, output, inputs, bound, cause: _ } = self;
         let output = output.as_ref().map(|output| &output.digest);
         digest(&(
@@ -275,10 +275,11 @@ impl Engine {
                 }),
             );
         }
-        // A definition that is added must not seem to move the objects of its kind.
-        let mut old =
-            self.conclude(self.lay_out(&old, &scopes(&[new.as_slice(), &old].concat())))?;
-        let mut new = self.conclude(self.lay_out(&new, &scopes(&new)))?;
+        // A definition that is added or deleted must not seem to move the objects of its kind.
+        let old_scopes = scopes(&[new.as_slice(), &old].concat());
+        let new_scopes = scopes(&[old.as_slice(), &new].concat());
+        let mut old = self.conclude(self.lay_out(&old, &old_scopes))?;
+        let mut new = self.conclude(self.lay_out(&new, &new_scopes))?;
         self.conclude(marker.mark(&mut old, &mut new))?;
         (found.before.files, found.after.files) = (texts(old), texts(new));
         Ok(found)

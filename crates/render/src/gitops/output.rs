@@ -135,6 +135,11 @@ impl Engine {
         })
     }
 
+    /// An output without objects.
+    pub(super) fn nothing(&self) -> Built<Arc<Output>> {
+        self.step(&"nothing", |_| Ok(Vec::new()))
+    }
+
     pub(super) fn objects(&self, output: &Output) -> Built<Vec<Object>> {
         let name = self.entry(&output.key, "objects");
         self.cache.load(&name).ok_or_else(|| self.abort(RenderError::Cache(self.cache.path(&name))))

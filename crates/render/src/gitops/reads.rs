@@ -26,8 +26,7 @@ impl Reads {
     /// Adds what a build has read from `tree`.
     pub(super) fn add(&mut self, inputs: &Inputs, tree: &Tree) {
         for path in &inputs.paths {
-            // What was left out of a build may use any file of a chart.
-            if inputs.gaps.is_empty() && inputs.charts_without_files.contains(path) {
+            if inputs.ignores_side_values_of(path) {
                 self.add_chart(path, tree);
             } else {
                 self.0.insert(path.clone());

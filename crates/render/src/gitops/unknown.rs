@@ -11,7 +11,8 @@ use super::discover::Node;
 use super::download::Revision;
 use super::download::address::is_same_repository;
 use super::engine::Engine;
-use super::tree::{Blob, Tree};
+use super::helm::is_side_values_file;
+use super::tree::{Blob, Tree, relative};
 use super::value::{Fields, digest};
 
 /// Matches a manifest or template of an application that can deploy any folder.
@@ -53,15 +54,21 @@ impl Engine {
         }
         let digest_of = |path: &String| {
             let is_project = is_within(self.setup.prefix.trim_end_matches('/'), path);
+            let ignores_side_values = node.inputs.ignores_side_values_of(path);
             let of_folder = || {
-                let all =
-                    local.entries(path).filter(|(one, _)| !is_project || self.may_be_deployed(one));
+                let all = local.entries(path).filter(|(file, _)| {
+                    (!is_project || self.may_be_deployed(file))
+                        && !(ignores_side_values && is_side_values_file(relative(file, path)))
+                });
                 format!("sha256:{}", digest(&all.collect::<Vec<_>>()))
             };
             let found = match local.files.get(path) {
                 Some(blob) => blob.id().to_owned(),
                 None if !local.contains(path) => "absent".to_owned(),
-                None => self.folder_digests.get_or(&format!("{} {path}", local.id), of_folder),
+                None => {
+                    let key = format!("{} {ignores_side_values} {path}", local.id);
+                    self.folder_digests.get_or(&key, of_folder)
+                }
             };
             (if path.is_empty() { ".".to_owned() } else { path.clone() }, found)
         };
@@ -69,8 +76,8 @@ impl Engine {
         // The applications that it would deploy are unknown, and so are their folders.
         if (node.output.is_none() || node.inputs.is_partial) && self.may_have_children(node, local)
         {
-            node.inputs.record(local, "");
             node.bound.extend([digest_of(&String::new())]);
+            node.inputs.record(local, "");
         }
         let downloads = node.inputs.downloads.iter();
         node.bound.extend(downloads.map(|(name, one)| (name.clone(), one.digest.clone())));

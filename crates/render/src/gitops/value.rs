@@ -10,6 +10,9 @@ use super::failure::{Built, Failure};
 /// The start of every placeholder for an unknown value. It is valid in names and labels.
 pub(super) const UNKNOWN: &str = "unknown--";
 
+/// The start of a value that SOPS has encrypted.
+pub(super) const CIPHERTEXT: &str = "ENC[";
+
 /// Reads and writes fields by paths such as `spec/chart`.
 pub(super) trait Fields {
     fn at(&self, path: &str) -> &Value;

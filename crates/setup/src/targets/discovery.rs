@@ -9,7 +9,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::environment::is_production;
 use countersign_render::discovery::may_have_applications;
 use countersign_render::discovery::repository::RepositoryFiles;
-use countersign_render::gitops::Survey;
+use countersign_render::gitops::{Survey, UnbuiltEntryPoint};
 
 use super::directory::init as folders;
 use super::directory::init::{Folders, Search};
@@ -30,6 +30,7 @@ pub struct Discovery {
     pub modules: Vec<RootModule>,
     /// Why the applications could not be followed. Their manifests count as any others then.
     pub survey_error: Option<WorkflowError>,
+    unbuilt: Vec<UnbuiltEntryPoint>,
     notes: Vec<String>,
 }
 
@@ -42,10 +43,12 @@ impl Discovery {
         survey: SurveyEntryPoints<'_>,
     ) -> Result<Self, WorkflowError> {
         let (mut entry_points, mut survey_error, mut notes) = (None, None, Vec::new());
+        let mut unbuilt = Vec::new();
         if may_have_applications(files) {
             match survey() {
-                Ok((survey, _)) if survey.entry_points.is_empty() => {}
+                Ok((survey, _)) if survey.entry_points.is_empty() => unbuilt = survey.unbuilt,
                 Ok((survey, branches)) => {
+                    unbuilt = survey.unbuilt.clone();
                     let found = init_gitops::Gitops::new(survey, branches, files);
                     notes = found.notes();
                     entry_points = Some(found);
@@ -62,7 +65,7 @@ impl Discovery {
             changed,
         };
         let folders = folders::find(&search)?;
-        Ok(Self { entry_points, folders, modules, survey_error, notes })
+        Ok(Self { entry_points, folders, modules, survey_error, unbuilt, notes })
     }
 
     /// Looks only for the overlays, charts and manifests in one folder.
@@ -78,6 +81,7 @@ impl Discovery {
             folders,
             modules: Vec::new(),
             survey_error: None,
+            unbuilt: Vec::new(),
             notes: Vec::new(),
         })
     }
@@ -115,6 +119,14 @@ impl Discovery {
     pub fn reaches(&self, path: &str, files: &RepositoryFiles) -> bool {
         self.entry_points.as_ref().is_some_and(|found| found.reaches(path))
             || self.folders.reaches(path, files)
+    }
+
+    /// The entry point that has a file and does not build, unless another one reads the file.
+    pub fn unbuilt_entry_point_of(&self, path: &str) -> Option<&UnbuiltEntryPoint> {
+        if self.entry_points.as_ref().is_some_and(|found| found.reaches(path)) {
+            return None;
+        }
+        self.unbuilt.iter().find(|unbuilt| unbuilt.reads.reads(path))
     }
 
     /// The tables of countersign.toml. `modules` are those of the root modules.

@@ -267,6 +267,9 @@ impl FileVersion {
             _ if object::is_inert(&value) || object::is_kustomization_name(split(path).1) => None,
             Ok(named) => Some(named),
             Err(ObjectError::NoNamespace { .. }) => ResourceRef::from_object(&value),
+            Err(ObjectError::Namespaced { .. }) => {
+                ResourceRef::from_object(&value).filter(|named| place(named).namespace.is_empty())
+            }
             Err(_) => None,
         };
         match named {

@@ -110,8 +110,8 @@ fn check_texts(
     Ok(())
 }
 
-/// The objects that the edits change. Whether the default namespace applies depends on the rest of
-/// the folder, so that is taken from `changes`.
+/// The objects that the edits change. Whether the default namespace applies, and whether a custom
+/// kind has a namespace at all, depends on the rest of the folder. So that is taken from `changes`.
 fn changed_objects(
     edits: &[FileChange],
     default: Option<&Label>,
@@ -119,7 +119,11 @@ fn changed_objects(
 ) -> Result<Vec<EditedObject>, String> {
     let known: BTreeSet<ResourceId> = changes.iter().map(|seen| seen.resource.id()).collect();
     let place = |named: &ResourceRef| {
-        let placed = object::with_default_namespace(named, default);
+        let may_be_cluster_scoped = !known.contains(&named.id())
+            && object::is_cluster_scoped(named.group(), &named.kind) != Some(false);
+        let placed = object::with_default_namespace(named, default).or_else(|| {
+            may_be_cluster_scoped.then(|| ResourceRef { namespace: String::new(), ..named.clone() })
+        });
         placed.filter(|placed| known.contains(&placed.id())).unwrap_or_else(|| named.clone())
     };
     edited_objects(edits, &place)

@@ -54,7 +54,7 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
     if !options.has("apiVersions") && !settings.has("plugin") {
         context.add_apis(application, &chart, &mut release, inputs)?;
     }
-    context.engine.helm(&chart, &release, inputs)
+    context.helm(application, &chart, &release, inputs)
 }
 
 /// For `$NAME/PATH`, the source with that `ref` and the path.

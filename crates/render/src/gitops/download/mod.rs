@@ -146,14 +146,14 @@ impl Engine {
         let name = source_name(url, what);
         if self.setup.settings.consent == DownloadConsent::Withheld {
             inputs.unavailable.insert(url.to_owned());
-            let failure = Failure::new(format!("{name} {}", DownloadConsent::MISSING));
+            let failure = Failure::external(format!("{name} {}", DownloadConsent::MISSING));
             return Err(failure.because("`--download` gets it"));
         }
         let consented = address::is_consented(&self.setup.settings, url).then(|| url.to_owned());
         let Some(from) = address::permitted(&self.setup.settings, url).or(consented) else {
             inputs.unavailable.insert(url.to_owned());
             let reason = format!("{name} is not an allowed source");
-            return Err(Failure::new(reason).because(address::how_to_allow(url)));
+            return Err(Failure::external(reason).because(address::how_to_allow(url)));
         };
         let found = self.downloads.sources.get_or(&format!("{url} {what} {variant}"), || {
             self.progress(&format!("downloading {name}"));
@@ -167,7 +167,7 @@ impl Engine {
             let mut failed = self.downloads.failed.lock().unwrap_or_else(PoisonError::into_inner);
             let download =
                 FailedDownload { name: name.clone(), cause, entry_points: BTreeSet::new() };
-            let failure = Failure::new(download.reason()).because(&download.cause);
+            let failure = Failure::external(download.reason()).because(&download.cause);
             failed.entry(name.clone()).or_insert(download);
             failure
         })?;

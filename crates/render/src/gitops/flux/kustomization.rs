@@ -9,13 +9,12 @@ use super::substitute::Variables;
 use super::{secret_placeholder, set_common_metadata, source};
 use crate::gitops::application::Application;
 use crate::gitops::context::{Context, data_of};
-use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::kustomize::{Place, set_by_name};
 use crate::gitops::output::Output;
 use crate::gitops::tree::{join, locate, relative};
-use crate::gitops::value::{Fields, digest, parse, plain};
+use crate::gitops::value::{CIPHERTEXT, Fields, digest, parse, plain};
 
 const SUBSTITUTE: &str = "kustomize.toolkit.fluxcd.io/substitute";
 
@@ -29,7 +28,10 @@ pub(in crate::gitops) fn build(
     let path = locate("", spec.text("path").trim_start_matches('/'))?;
     let tree = &source::files(context, application, spec.at("sourceRef"), &path, inputs)?;
     let built =
-        kustomize(engine, Place { tree, folder: &tree.follow(&path, inputs)? }, spec, inputs)?;
+        kustomize(context, Place { tree, folder: &tree.follow(&path, inputs)? }, spec, inputs)?;
+    if inputs.is_skipped {
+        return Ok(built);
+    }
     if variables.as_ref().is_some_and(|known| known.is_incomplete) {
         inputs.conditional.insert(built.digest.clone());
     }
@@ -100,8 +102,8 @@ fn variables(context: &Context<'_>, by: &Application, inputs: &mut Inputs) -> Op
             continue;
         };
         for (name, value) in data_of(&object) {
-            let is_secret = object.text("kind") == "Secret" || value.starts_with("ENC[");
-            let value = if is_secret { secret_placeholder(&name, &object) } else { value };
+            let is_secret = object.text("kind") == "Secret" || value.starts_with(CIPHERTEXT);
+            let value = if is_secret { secret_placeholder(&name, &value, &object) } else { value };
             found.values.insert(name, value.replace('\n', ""));
         }
     }
@@ -114,14 +116,14 @@ fn variables(context: &Context<'_>, by: &Application, inputs: &mut Inputs) -> Op
 
 /// Builds a folder with the settings that `spec` adds to its kustomization.
 pub(in crate::gitops) fn kustomize(
-    engine: &Engine,
+    context: &Context<'_>,
     place: Place<'_>,
     spec: &Value,
     inputs: &mut Inputs,
 ) -> Built<Arc<Output>> {
     let Place { tree, folder } = place;
     let mut file = match tree.kustomization(folder) {
-        Some(_) => engine.kustomization(place, inputs)?,
+        Some(_) => context.engine.kustomization(place, inputs)?,
         None => generate(place, inputs)?,
     };
     for (from, to) in [
@@ -140,7 +142,7 @@ pub(in crate::gitops) fn kustomize(
         }
     }
     add_patches(&mut file, spec);
-    engine.kustomize(place, file, inputs)
+    context.kustomize(place, file, inputs)
 }
 
 /// Adds `patches`, their older forms, and `images`.

@@ -13,7 +13,7 @@ mod values;
 use serde_json::Value;
 
 use super::output::Object;
-use super::value::{Fields, digest, start, unknown};
+use super::value::{CIPHERTEXT, Fields, digest, start, unknown};
 
 fn set_common_metadata(objects: &mut [Object], common: &Value) {
     for field in ["labels", "annotations"] {
@@ -25,7 +25,10 @@ fn set_common_metadata(objects: &mut [Object], common: &Value) {
     }
 }
 
-/// Stands for a value of a Secret in Git, and changes when the Secret does.
-fn secret_placeholder(key: &str, secret: &Value) -> String {
-    unknown(&format!("{}-{}", start(key, 24), start(&digest(secret), 8)))
+/// Stands for a value of a Secret in Git, and changes when the value does.
+fn secret_placeholder(key: &str, value: &str, secret: &Value) -> String {
+    // SOPS keeps the ciphertext of a value that is not edited. The digest of a single value in clear
+    // text would be easier to guess than that of its whole Secret.
+    let version = if value.starts_with(CIPHERTEXT) { digest(&value) } else { digest(secret) };
+    unknown(&format!("{}-{}", start(key, 24), start(&version, 8)))
 }

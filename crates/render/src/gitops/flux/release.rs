@@ -38,9 +38,9 @@ pub(in crate::gitops) fn build(
     let chart = chart(context, application, inputs)?;
     inputs.chart = Some(plain(engine.chart_file(&chart.files, "Chart.yaml")?.at("name")));
     context.add_apis(application, &chart, &mut release, inputs)?;
-    let built = engine.helm(&chart, &release, inputs)?;
+    let built = context.helm(application, &chart, &release, inputs)?;
     let (renderers, common) = (spec.list("postRenderers"), spec.at("commonMetadata"));
-    if renderers.is_empty() && common.is_null() {
+    if inputs.is_skipped || (renderers.is_empty() && common.is_null()) {
         return Ok(built);
     }
     engine.step(&("postRenderers", &built.key, renderers, common), |_| {
@@ -64,7 +64,8 @@ pub(super) fn post_render(
     let tree = &Tree::of_files(blob.id().to_owned(), Files::from([("all.yaml".into(), blob)]));
     let mut file = json!({"resources": ["all.yaml"]});
     add_patches(&mut file, settings);
-    engine.objects(&*engine.kustomize(Place { tree, folder: "" }, file, &mut Inputs::default())?)
+    let overlay = engine.rewrite(Place { tree, folder: "" }, file, &mut Inputs::default());
+    engine.objects(&*engine.build_overlay(&overlay)?)
 }
 
 pub(in crate::gitops) fn name(release: &Application) -> String {

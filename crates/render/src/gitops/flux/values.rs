@@ -8,7 +8,7 @@ use crate::gitops::application::Application;
 use crate::gitops::context::{Context, data_of};
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
-use crate::gitops::value::{Fields, merge, parse, strings_mut, unknown};
+use crate::gitops::value::{CIPHERTEXT, Fields, merge, parse, strings_mut, unknown};
 
 const MAX_INDEX: usize = 1000;
 const MAX_PATH_BYTES: usize = 250;
@@ -47,10 +47,10 @@ fn add(values: &mut Value, reference: &Value, object: Option<&Value>) -> Built<(
     let Some(text) = data_of(object).remove(key) else {
         return if reference.is_true("optional") { Ok(()) } else { Err(Failure::missing(&name)) };
     };
-    let (is_secret, is_encrypted) = (object.text("kind") == "Secret", text.contains("ENC["));
+    let (is_secret, is_encrypted) = (object.text("kind") == "Secret", text.contains(CIPHERTEXT));
     if !path.is_empty() {
         *locate(values, path).ok_or_else(invalid)? = match is_secret || is_encrypted {
-            true => secret_placeholder(key, object).into(),
+            true => secret_placeholder(key, &text, object).into(),
             false if reference.is_true("literal") => text.into(),
             false => typed(&text).ok_or_else(invalid)?,
         };
@@ -61,7 +61,7 @@ fn add(values: &mut Value, reference: &Value, object: Option<&Value>) -> Built<(
         let mut more = parse(&name, text.as_bytes()).map_err(|failure| failure.because(""))?;
         for text in strings_mut(&mut more).into_iter().filter(|text| is_secret && !text.is_empty())
         {
-            *text = secret_placeholder(reference.text("name"), object);
+            *text = secret_placeholder(reference.text("name"), text, object);
         }
         merge(values, &more);
     }

@@ -1,7 +1,7 @@
 //! Builds a single kustomization or chart, without the applications that it may contain.
 //!
-//! Unlike an application, it is built as a whole or not at all, and its output stays in memory, in
-//! the text that the program printed.
+//! Unlike an application, it fails if any part is missing; only a review uses the part that can be
+//! built. Its output stays in memory, in the text that the program printed.
 
 mod plannable;
 mod values;
@@ -44,6 +44,8 @@ pub(crate) struct FolderJob {
     pub(crate) namespace: String,
     pub(crate) helm: HelmOptions,
     pub(crate) is_upgrade: bool,
+    /// Whether `helm` has the list of APIs that the cluster itself gave.
+    pub(crate) lists_all_apis: bool,
     /// Whether Argo CD or Flux deploys the folder. If not, a plan sends the objects to a cluster.
     pub(crate) has_deployer: bool,
     /// Whether a deployer's Secrets have a digest in place of their values, so that a plan can
@@ -55,11 +57,14 @@ pub(crate) struct FolderJob {
 pub(crate) struct FolderSources {
     /// The error lists why it cannot be built.
     content: Result<Content, String>,
+    /// What can still be built, if only downloads or plugins are missing.
+    available: Option<Content>,
     inputs: Inputs,
     /// What the job reads, or could read if it did not fail.
     pub(crate) reads: Reads,
 }
 
+#[derive(Clone)]
 enum Content {
     Absent,
     Kustomization(Overlay),
@@ -81,6 +86,17 @@ impl FolderSources {
     /// Whether the tree has the job's folder.
     pub(crate) fn exists(&self) -> bool {
         !matches!(self.content, Ok(Content::Absent))
+    }
+
+    /// The sources without the downloads and plugins that are missing; `None` if that is not why they
+    /// cannot be built.
+    pub(crate) fn available_part(&self) -> Option<Self> {
+        Some(Self {
+            content: Ok(self.available.clone()?),
+            available: None,
+            inputs: self.inputs.clone(),
+            reads: self.reads.clone(),
+        })
     }
 
     /// The folders of its kustomizations, or of its chart.
@@ -118,8 +134,16 @@ impl Engine {
         let content = folder.clone().and_then(|folder| {
             self.find_content(job, Place { tree: &tree, folder: &folder }, &mut inputs)
         });
-        let content = inputs.tolerate(content).filter(|_| inputs.gaps.is_empty());
-        if content.is_none() {
+        let mut content = inputs.tolerate(content);
+        if inputs.has_undecrypted_secrets && !job.has_deployer {
+            // The cluster would get the placeholders.
+            let failure = Failure::external("it needs the Kustomize plugin ksops");
+            inputs.gaps.insert(failure.because("plugins are never run"));
+        }
+        let mut available = None;
+        if !inputs.gaps.is_empty() {
+            available =
+                content.take().filter(|_| job.has_deployer && inputs.has_only_external_gaps());
             inputs.widen();
         }
         if inputs.lost_track {
@@ -131,7 +155,7 @@ impl Engine {
             reads.add_deployer_files(folder.as_ref().unwrap_or(&job.folder), &tree);
         }
         let content = content.ok_or_else(|| list_gaps(&inputs));
-        self.conclude(Ok(FolderSources { content, inputs, reads }))
+        self.conclude(Ok(FolderSources { content, available, inputs, reads }))
     }
 
     fn find_content(
@@ -162,6 +186,7 @@ impl Engine {
         let mut release = Release {
             is_upgrade: job.is_upgrade,
             checks_schema: true,
+            lists_all_apis: job.lists_all_apis,
             ..Release::new(&job.release, &job.namespace, &job.helm)
         };
         for entry in &job.helm.values {

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use countersign_manifest::kustomization::split;
 use ignore::gitignore::GitignoreBuilder;
 use regex::bytes::Regex;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Release;
 use crate::gitops::download::{archive, version};
@@ -41,11 +41,13 @@ const HELM_READS: [&str; 9] = [
 pub(in crate::gitops) struct Chart {
     pub(in crate::gitops) files: Files,
     pub(super) digest: String,
+    /// Whether an empty chart stands in for a dependency that could not be downloaded.
+    pub(super) is_partial: bool,
 }
 
 impl Chart {
-    fn new(files: Files) -> Arc<Self> {
-        Arc::new(Self { digest: digest(&files), files })
+    fn new(files: Files, is_partial: bool) -> Arc<Self> {
+        Arc::new(Self { digest: digest(&files), files, is_partial })
     }
 
     pub(in crate::gitops) fn digest(&self) -> &str {
@@ -56,7 +58,7 @@ impl Chart {
     pub(in crate::gitops) fn with_file(&self, name: &str, content: &Value) -> Arc<Self> {
         let mut files = self.files.clone();
         files.insert(name.to_owned(), Blob::new(content.to_string()));
-        Self::new(files)
+        Self::new(files, self.is_partial)
     }
 }
 
@@ -71,12 +73,26 @@ pub(in crate::gitops) fn is_side_values_file(path: &str) -> bool {
         && !is_read_by_helm(path)
 }
 
+/// Whether a file of a chart or subchart can give objects. A name with `_` marks helpers.
+fn has_objects(path: &str) -> bool {
+    let (folder, name) = split(path);
+    folder.split('/').any(|part| matches!(part, "templates" | "crds"))
+        && !name.starts_with('_')
+        && name != "NOTES.txt"
+}
+
+/// Stands in for a dependency, so that Helm renders the rest.
+fn empty_chart(name: &str) -> Files {
+    let metadata = json!({"apiVersion": "v2", "name": name, "version": "0.0.0"});
+    Files::from([("Chart.yaml".to_owned(), Blob::new(metadata.to_string()))])
+}
+
 fn nest(files: &mut Files, folder: &str, inner: &Files) {
     files.extend(inner.iter().map(|(path, blob)| (join(folder, path), blob.clone())));
 }
 
 impl Engine {
-    /// The chart in a folder, or in a `.tgz` file.
+    /// The chart in a folder, or in a `.tgz` file. A dependency that cannot be downloaded is a gap.
     pub(in crate::gitops) fn chart(
         &self,
         place: Place<'_>,
@@ -84,7 +100,12 @@ impl Engine {
     ) -> Built<Arc<Chart>> {
         let traced = self.charts.get_or(&format!("{} {}", place.tree.id, place.folder), || {
             let mut own = Inputs::default();
-            let chart = self.assemble(place, 0, &mut own).map(Chart::new);
+            let chart =
+                self.assemble(place, 0, &mut own).and_then(|files| match own.gaps.first() {
+                    Some(gap) if !files.keys().any(|path| has_objects(path)) => Err(gap.clone()),
+                    gap => Ok(Chart::new(files, gap.is_some())),
+                });
+            own.is_partial = chart.as_ref().is_ok_and(|chart| chart.is_partial);
             if let Ok(chart) = &chart
                 && place.tree.is_local
                 && place.tree.is_folder(place.folder)
@@ -121,7 +142,7 @@ impl Engine {
         }
         let mut files = chart.files.clone();
         files.retain(|path, _| is_read_by_helm(path));
-        Ok(Some(Chart::new(files)))
+        Ok(Some(Chart::new(files, chart.is_partial)))
     }
 
     /// A subchart counts too, because a library's templates get the files of its parent.
@@ -223,6 +244,10 @@ impl Engine {
             let to = format!("charts/{}", normalize(&format!("{name}-{version}")));
             match found {
                 Ok(inner) => nest(&mut files, &to, &inner),
+                Err(gap) if gap.is_external => {
+                    inputs.gaps.insert(gap);
+                    nest(&mut files, &to, &empty_chart(name));
+                }
                 // The other dependencies must still be recorded.
                 Err(found) => _ = failure.get_or_insert(found),
             }

@@ -1,6 +1,7 @@
 //! Renders a release with `helm template`.
 
 mod api_groups;
+mod builtin_apis;
 mod chart;
 pub(super) mod probe;
 mod varying;
@@ -17,7 +18,7 @@ pub(super) use varying::{Variation, mask_value, placeholder};
 use countersign_project::config::HelmOptions;
 
 use super::engine::Engine;
-use super::failure::Built;
+use super::failure::{Built, Failure};
 use super::inputs::Inputs;
 use super::output::{Output, parse_documents};
 use super::program::{Invocation, Tool};
@@ -45,6 +46,9 @@ pub(super) struct Release {
     /// Whether the values must match the chart's schema. Placeholders in them would not.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) checks_schema: bool,
+    /// Whether `api_versions` is the whole list, so that the built-in APIs are not added.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) lists_all_apis: bool,
 }
 
 impl Release {
@@ -66,6 +70,7 @@ impl Release {
         }
         if options.has("apiVersions") {
             self.api_versions = options.texts("apiVersions").into_iter().map(Into::into).collect();
+            self.lists_all_apis = true;
         }
         self
     }
@@ -96,6 +101,9 @@ impl Release {
         }
         all.extend(self.kube_version.iter().map(|one| format!("--kube-version={one}")));
         all.extend(self.api_versions.iter().map(|one| format!("--api-versions={one}")));
+        if !self.lists_all_apis {
+            all.push(builtin_apis::argument());
+        }
         all.extend((!self.skip_crds).then(|| "--include-crds".to_owned()));
         all.extend(self.skip_hooks.then(|| "--no-hooks".to_owned()));
         all.extend(self.is_upgrade.then(|| "--is-upgrade".to_owned()));
@@ -134,7 +142,15 @@ impl Engine {
     ) -> Built<Arc<Output>> {
         let used = self.without_unused_files(chart, release, inputs)?;
         let chart = used.as_deref().filter(|_| self.setup.signs_sources).unwrap_or(chart);
-        let output = self.template(chart, release)?;
+        let output = match self.template(chart, release) {
+            // It may use the helpers of a missing library, and those may read any of its files.
+            Err(failure) if chart.is_partial => {
+                inputs.charts_without_files.clear();
+                let gap = Failure::external("the chart does not render without its dependencies");
+                return Err(gap.because(failure.detail));
+            }
+            result => result?,
+        };
         if self.asks_cluster(chart)? {
             inputs.conditional.insert(output.key.clone());
         }

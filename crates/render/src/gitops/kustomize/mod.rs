@@ -6,6 +6,7 @@
 //! fails the build, and cannot go unrecorded.
 
 mod charts;
+mod ksops;
 mod names;
 mod references;
 
@@ -29,7 +30,7 @@ use references::Rewriter;
 const MAX_DEPTH: usize = 32;
 
 /// A self-contained kustomization. It refers to its bases as `../NAME`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Overlay {
     /// Contains the digest of its files, and so of its bases.
     name: String,
@@ -58,9 +59,14 @@ impl Overlay {
     }
 
     pub(super) fn invocation(&self, tool: Tool) -> Invocation {
+        Invocation { tool, arguments: vec![format!("./{}", self.name)], files: self.all_files() }
+    }
+
+    /// Its own files and those of its bases.
+    pub(super) fn all_files(&self) -> Files {
         let mut files = Files::new();
         self.collect(&mut BTreeSet::new(), &mut files);
-        Invocation { tool, arguments: vec![format!("./{}", self.name)], files }
+        files
     }
 
     fn collect<'o>(&'o self, seen: &mut BTreeSet<&'o str>, files: &mut Files) {
@@ -94,18 +100,7 @@ impl Engine {
         Rewriter::new(self, place, &[], inputs).rewrite(kustomization)
     }
 
-    /// Builds `kustomization` as if it were the file in that folder.
-    pub(super) fn kustomize(
-        &self,
-        place: Place<'_>,
-        kustomization: Value,
-        inputs: &mut Inputs,
-    ) -> Built<Arc<Output>> {
-        let overlay = self.rewrite(place, kustomization, inputs);
-        self.build_overlay(&overlay).inspect_err(|_| inputs.widen())
-    }
-
-    fn build_overlay(&self, overlay: &Overlay) -> Built<Arc<Output>> {
+    pub(super) fn build_overlay(&self, overlay: &Overlay) -> Built<Arc<Output>> {
         self.step(&("kustomize", &overlay.name), |_| {
             let tool = Tool::StandaloneKustomize;
             let printed = self

@@ -13,7 +13,7 @@ use crate::gitops::download::{Revision, address};
 use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
-use crate::gitops::output::{parse_documents, to_file};
+use crate::gitops::output::{Object, parse_documents, to_file};
 use crate::gitops::tree::{Blob, Files, locate};
 use crate::gitops::value::{Fields, digest, normalize, start, strings_mut};
 
@@ -77,7 +77,9 @@ impl<'r> Rewriter<'r> {
         PATH_LISTS.iter().for_each(|name| self.each(&mut value, name, Self::path));
         self.each(&mut value, "patchesStrategicMerge", Self::patch);
         MAP_LISTS.iter().for_each(|name| self.each(&mut value, name, Self::named_files));
-        PLUGIN_LISTS.iter().for_each(|name| self.each(&mut value, name, Self::plugins));
+        self.each(&mut value, "generators", Self::generators);
+        self.each(&mut value, "transformers", Self::other_plugins);
+        self.each(&mut value, "validators", Self::other_plugins);
         if let Some(schema) = value.get_mut("openapi") {
             let copied = self.named_files(schema);
             if self.inputs.tolerate(copied).is_none() {
@@ -249,15 +251,34 @@ impl<'r> Rewriter<'r> {
             .try_for_each(|name| item.get_mut(name).map_or(Ok(()), |path| self.path(path)))
     }
 
-    fn plugins(&mut self, item: &mut Value) -> Built<()> {
-        let entry = item.text("").to_owned();
-        let configurations = if is_inline(&entry) {
-            parse_documents("an inline plugin", entry.as_bytes())?
-        } else if let Some(base) = self.base(&entry)? {
-            self.engine.objects(&*self.engine.build_overlay(&base)?)?
+    fn generators(&mut self, item: &mut Value) -> Built<()> {
+        let mut configurations = Vec::new();
+        for generator in self.read_plugins(item.text(""))? {
+            let replacements = self.replace_ksops(&generator.value);
+            configurations.extend(replacements.unwrap_or_else(|| vec![generator]));
+        }
+        *item = self.copy_builtin_plugins(configurations).into();
+        Ok(())
+    }
+
+    fn other_plugins(&mut self, item: &mut Value) -> Built<()> {
+        let configurations = self.read_plugins(item.text(""))?;
+        *item = self.copy_builtin_plugins(configurations).into();
+        Ok(())
+    }
+
+    fn read_plugins(&mut self, entry: &str) -> Built<Vec<Object>> {
+        if is_inline(entry) {
+            parse_documents("an inline plugin", entry.as_bytes())
+        } else if let Some(base) = self.base(entry)? {
+            self.engine.objects(&*self.engine.build_overlay(&base)?)
         } else {
-            parse_documents(&entry, self.engine.bytes(&self.file(&entry)?)?)?
-        };
+            parse_documents(entry, self.engine.bytes(&self.file(entry)?)?)
+        }
+    }
+
+    /// Returns the name of the file that has them; `None` if none is left.
+    fn copy_builtin_plugins(&mut self, configurations: Vec<Object>) -> Option<String> {
         let mut kept = Vec::new();
         for mut one in configurations {
             if one.value.text("apiVersion") != "builtin" {
@@ -269,17 +290,15 @@ impl<'r> Rewriter<'r> {
                 kept.extend(self.inputs.tolerate(copied).map(|()| one));
             }
         }
-        *item = (!kept.is_empty()).then(|| self.add("plugins.yaml", to_file(&kept))).into();
-        Ok(())
+        (!kept.is_empty()).then(|| self.add("plugins.yaml", to_file(&kept)))
     }
 
     /// Records the plugin's folder, and every file that its configuration may name.
     fn skip_plugin(&mut self, mut plugin: Value) {
         let Place { tree, folder } = self.place;
         let reason = format!("it needs the Kustomize plugin {}", plugin.text("kind"));
-        let why =
-            "plugins such as ksops are never run; move what needs one out of this kustomization";
-        self.inputs.gaps.insert(Failure::new(reason).because(why));
+        let why = "plugins are never run; move what needs one out of this kustomization";
+        self.inputs.gaps.insert(Failure::external(reason).because(why));
         self.inputs.record(tree, folder);
         let words = strings_mut(&mut plugin).into_iter().flat_map(|text| text.split_whitespace());
         for path in words.filter_map(|word| locate(folder, word).ok()) {

@@ -58,6 +58,12 @@ impl KindScopes {
         is_cluster_scoped(&id.group, &id.kind).is_some() || self.defined.contains_key(&kind_of(id))
     }
 
+    /// Whether there are CRDs for this kind, and all say that it has no namespace.
+    pub(super) fn is_defined_as_cluster_scoped(&self, named: &ResourceRef) -> bool {
+        let scopes = self.defined.get(&kind_of(&named.id()));
+        scopes.is_some_and(|scopes| !scopes.contains_key(&Scope::Namespaced))
+    }
+
     /// Adds the default namespace to a reference that has none, if its kind is known to be
     /// namespaced.
     pub(super) fn with_default_namespace(

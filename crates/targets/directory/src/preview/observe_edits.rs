@@ -5,6 +5,7 @@ use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Because, FileChange, Preview, PreviewState};
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::object::without_ignored_namespace;
 use countersign_plan::check::FileTexts;
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::config::DirectoryTarget;
@@ -31,16 +32,28 @@ pub fn observe_edits(
     let operation = proposal.operations.first().map(|operation| operation.id.clone());
     let operation = operation.ok_or(ObserveError::NoEdits)?;
     let refuse = |message| ObserveError::Operation { operation: operation.clone(), message };
-    let named = edited_objects(&edits, &ResourceRef::clone).map_err(refuse)?;
+    let named = edited_objects(&edits, &without_ignored_namespace).map_err(refuse)?;
     let names = named.iter().map(|one| one.resource.name.as_str()).chain([OWNER_REFERENCES]);
     let words = WordMatcher::new(names);
     tree.parse(|bytes| words.is_match(bytes));
     tree.load_crds(named.iter().map(|one| kind_of(&one.resource)).collect());
-    let found = match target.namespace {
-        Some(_) => {
-            edited_objects(&edits, &|named| tree.with_default_namespace(named)).map_err(refuse)?
+    let mut scopes = tree.scopes().clone();
+    for object in &named {
+        scopes.record_crd(&object.resource.id(), &object.after);
+    }
+    let place = |named: &ResourceRef| {
+        // In a limited target, a false definition could hide the namespace of an object.
+        if target.covers_everything() && scopes.is_defined_as_cluster_scoped(named) {
+            return ResourceRef { namespace: String::new(), ..named.clone() };
         }
-        None => named,
+        tree.with_default_namespace(&without_ignored_namespace(named))
+    };
+    // Parsing the files again is most of the work, and seldom needed.
+    let moves_none = named.iter().all(|object| place(&object.resource) == object.resource);
+    let found = if moves_none && target.namespace.is_none() {
+        named
+    } else {
+        edited_objects(&edits, &place).map_err(refuse)?
     };
     let changes: Vec<ObservedChange> = found
         .into_iter()
