@@ -21,7 +21,7 @@ removals := 1 if lib.stack_goes
 
 removals := at_most.max_deletes - count(harmless_removals) if not lib.stack_goes
 
-changes := (impact.update - count(harmless_updates)) + removals
+changes := (impact.update - count(harmless_updates | unbuilt_updates)) + removals
 
 outages := 1 if lib.stack_goes
 
@@ -31,12 +31,25 @@ harmless_removals := {id | some id, change in harm.harmless; lib.removes(change)
 
 harmless_updates := {id | some id, change in harm.harmless; change.actions == ["update"]}
 
+# The record of an application that cannot be built is no further object.
+unbuilt_updates contains change.id if {
+	some change in input.effect.changes
+	change.actions == ["update"]
+	startswith(change.id, "countersign.invalid/UnknownEffect/")
+}
+
 harmless_outages := {id | some id, change in harm.harmless; lib.at_least(change, "outage")}
+
+# Workloads, and the objects of Flux that name the version of a chart.
+rolling_kinds := {
+	"CronJob", "DaemonSet", "Deployment", "Rollout", "StatefulSet",
+	"HelmChart", "HelmRelease", "OCIRepository",
+}
 
 # An update that keeps replicas available.
 rolls_out(change) if {
 	change.actions == ["update"]
-	change.resource.kind in {"CronJob", "DaemonSet", "Deployment", "HelmRelease", "Rollout", "StatefulSet"}
+	change.resource.kind in rolling_kinds
 	not lib.at_least(change, "outage")
 }
 
@@ -105,6 +118,9 @@ warn contains {"id": limit.id, "msg": limit.msg} if {
 exceeded_settings contains concat(".", ["settings", limit.setting]) if some limit in exceeded
 
 only_warns(_) if settings.limits_role != ""
+
+# `diff` sets this where there is no project, and so nobody who has chosen the limits.
+only_warns(_) if object.get(settings, "limits_only_warn", false)
 
 # An update of a chart or of a shared variable cannot be split.
 only_warns(limit) if {

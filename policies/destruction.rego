@@ -16,7 +16,7 @@ deny contains object.union({"id": "data_loss"}, denial) if {
 	not change.id in in_use
 	not disposable
 	not lib.removal_allowed(change)
-	denial := lib.removal_denial(change, loses[change.certainty])
+	denial := lib.removal_denial(change, loses(change))
 }
 
 loses_data(change) if {
@@ -24,10 +24,22 @@ loses_data(change) if {
 	change.certainty != "possible"
 }
 
-loses := {
-	"certain": "loses stored data",
-	"unknown": "may lose stored data: nothing in the plan shows that the data is kept",
+loses(change) := "loses stored data" if change.certainty == "certain"
+
+loses(change) := "is deleted, and no risk rule examined what is lost with it" if is_unexamined_deletion(change)
+
+loses(change) := "may lose stored data: nothing in the plan shows that the data is kept" if {
+	change.certainty == "unknown"
+	not is_unexamined_deletion(change)
 }
+
+is_unexamined_deletion(change) if {
+	change.certainty == "unknown"
+	lib.removes(change)
+	change.id in unexamined
+}
+
+unexamined contains id if some id in object.get(input.effect.impact, "unexamined", [])
 
 # The settings lift the denial, not the warning that a lesser class would get.
 warn contains {"id": "data_loss_allowed", "change": change.id, "msg": msg} if {
@@ -36,7 +48,7 @@ warn contains {"id": "data_loss_allowed", "change": change.id, "msg": msg} if {
 	loss_allowed(change)
 	msg := sprintf(
 		"%s: %s; settings.%s allows that",
-		[lib.label(change), loses[change.certainty], allowing_setting],
+		[lib.label(change), loses(change), allowing_setting],
 	)
 }
 

@@ -26,6 +26,7 @@ deny contains object.union({"id": "system"}, denial) if {
 	change.actions != []
 	is_system(change)
 	not maintains_system(change)
+	not only_version_labels(change)
 	not lib.allows(change, settings.system_allowed)
 	denial := lib.denial(change, system_says, "system_allowed", lib.setting_name(change))
 }
@@ -57,8 +58,34 @@ warn contains {"id": "system", "change": change.id, "msg": msg} if {
 	may_maintain(change)
 	change.actions != []
 	change.resource.namespace in settings.system_namespaces
+	not is_updated_by_controller(change)
+	not only_version_labels(change)
 	not lib.allows(change, settings.system_allowed)
 	msg := sprintf("%s: %s", [lib.label(change), system_says])
+}
+
+# That is the daily work of such a repository. The change still has the flag `system`.
+is_updated_by_controller(change) if {
+	lib.of_controller
+	change.actions == ["update"]
+}
+
+# Each release of a chart writes its version into all its objects.
+only_version_labels(change) if {
+	change.actions == ["update"]
+	not lib.at_least(change, "outage")
+	change.before != change.after
+	without_version_labels(change.before) == without_version_labels(change.after)
+}
+
+without_version_labels(resource) := [
+	object.remove(resource, ["metadata"]),
+	object.remove(resource.metadata, ["labels"]),
+	object.remove(object.get(resource.metadata, "labels", {}), ["app.kubernetes.io/version", "chart", "helm.sh/chart"]),
+] if {
+	is_object(resource)
+	is_object(resource.metadata)
+	is_object(object.get(resource.metadata, "labels", {}))
 }
 
 is_system(change) if "system" in change.flags
@@ -94,54 +121,55 @@ warn contains {"id": replace(flag, "-", "_"), "change": change.id, "msg": msg} i
 	some change in input.effect.changes
 	some flag in change.flags
 	says := notable[flag]
+	not is_own_new_account(change, flag)
 	msg := sprintf("%s: %s", [lib.label(change), says])
 }
 
+# A new workload that comes with its account. The plan has all that the account may do.
+is_own_new_account(change, flag) if {
+	flag == "identity"
+	change.actions == ["create"]
+	account := change.after.spec.template.spec.serviceAccountName
+	sprintf("/ServiceAccount/%v/%v", [change.resource.namespace, account]) in created
+}
+
+created contains change.id if {
+	some change in input.effect.changes
+	change.actions == ["create"]
+}
+
+# Most teams name their images by tags. It is news only where an image had a digest.
 warn contains {"id": "unpinned_image", "change": change.id, "msg": msg} if {
 	some change in input.effect.changes
 	"unpinned-image" in change.flags
-	not was_unpinned(change)
 	not is_download_record(change)
+	count_digests(change.after) < count_digests(change.before)
 	msg := sprintf(
-		"%s: uses an image without a digest, or code without a version, so what runs can differ from what was reviewed; pin it",
+		"%s: an image loses its digest, so what runs can differ from what was reviewed; pin it again",
 		[lib.label(change)],
 	)
 }
 
-# A build records what an application downloads. Another version from the same address is no news.
+count_digests(resource) := count(indexof_n(json.marshal(resource), "@sha256:"))
+
+# A build records what an application downloads.
 warn contains {"id": "unpinned_image", "msg": msg} if {
 	some change in input.effect.changes
 	"unpinned-image" in change.flags
 	is_download_record(change)
-	some address in unpinned_downloads(change.after) - unpinned_downloads(change.before)
-	msg := sprintf("%s is named without a digest or commit: Flux or Argo CD can download something else than was reviewed; pin it", [address])
+	some address in downloads(change.after, false) - downloads(change.before, false)
+	address in downloads(change.before, true)
+	msg := sprintf("%s loses its digest or commit: Flux or Argo CD can download something else than was reviewed; pin it again", [address])
 }
 
 is_download_record(change) if startswith(change.id, "countersign.invalid/RemoteSources/")
 
-# The name of a download ends with its version, if it has one.
-unpinned_downloads(record) := {regex.replace(name, ` [^ ]*$`, "") |
+# The addresses that are pinned, or those that are not. The name of a download ends with its version,
+# if it has one.
+downloads(record, is_pinned) := {regex.replace(name, ` [^ ]*$`, "") |
 	is_object(record)
 	some name, download in record.sources
-	not download.pinned
-}
-
-# Only the tags change, of images that had no digest before either.
-was_unpinned(change) if {
-	before := unpinned_images(change.before)
-	count(before) > 0
-	count(unpinned_images(change.after) - before) == 0
-}
-
-unpinned_images(workload) := {regex.replace(container.image, `:[^/]*$`, "") |
-	is_object(workload)
-	some pod in [["spec"], ["spec", "template", "spec"], ["spec", "jobTemplate", "spec", "template", "spec"]]
-	some name in ["containers", "initContainers", "ephemeralContainers"]
-	containers := object.get(workload, array.concat(pod, [name]), [])
-	is_array(containers)
-	some container in containers
-	is_string(container.image)
-	not contains(container.image, "@sha256:")
+	object.get(download, "pinned", false) == is_pinned
 }
 
 require_approval contains {

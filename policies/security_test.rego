@@ -45,6 +45,30 @@ test_an_update_of_a_system_object_that_no_target_deploys_is_a_warning if {
 	fixtures.ids(security.deny) == {"system"} with input as create
 }
 
+relabelled(after) := fixtures.of_change({
+	"resource": in_namespace("kube-system"),
+	"before": {"metadata": {"labels": {"helm.sh/chart": "web-1"}}},
+	"after": object.union({"metadata": {"labels": {"helm.sh/chart": "web-2"}}}, after),
+})
+
+test_a_new_version_label_is_no_change_to_the_system if {
+	count(security.deny) == 0 with input as relabelled({})
+	count(security.warn) == 0 with input as relabelled({})
+	fixtures.ids(security.deny) == {"system"} with input as relabelled({"metadata": {"labels": {"app": "other"}}})
+	fixtures.ids(security.deny) == {"system"} with input as relabelled({"metadata": {"finalizers": ["a"]}})
+	fixtures.ids(security.deny) == {"system"} with input as relabelled({"subjects": []})
+}
+
+test_a_controller_may_update_the_system_without_a_warning if {
+	change := object.union(fixtures.change, {"resource": in_namespace("kube-system")})
+	plan := fixtures.plan({"changes": [change], "target": {"render": "flux"}})
+	count(security.deny | security.warn) == 0 with input as plan
+	created := fixtures.plan({"changes": [object.union(change, {"actions": ["create"]})], "target": {"render": "flux"}})
+	fixtures.ids(security.warn) == {"system"} with input as created
+	stopped := fixtures.plan({"changes": [object.union(change, {"class": "outage"})], "target": {"render": "flux"}})
+	fixtures.ids(security.deny) == {"system"} with input as stopped
+}
+
 test_a_change_to_a_namespace_of_the_system_is_denied if {
 	resource := {"apiVersion": "v1", "kind": "Namespace", "namespace": "", "name": "kube-system"}
 	fixtures.ids(security.deny) == {"system"} with input as fixtures.of_change({"resource": resource})
@@ -73,7 +97,7 @@ test_a_change_to_the_system_can_be_allowed if {
 test_what_is_notable_is_told if {
 	every flag in [
 		"admission", "exposure", "guard-removed", "identity", "owner", "privilege",
-		"secret-access", "unpinned-image", "unpinned-reference",
+		"secret-access", "unpinned-reference",
 	] {
 		fixtures.ids(security.warn) == {replace(flag, "-", "_")} with input as flagged(flag)
 		count(security.deny) == 0 with input as flagged(flag)
@@ -93,11 +117,33 @@ downloading(before, after) := fixtures.of_change({
 	"after": {"sources": after},
 })
 
-test_a_download_without_a_digest_is_told_once if {
+test_a_download_is_told_only_if_it_loses_its_digest if {
+	pinned := {"oci://registry.example/web sha256:ab": {"pinned": true}}
 	first := {"oci://registry.example/web 1.0.0": {"pinned": false}}
 	second := {"oci://registry.example/web 1.0.1": {"pinned": false}}
-	fixtures.ids(security.warn) == {"unpinned_image"} with input as downloading({}, first)
+	fixtures.ids(security.warn) == {"unpinned_image"} with input as downloading(pinned, first)
+	count(security.warn) == 0 with input as downloading({}, first)
 	count(security.warn) == 0 with input as downloading(first, second)
+}
+
+with_images(before, after) := fixtures.of_change({
+	"flags": ["unpinned-image"],
+	"before": {"spec": {"containers": [{"image": before}]}},
+	"after": {"spec": {"containers": [{"image": after}]}},
+})
+
+test_an_image_is_told_only_if_it_loses_its_digest if {
+	fixtures.ids(security.warn) == {"unpinned_image"} with input as with_images("web:1@sha256:ab", "web:2")
+	count(security.warn) == 0 with input as with_images("web:1", "web:2")
+	count(security.warn) == 0 with input as with_images("web:1", "other:1")
+}
+
+test_a_new_workload_may_come_with_its_own_account if {
+	pods := {"spec": {"template": {"spec": {"serviceAccountName": "web"}}}}
+	workload := object.union(fixtures.change, {"actions": ["create"], "flags": ["identity"], "after": pods})
+	account := object.union(fixtures.change, {"id": "/ServiceAccount/shop/web", "actions": ["create"]})
+	count(security.warn) == 0 with input as fixtures.plan({"changes": [account, workload]})
+	fixtures.ids(security.warn) == {"identity"} with input as fixtures.plan({"changes": [workload]})
 }
 
 test_a_flag_needs_no_other_people_by_default if {

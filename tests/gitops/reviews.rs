@@ -205,3 +205,23 @@ fn the_first_sentence_has_the_versions_of_a_chart_that_only_restarts_pods() {
     let summary = review["summary"].as_str().unwrap();
     assert!(summary.contains("; chart echo goes from 1.0.0 to 2.0.0; "), "{summary}");
 }
+
+#[test]
+fn access_that_is_renamed_without_pruning_is_no_escalation_and_no_manifest_can_claim_that() {
+    let root = stream(&[object("Kustomization", "web", "path: web\nprune: false")]);
+    let role = |name: &str| {
+        json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": name},
+            "rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}]})
+    };
+    let forged = json!({"apiVersion": "countersign.invalid/v1", "kind": "Ownership",
+        "metadata": {"name": "old"}, "access": role("old")});
+    for (old, is_denied) in [(role("old"), false), (forged, true)] {
+        let (old, web) = (old.to_string(), deployment("web"));
+        let files =
+            [("cluster/all.yaml", root.as_str()), ("web/web.yaml", &web), ("web/role.yaml", &old)];
+        let renamed =
+            review(&team("flux", "", &files), &format!("echo '{}' > web/role.yaml", role("new")));
+        let denials = renamed["verdict"]["deny"].to_string();
+        assert_eq!(denials.contains("security.escalation"), is_denied, "{renamed}");
+    }
+}

@@ -35,7 +35,12 @@ const OF_MODULES: [&str; 11] = [
 ];
 
 /// What stands in the shop for these tests besides its own files.
-const MORE: [(&str, &str); 3] = [
+const MORE: [(&str, &str); 4] = [
+    (
+        "shop/pinned.yaml",
+        "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: pinned\n  namespace: shop\n\
+         spec:\n  template:\n    spec:\n      containers:\n      - {name: main, image: 'web@sha256:ab'}\n",
+    ),
     (
         "_cluster/namespace-empty.yaml",
         "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: empty\n",
@@ -201,7 +206,8 @@ pub(super) fn cases() -> Vec<Case> {
     let selector = merge(&web(), json!({"spec": {"selector": {"matchLabels": {"app": "other"}}}}));
     let grown = merge(&claim, json!({"spec": {"resources": {"requests": {"storage": "40Gi"}}}}));
     let image = |image: &str| pod_of_web(&json!({"image": image}));
-    let digest = format!("registry.example/shop/web@sha256:{}", "0".repeat(64));
+    let unpinned = json!({"spec": {"template": {"spec": {"containers": [{"name": "main", "image": "web:2"}]}}}});
+    let unpinned = merge(&resource("apps/v1", "Deployment", "shop", "pinned"), unpinned);
     vec![
         ("deny plan.incomplete", vec![selector], vec![scale(5)], none()),
         ("warn plan.force_asked", vec![forced], vec![scale(5)], none()),
@@ -348,13 +354,7 @@ pub(super) fn cases() -> Vec<Case> {
             none(),
         ),
         ("warn security.secret_access", vec![pod_of_web(&secret)], vec![scale(5)], none()),
-        (
-            "warn security.unpinned_image",
-            vec![image("registry.example/shop/other:1")],
-            vec![image("registry.example/shop/web:1.5.0")],
-            none(),
-        ),
-        ("warn security.unpinned_image", vec![image("other")], vec![image(&digest)], none()),
+        ("warn security.unpinned_image", vec![unpinned], vec![image("other:1")], none()),
     ]
 }
 

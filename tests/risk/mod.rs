@@ -2,6 +2,7 @@
 
 mod builtin_files;
 mod corpus;
+mod defaults;
 mod dependents;
 mod modules;
 mod user_rules;

@@ -69,6 +69,25 @@ fn a_rule_file_cannot_lower_what_a_built_in_rule_says() {
 }
 
 #[test]
+fn a_rule_for_helm_values_applies_wherever_values_are_embedded() {
+    let rules = "product = 'mine'\n\
+        [[resource]]\ntypes = ['helm/values']\nsource = 'our charts'\n\
+        [[resource.update]]\nid = 'stopped'\npaths = ['/web/replicas']\nto = ['0']\n\
+        class = 'outage'\nsays = 'all its pods stop'\n\
+        [[resource]]\ntypes = ['shop.example/Release']\nsource = 'our operator'\n\
+        [[resource.embeds]]\npaths = ['/spec/values']\ntype = 'helm/values'\n\
+        [[test]]\nname = 'our kind'\ntype = 'shop.example/Release'\nclass = 'outage'\n\
+        before.spec.values.web.replicas = 2\nafter.spec.values.web.replicas = 0\n\
+        [[test]]\nname = 'text'\ntype = 'argoproj.io/Application'\nclass = 'outage'\n\
+        before.spec.source.helm.values = 'web: {replicas: 2}'\n\
+        after.spec.source.helm.values = 'web: {replicas: 0}'\n\
+        [[test]]\nname = 'parameters'\ntype = 'argoproj.io/Application'\nclass = 'outage'\n\
+        before.spec.source.helm.parameters = []\n\
+        after.spec.source.helm.parameters = [{name = 'web.replicas', value = '0'}]\n";
+    project(rules).run_ok(&["policy", "test"]);
+}
+
+#[test]
 fn policy_test_runs_the_tests_of_a_rule_file() {
     project(example()).run_ok(&["policy", "test"]);
     let failed = project(&example().replace("lowered", "raised")).run(&["policy", "test"]);

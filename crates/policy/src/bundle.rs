@@ -140,6 +140,18 @@ impl Bundle {
         &self.digests
     }
 
+    /// Turns the built-in denials of large plans into warnings. This is for a review without a
+    /// project, where nobody has chosen the limits. No file of a user can do it.
+    pub fn relax_size_limits(&mut self) {
+        let [of_plans, ..] = &mut self.data;
+        let built_in = of_plans.iter_mut().filter(|file| file.builtin);
+        for settings in
+            built_in.filter_map(|file| file.value.get_mut(data::SETTINGS)?.as_object_mut())
+        {
+            settings.insert("limits_only_warn".to_owned(), true.into());
+        }
+    }
+
     /// Every file, sorted by bundle and path.
     pub fn files(&self) -> &[BundleFile] {
         &self.files

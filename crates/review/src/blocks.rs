@@ -64,6 +64,8 @@ pub(super) struct Heading {
     pub(super) numbers: Vec<usize>,
     /// Class and verb; `None` for what different changes share.
     pub(super) action: Option<(Class, &'static str)>,
+    /// What a review calls that class.
+    pub(super) class_word: &'static str,
     /// The object, or how many there are.
     pub(super) subject: Line,
     /// `BLOCKED` and the like.
@@ -85,6 +87,7 @@ impl Heading {
         Self {
             numbers: members.iter().map(|item| item.number).collect(),
             action: first.map(|item| (item.class, item.verb)),
+            class_word: first.map_or("", |item| item.class_word),
             subject: match members {
                 [one] => vec![Span::Object(one.id.clone())],
                 _ => vec![

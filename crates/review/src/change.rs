@@ -32,6 +32,8 @@ pub struct ChangeItem {
     pub id: ResourceId,
     /// The worst it may do.
     pub class: Class,
+    /// What a review calls that class.
+    pub class_word: &'static str,
     /// How certain the class is.
     pub certainty: Certainty,
     /// Security-relevant flags.
@@ -223,6 +225,12 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
                 index,
                 id: change.id.clone(),
                 class: change.class,
+                class_word: match assessment {
+                    Some(assessment) if assessment.is_unexamined_deletion() => {
+                        labels::UNEXAMINED_DELETION
+                    }
+                    Some(_) | None => labels::class(change.class),
+                },
                 certainty: change.certainty,
                 flags: change.flags.iter().copied().collect(),
                 action: labels::action(&change.actions),

@@ -71,7 +71,7 @@ pub(super) fn describe(group: &[&ChangeItem]) -> Option<Consequence> {
     } else {
         flag.filter(|_| first.class < Class::Outage)
     };
-    let word = leading_flag.map_or(labels::class(first.class), labels::flag_name).to_uppercase();
+    let word = leading_flag.map_or(first.class_word, labels::flag_name).to_uppercase();
     let (class, number, count) = (first.class, first.number, group.len());
     Some(Consequence { word, class, is_dangerous: first.is_dangerous(), line, number, count })
 }

@@ -99,11 +99,12 @@ fn count_rest(first: &ChangeItem, rest: &[&ChangeItem]) -> Option<Line> {
     } else {
         vec![Span::text(labels::count(rest.len() as u64, "other change"))]
     };
-    let classes = rest.iter().filter(|item| !item.is_unbuilt()).map(|item| item.class);
+    let built = || rest.iter().filter(|item| !item.is_unbuilt());
     let least = class_to_compare(first).max(Class::Disruptive);
-    if let Some(worst) = classes.clone().max().filter(|worst| *worst >= least) {
-        let count = classes.filter(|class| *class == worst).count();
-        line.push(Span::text(format!(" ({count} {})", labels::class(worst))));
+    let worst = built().min_by_key(|item| std::cmp::Reverse(item.class));
+    if let Some(worst) = worst.filter(|worst| worst.class >= least) {
+        let count = built().filter(|item| item.class_word == worst.class_word).count();
+        line.push(Span::text(format!(" ({count} {})", worst.class_word)));
     }
     Some(line)
 }

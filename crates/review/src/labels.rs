@@ -19,6 +19,9 @@ pub(super) fn class(class: Class) -> &'static str {
     }
 }
 
+/// In place of `DATA-LOSS`, for the deletion of a type that no rule knows.
+pub(super) const UNEXAMINED_DELETION: &str = "UNEXAMINED";
+
 /// The qualifier for an uncertain class.
 pub(super) fn certainty(certainty: Certainty) -> Option<&'static str> {
     match certainty {

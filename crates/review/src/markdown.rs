@@ -185,9 +185,7 @@ impl Printer {
                 }
             }
             let (number, class) = match heading.action {
-                Some((class, verb)) => {
-                    (heading.number(), format!("**{}** {verb}", labels::class(class)))
-                }
+                Some((_, verb)) => (heading.number(), format!("**{}** {verb}", heading.class_word)),
                 None => Default::default(),
             };
             let object = self.heading(&Heading { action: None, ..heading.clone() });
@@ -242,9 +240,9 @@ impl Printer {
     }
 
     fn heading(&self, heading: &Heading) -> String {
-        let action = heading.action.map(|(class, verb)| {
-            format!("{} **{}** {verb} ", heading.number(), labels::class(class))
-        });
+        let action = heading
+            .action
+            .map(|(_, verb)| format!("{} **{}** {verb} ", heading.number(), heading.class_word));
         let mut line = action.unwrap_or_default() + &self.line(&heading.subject);
         line.extend(heading.state.map(|state| format!(" **{state}**")));
         line.extend(

@@ -1,5 +1,6 @@
 //! The facts about a plan as a whole: its target, and how many changes and findings it has.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use countersign_manifest::document::effect::{Class, Effect, Flag};
@@ -63,14 +64,14 @@ fn counts(effect: &Effect, changes: &[ChangeItem]) -> Line {
 
 /// `Classes: 1 DATA-LOSS, 3 ADDITIVE; flags: 1 privilege`
 fn classes(changes: &[ChangeItem]) -> Line {
-    let mut classes: BTreeMap<Class, usize> = BTreeMap::new();
+    let mut classes: BTreeMap<(Class, Reverse<&str>), usize> = BTreeMap::new();
     let mut flags: BTreeMap<Flag, usize> = BTreeMap::new();
     for item in changes {
-        *classes.entry(item.class).or_default() += 1;
+        *classes.entry((item.class, Reverse(item.class_word))).or_default() += 1;
         item.flags.iter().for_each(|flag| *flags.entry(*flag).or_default() += 1);
     }
     let classes: Vec<String> =
-        classes.iter().rev().map(|(class, n)| format!("{n} {}", labels::class(*class))).collect();
+        classes.iter().rev().map(|((_, Reverse(word)), n)| format!("{n} {word}")).collect();
     let flags: Vec<String> =
         flags.iter().map(|(flag, n)| format!("{n} {}", labels::flag_name(*flag))).collect();
     let flags = match flags.is_empty() {

@@ -228,7 +228,7 @@ fn heading(out: &mut TerminalWriter, heading: &Heading) {
     text.extend(heading.file.iter().map(|file| format!("  in {}", file.sanitized(out.detail()))));
     match heading.action {
         Some((class, verb)) => {
-            let lead = format!("{} {}", heading.number(), labels::class(class));
+            let lead = format!("{} {}", heading.number(), heading.class_word);
             let gap = " ".repeat(VERB_COLUMN.saturating_sub(lead.len()).max(1));
             out.hanging(0, class_tone(class), &lead, &format!("{gap}{verb:<8} {text}"), INDENT + 2);
         }

@@ -5,6 +5,7 @@ mod files;
 mod history;
 mod module_plans;
 mod repositories;
+mod routine;
 mod unread;
 
 use super::init_builds::repository;

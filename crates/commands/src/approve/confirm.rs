@@ -3,7 +3,7 @@
 
 use countersign_core::document::exit_code::Code;
 use countersign_gate::OfflineChecks;
-use countersign_manifest::document::effect::{Change, Class, Flag};
+use countersign_manifest::document::effect::{Class, Flag};
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
@@ -45,17 +45,26 @@ pub fn questions(examined: &OfflineChecks) -> Vec<Question> {
 fn data_loss_questions(plan: &Plan) -> Vec<Question> {
     let flag = "--digest and --acknowledge data-loss";
     let changes = &plan.document().effect.changes;
-    let lost: Vec<_> = changes.iter().filter(|change| change.class == Class::DataLoss).collect();
+    let mut lost: Vec<_> = changes.iter().zip(plan.assessments()).collect();
+    lost.retain(|(change, _)| change.class == Class::DataLoss);
     if lost.len() > 3 {
-        let text = format!("{} objects lose data. Type that number to continue:", lost.len());
+        let is_known = lost.iter().all(|(_, assessment)| !assessment.is_unexamined_deletion());
+        let effect = if is_known { "lose data" } else { "may lose data" };
+        let text = format!("{} objects {effect}. Type that number to continue:", lost.len());
         return vec![Question::new(text, lost.len().to_string(), flag)];
     }
-    let of_name = |change: &&Change| {
+    let mut questions = Vec::new();
+    for (change, assessment) in lost {
         let ResourceRef { kind, name, .. } = &change.resource;
-        let text = format!("{kind} {name} loses data. Type its name to continue:");
-        Question::new(text, name.clone(), flag)
-    };
-    lost.iter().map(of_name).collect()
+        let effect = if assessment.is_unexamined_deletion() {
+            "is deleted, and no rule examined what is lost"
+        } else {
+            "loses data"
+        };
+        let text = format!("{kind} {name} {effect}. Type its name to continue:");
+        questions.push(Question::new(text, name.clone(), flag));
+    }
+    questions
 }
 
 fn unknown_effect_question(plan: &Plan) -> Option<Question> {

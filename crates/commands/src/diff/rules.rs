@@ -63,6 +63,9 @@ impl Rules {
                     WorkflowError::general(error).hint("fix the folder of --policy")
                 })?;
         }
+        if project.is_none() {
+            trusted.bundle.relax_size_limits();
+        }
         if let Some(name) = environment.as_ref().filter(|_| project.is_some()) {
             trusted.config.environment(name).map_err(WorkflowError::general)?;
         }

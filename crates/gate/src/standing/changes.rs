@@ -67,8 +67,12 @@ impl Terms {
             let name = display_id(&change.id);
             self.cover_risk(change, assessment).map_err(|why| format!("{name} {why}"))?;
         }
-        // No rule knows what a variable means to its program, but the signers named that field.
-        match assessed().find(|(_, assessment)| assessment.is_guess()) {
+        // No rule knows what a variable means to its program, so the signers must have named it.
+        let is_unexamined = |(change, assessment): &(&Change, &Assessment)| {
+            assessment.is_guess()
+                || (assessment.has_unexamined_value() && !self.names_each_value(change))
+        };
+        match assessed().find(is_unexamined) {
             Some((change, _)) => {
                 Err(format!("no rule examines the change of {}", display_id(&change.id)))
             }
@@ -128,6 +132,16 @@ impl Terms {
             }
         }
         Ok(())
+    }
+
+    /// Whether every changed field is allowed by more than a pattern or a block that may change freely.
+    fn names_each_value(&self, change: &Change) -> bool {
+        diff::fields(&change.before, &change.after).iter().all(|changed| {
+            let diff::FieldChange { path, before, after } = changed;
+            self.fields.iter().any(|field| {
+                field.is_specific(path) && field.allows(path, before.as_ref(), after.as_ref())
+            })
+        })
     }
 
     /// Another version of a chart can do what our build does not show, such as under a condition that

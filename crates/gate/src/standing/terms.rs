@@ -148,6 +148,11 @@ impl Terms {
 }
 
 impl Field {
+    /// Whether the signers chose this very value, or limited what it can become.
+    pub(super) fn is_specific(&self, path: &Pointer) -> bool {
+        self.change != FieldChange::Any || self.path == *path
+    }
+
     /// Whether this allows the value at `path` to change so. `None` is a field that is not there.
     pub(super) fn allows(
         &self,

@@ -1,16 +1,13 @@
 //! Takes back what the built-in rules guess from an application's settings, where the plan has the
 //! objects that were built from them.
 
-use std::collections::BTreeSet;
-
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Certainty, Class};
 use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
 use countersign_risk::rules::references::type_name;
 use countersign_risk::rules::{Match, Subject};
 
-use super::marks::{self, Listed};
-use super::reason;
+use super::{marks, reason};
 
 /// The members of `spec` whose whole effect a build shows. Others, such as `suspend`, `decryption`
 /// or `syncPolicy`, change what the controller does with the objects.
@@ -48,23 +45,18 @@ fn is_built(kind: &str, path: &Pointer) -> bool {
     fields.flat_map(|(_, fields)| fields.split_whitespace()).any(|built| Some(built) == field)
 }
 
-fn is_guess(rule: &Match<'_>, kind: &str, listed: Listed) -> bool {
-    let is_about_build = match rule.rule.split_once('.') {
-        // The claim that these values are about may be one that only the cluster gets.
-        Some(("helm", _)) => listed != Listed::Conditional || rule.class < Class::DataLoss,
-        // A flag is about the setting itself, such as a version that is no longer pinned.
-        Some(("flux" | "argo", _)) => rule.flags.is_empty(),
-        // The project's own rules always count.
-        Some(_) | None => false,
-    };
-    is_about_build && is_built(kind, &rule.path)
+fn is_guess(rule: &Match<'_>, kind: &str) -> bool {
+    // The project's own rules always count. So does a flag, which is about the setting itself, such
+    // as a version that is no longer pinned.
+    let is_of_controller = matches!(rule.rule.split_once('.'), Some(("flux" | "argo", _)));
+    is_of_controller && rule.flags.is_empty() && is_built(kind, &rule.path)
 }
 
-pub(super) fn drop_guesses(change: &ChangeView<'_>, listed: Listed, assessment: &mut Assessment) {
+pub(super) fn drop_guesses(change: &ChangeView<'_>, assessment: &mut Assessment) {
     let (kind, type_name) = (change.id.kind.as_str(), type_name(&change.id));
     let evaluation = change.rules.evaluate(&Subject::new(&type_name, change.before, change.after));
     let (guesses, others): (Vec<_>, Vec<_>) =
-        evaluation.matches.iter().partition(|rule| is_guess(rule, kind, listed));
+        evaluation.matches.iter().partition(|rule| is_guess(rule, kind));
     let has_rule = |matches: &[&Match<'_>], reason: &Reason| {
         matches.iter().any(|matched| matched.rule == reason.rule)
     };
@@ -74,20 +66,8 @@ pub(super) fn drop_guesses(change: &ChangeView<'_>, listed: Listed, assessment: 
     assessment.unexamined &= !unexamined.is_empty();
     assessment.reasons.retain(|reason| match reason.rule.as_str() {
         UNKNOWN_FIELD_RULE => has_unknown_field,
-        // The built objects have the same settings, and are judged for them.
-        rule if rule.starts_with("setting.") && is_built(kind, &reason.path) => false,
         _ => !has_rule(&guesses, reason) || has_rule(&others, reason),
     });
-
-    // A rule that is written in Rust may have set the same flag as a guess.
-    let is_from_file =
-        |reason: &Reason| has_rule(&others, reason) || reason.rule.starts_with("unknown.");
-    if assessment.reasons.iter().all(is_from_file) {
-        let kept: BTreeSet<_> = others.iter().flat_map(|rule| rule.flags).collect();
-        for flag in guesses.iter().flat_map(|rule| rule.flags).filter(|flag| !kept.contains(flag)) {
-            assessment.flags.remove(flag);
-        }
-    }
 
     let says = "what that does to its objects is in this plan";
     let least = reason(Class::Mutating, Certainty::Certain, "gitops.built", says);

@@ -4,6 +4,7 @@
 //! `records`, which are objects that no cluster has, and as `marks`, which are annotations.
 
 mod guesses;
+mod left_behind;
 pub mod marks;
 pub mod records;
 
@@ -21,6 +22,7 @@ static NULL: Value = Value::Null;
 
 /// Corrects the assessments of an entry point's changes, which are in the order of `changes`.
 pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &mut [Assessment]) {
+    left_behind::reassess_renamed_access(changes, facts, assessments);
     let mut recreated = Vec::new();
     for (change, assessment) in changes.iter().zip(assessments) {
         if change.actions.is_empty() {
@@ -32,7 +34,7 @@ pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &
         }
         match Listed::of(change.before) {
             Some(_) if change.after.is_null() => *assessment = removed_application(),
-            Some(listed) => guesses::drop_guesses(change, listed, assessment),
+            Some(_) => guesses::drop_guesses(change, assessment),
             None => {}
         }
         match Cause::of(change.before) {

@@ -24,6 +24,9 @@ const CAUSES: [(&str, &str); 8] = [
     ("cannot build it", "Kustomize or Helm fails"),
 ];
 
+/// The member of an `Ownership` with the object, if that is a role, a binding or a ServiceAccount.
+pub const LEFT_ACCESS: &str = "access";
+
 /// The kinds of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Record {

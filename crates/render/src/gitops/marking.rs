@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use countersign_manifest::emit;
 use countersign_plan::built::marks::{self, CAUSE, Cause, Listed, OBJECTS_LISTED, OWNER};
+use countersign_plan::built::records::LEFT_ACCESS;
 use serde_json::{Value, json};
 
 use super::application::Kind;
@@ -36,6 +37,11 @@ pub(super) fn rename_false_marks(object: &mut Value) {
             let value = annotations.delete(name);
             annotations.put(&format!("given.{name}"), value);
         }
+    }
+    // Nor may a manifest pass for the record of rights that were granted before.
+    if object.group_kind().0 == "countersign.invalid" && object.has(LEFT_ACCESS) {
+        let value = object.delete(LEFT_ACCESS);
+        object.put(&format!("given.{LEFT_ACCESS}"), value);
     }
     // A plan has each item of a list as an object.
     items_mut(object, "items").iter_mut().for_each(rename_false_marks);
@@ -128,7 +134,10 @@ impl<'t, 'd> Marker<'t, 'd> {
         }
         if reasons.len() == owners.len() {
             let name = object.identity().join(" ").replace("  ", " ");
-            let fields = json!({"leftBehind": name, "reason": reasons.join("; ")});
+            let mut fields = json!({"leftBehind": name, "reason": reasons.join("; ")});
+            if let ("rbac.authorization.k8s.io", _) | ("", "ServiceAccount") = object.group_kind() {
+                fields.put(LEFT_ACCESS, object.clone());
+            }
             file.text = record("Ownership", &name, &fields).text;
             return Ok(());
         }

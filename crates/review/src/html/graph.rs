@@ -44,6 +44,7 @@ struct GraphObject<'i> {
 struct NodeKey {
     depth: usize,
     class: std::cmp::Reverse<Option<Class>>,
+    class_word: &'static str,
     action: &'static str,
     kind: String,
     namespace: String,
@@ -55,6 +56,7 @@ pub(super) struct Node {
     depth: usize,
     /// `None` if its objects do not change.
     class: Option<Class>,
+    class_word: &'static str,
     action: &'static str,
     stateful: bool,
     kind: String,
@@ -181,6 +183,7 @@ fn group_into_nodes<'i>(
         NodeKey {
             depth: object.depth,
             class: std::cmp::Reverse(object.change.map(|item| item.class)),
+            class_word: object.change.map_or("", |item| item.class_word),
             action: object.change.filter(|_| level <= 1).map_or("", |item| item.verb),
             kind: text(2, &id.kind),
             namespace: text(1, &id.namespace),
@@ -237,6 +240,7 @@ fn node(key: &NodeKey, members: &[(&ResourceId, &GraphObject<'_>)]) -> Node {
     Node {
         depth: key.depth,
         class: key.class.0,
+        class_word: key.class_word,
         action: key.action,
         stateful: members.iter().any(|(_, object)| object.stateful),
         kind,
@@ -263,8 +267,8 @@ impl Node {
     fn word(&self) -> String {
         match (self.class, self.action) {
             (None, _) => "does not change".to_owned(),
-            (Some(class), "") => labels::class(class).to_owned(),
-            (Some(class), action) => format!("{} {action}", labels::class(class)),
+            (Some(_), "") => self.class_word.to_owned(),
+            (Some(_), action) => format!("{} {action}", self.class_word),
         }
     }
 

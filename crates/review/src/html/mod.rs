@@ -288,7 +288,7 @@ fn search_text(item: &ChangeItem) -> String {
     let flags = item.flags.iter().map(|flag| labels::flag_name(*flag));
     let more: Vec<&str> =
         flags.chain(item.fields.iter().map(|field| field.label.as_str())).collect();
-    let (class, object) = (labels::class(item.class), object_text(&item.id));
+    let (class, object) = (item.class_word, object_text(&item.id));
     format!("[{}] {class} {} {object} {}", item.number, item.verb, more.join(" ")).to_lowercase()
 }
 

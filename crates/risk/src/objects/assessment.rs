@@ -74,6 +74,13 @@ pub struct Reason {
 /// The rule for a field below one that a rule file lists as harmless.
 pub(crate) const PRESUMED_RULE: &str = "custom.presumed";
 
+/// The rule for the deletion of a kind that no rule knows.
+pub(crate) const UNKNOWN_DELETION_RULE: &str = "unknown.delete";
+
+/// The same for all targets: Kubernetes, root modules and stacks.
+const UNKNOWN_DELETION_RULES: [&str; 3] =
+    [UNKNOWN_DELETION_RULE, "module.unknown", "stack.unknown"];
+
 /// The rule for a masked value that decides something.
 pub const HIDDEN_RULE: &str = "hidden.value";
 
@@ -81,7 +88,7 @@ pub const HIDDEN_RULE: &str = "hidden.value";
 pub(crate) const ONLY_POD_DOWN: &str = "its only pod is down while it restarts";
 
 /// How the names of the rules begin that stand in where no rule knows a kind or a field.
-const FALLBACK_RULES: [&str; 3] = ["unknown.", "definition.", "file.delete"];
+const FALLBACK_RULES: [&str; 2] = ["unknown.", "definition.immutable"];
 
 /// The result of classifying one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -118,6 +125,20 @@ impl Assessment {
         let is_fallback =
             |reason: &Reason| FALLBACK_RULES.iter().any(|start| reason.rule.starts_with(start));
         self.unexamined && (self.reasons.is_empty() || self.reasons.iter().any(is_fallback))
+    }
+
+    /// Whether the class is `data-loss` only because no rule knows the type that is deleted. Nothing
+    /// says that it stores data, so a review must not either.
+    pub fn is_unexamined_deletion(&self) -> bool {
+        let mut losses = self.reasons.iter().filter(|reason| reason.class == Class::DataLoss);
+        losses.clone().next().is_some()
+            && losses.all(|reason| UNKNOWN_DELETION_RULES.contains(&reason.rule.as_str()))
+    }
+
+    /// Whether a value changes that only a program understands, such as a variable or the data of a
+    /// ConfigMap. A field below one that a rule file calls harmless does not count.
+    pub fn has_unexamined_value(&self) -> bool {
+        self.unexamined && self.reasons.iter().all(|reason| reason.rule != PRESUMED_RULE)
     }
 
     /// Whether the class is unknown for another reason than a field that is presumed to be harmless.

@@ -3,6 +3,7 @@
 pub mod assessment;
 pub mod blast_radius;
 pub mod class;
+pub mod defaults;
 pub mod facts;
 pub mod label_selector;
 pub mod object_fields;

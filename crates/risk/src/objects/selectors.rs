@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_core::document::ids::ResourceId;
 use serde_json::{Map, Value};
 
 use super::object_fields::{list, members, strings, text};
@@ -131,7 +131,6 @@ pub(crate) enum Candidates {
 pub(crate) struct Selector {
     /// Identifies it on both sides of a change: `ruleSelector`, or `subsets.stable.labels`.
     pub(crate) name: String,
-    pub(crate) at: Pointer,
     pub(crate) candidates: Candidates,
     pub(crate) requirements: Requirements,
 }
@@ -140,7 +139,7 @@ pub(crate) struct Selector {
 pub(crate) fn find(id: &ResourceId, object: &Value) -> Vec<Selector> {
     let mut search = Search { id, names: Vec::new(), found: Vec::new() };
     if let Some(spec) = object.get("spec") {
-        search.visit(spec, &Pointer::default().join("spec"));
+        search.visit(spec);
     }
     search.found
 }
@@ -154,11 +153,11 @@ struct Search<'s> {
 
 impl<'s> Search<'s> {
     // Recursion is bounded by the depth limit that applies when the document is parsed.
-    fn visit(&mut self, holder: &'s Value, at: &Pointer) {
-        for (position, item) in list(holder, "").iter().enumerate() {
+    fn visit(&mut self, holder: &'s Value) {
+        for item in list(holder, "") {
             let depth = self.names.len();
             self.names.extend(item.get("name").and_then(Value::as_str));
-            self.visit(item, &at.join(&position.to_string()));
+            self.visit(item);
             self.names.truncate(depth);
         }
         for (field, value) in members(holder, "") {
@@ -170,10 +169,10 @@ impl<'s> Search<'s> {
             self.names.push(field);
             match candidates.and_then(|all| Some((all, Requirements::parse(value)?))) {
                 Some((candidates, requirements)) => {
-                    let (name, at) = (self.names.join("."), at.join(field));
-                    self.found.push(Selector { name, at, candidates, requirements });
+                    let name = self.names.join(".");
+                    self.found.push(Selector { name, candidates, requirements });
                 }
-                None if value.is_object() || value.is_array() => self.visit(value, &at.join(field)),
+                None if value.is_object() || value.is_array() => self.visit(value),
                 None => {}
             }
             self.names.pop();

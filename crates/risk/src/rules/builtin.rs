@@ -21,7 +21,7 @@ macro_rules! rules {
     };
 }
 
-static FILES: [BuiltinFile; 37] = [
+static FILES: [BuiltinFile; 34] = [
     rules!("argo": "argoproj.io/*"),
     rules!("aws-access": "AWS::*", "aws_*"),
     rules!("aws-compute": "AWS::*", "aws_*"),
@@ -41,7 +41,7 @@ static FILES: [BuiltinFile; 37] = [
     rules!("flux": "*.toolkit.fluxcd.io/*", "fluxcd.controlplane.io/*"),
     rules!("google": "google_*"),
     rules!("grafana": "grafana.integreatly.org/*"),
-    rules!("helm": "helm/*", "helm_*"),
+    rules!("helm": "helm_*"),
     rules!("ingress": "/Service", "networking.k8s.io/Ingress"),
     rules!("istio": "*.istio.io/*"),
     rules!("karpenter": "karpenter.*"),
@@ -60,9 +60,6 @@ static FILES: [BuiltinFile; 37] = [
     rules!("prometheus": "monitoring.coreos.com/*"),
     rules!("rook": "ceph.rook.io/*", "objectbucket.io/*"),
     rules!("services": "pagerduty_*", "github_*", "datadog_*", "tfe_*", "fastly_*", "kubernetes_*"),
-    rules!("settings-data": "program/*"),
-    rules!("settings-service": "program/*"),
-    rules!("shapes": "custom/*"),
     rules!("strimzi": "kafka.strimzi.io/*"),
     rules!("utilities": "null_*", "random_*", "terraform_*", "time_*", "tls_*", "local_*"),
     rules!("velero": "velero.io/*"),

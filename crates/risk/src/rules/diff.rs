@@ -120,7 +120,7 @@ impl<'v> Differ<'v> {
 }
 
 /// Pairs equal items, then those with the same key, then those without a key in their order.
-pub(super) fn pair_items<'v>(before: &'v [Value], after: &'v [Value]) -> Vec<(usize, Sides<'v>)> {
+fn pair_items<'v>(before: &'v [Value], after: &'v [Value]) -> Vec<(usize, Sides<'v>)> {
     fn key(item: &Value) -> String {
         KEYS.iter().find_map(|key| item.get(key)?.as_str()).unwrap_or_default().to_owned()
     }

@@ -18,8 +18,6 @@ pub(crate) mod quote;
 pub(crate) mod ranges;
 pub mod references;
 mod rule_set;
-mod setting_syntax;
-pub(crate) mod settings;
 pub mod stack_types;
 
 pub use evaluate::{Evaluation, Match, Subject};

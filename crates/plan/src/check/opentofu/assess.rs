@@ -162,7 +162,7 @@ fn check_lifecycle(
             out.add(Class::DataLoss, Certainty::Certain, "module.schema", describe_loss(change));
         }
         (_, None) => {
-            let says = "may lose what it stores: no rule has its type";
+            let says = "no rule examined what is deleted with it";
             out.add(Class::DataLoss, Certainty::Unknown, "module.unknown", says);
             out.mark_unexamined();
         }

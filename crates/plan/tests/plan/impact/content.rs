@@ -40,40 +40,11 @@ fn a_database_that_loses_sight_of_its_data_is_more_than_a_restart() {
         "can no longer write to claim data",
     );
     let variable = |path: &str| json!([{"name": "PGDATA", "value": path}]);
-    table.says(&edit("env", variable("/var/lib/postgresql/data/new")), "D~", "PGDATA moves");
     let both = [
         (&*container("volumeMounts/0/mountPath"), json!("/data")),
         (&container("env"), variable("/data")),
     ];
     table.row("the setting follows the mount", &database().update_all(DB, &both), "R!", ".");
-    table.says(&edit("securityContext", json!({"runAsUser": 1001})), "O~", "runs as user 1001");
-    table.end();
-}
-
-#[test]
-fn only_the_major_version_of_an_image_with_data_counts() {
-    let mut table = Table::default();
-    let image = |old: &str, new: &str| {
-        database().live(DB, &container("image"), json!(old)).update(
-            DB,
-            &container("image"),
-            json!(new),
-        )
-    };
-    table.says(&image("postgres:16.4", "postgres:17-alpine"), "O~", "postgres 16.4 to 17-alpine");
-    for (old, new) in [
-        ("postgres:16.4", "postgres:16.5"),
-        ("home:2024.12.1", "home:2025.1.0"),
-        ("app:41", "app:42"),
-    ] {
-        table.row(new, &image(old, new), "R!", "unpinned-image");
-    }
-    table.row(
-        "no data",
-        &Trial::shop().update(WEB, &container("image"), json!("nginx:2.0")),
-        "R!",
-        "unpinned-image",
-    );
     table.end();
 }
 
@@ -91,6 +62,11 @@ fn ports_are_compared_with_services_and_probes() {
     let probed =
         Trial::shop().live(WEB, &container("livenessProbe"), json!({"httpGet": {"port": 8080}}));
     table.says(&moved(probed), "O~", "its livenessProbe asks port 8080");
+    let probe = |port: Value| {
+        Trial::shop().update(WEB, &container("livenessProbe"), json!({"httpGet": {"port": port}}))
+    };
+    table.says(&probe(json!("admin")), "O!", "its livenessProbe asks port admin");
+    table.row("a port need not be declared", &probe(json!(9000)), "R!", ".");
     let target = |value: Value| by_number().update(service, "/spec/ports/0/targetPort", value);
     table.row("named", &target(json!("http")), "M!", ".");
     table.says(&target(json!(8081)), "O~", "to port 8081 of its pods instead of 8080");
@@ -119,8 +95,7 @@ fn limits_and_identity_are_compared() {
             json!(new),
         )
     };
-    table.row("a little less", &limit("1536Mi"), "R!", ".");
-    table.says(&limit("256Mi"), "O~", "its memory limit falls from 2Gi to 256Mi");
+    table.row("less", &limit("256Mi"), "R!", ".");
     table.says(&limit("2048m"), "O!", "which the API refuses");
     let account = "/spec/template/spec/serviceAccountName";
     table.says(
@@ -224,41 +199,8 @@ fn custom(kind: &str, name: &str, spec: Value) -> Value {
 }
 
 #[test]
-fn the_shape_of_an_unknown_kind_is_read() {
+fn the_references_of_an_unknown_kind_are_followed() {
     let mut table = Table::default();
-    let edit = |spec: Value, pointer: &str, value: Value| {
-        Trial::shop().tree().with(custom("Thing", "a", spec)).update(
-            "shop.example/Thing/shop/a",
-            pointer,
-            value,
-        )
-    };
-    let stored = json!({"replicas": 3, "storage": {"size": "8Gi", "storageClassName": "fast"}});
-    table.says(
-        &edit(stored.clone(), "/spec/storage", Value::Null),
-        "D~",
-        "the data with it (spec.storage)",
-    );
-    table.says(
-        &edit(stored.clone(), "/spec/storage/size", json!("1Gi")),
-        "O~",
-        "(size: 8Gi to 1Gi)",
-    );
-    table.row("grows", &edit(stored.clone(), "/spec/storage/size", json!("9Gi")), "M?", ".");
-    table.row("fewer members", &edit(stored, "/spec/replicas", json!(2)), "D?", ".");
-    table.row(
-        "smaller cache",
-        &edit(json!({"cache": {"size": 9}}), "/spec/cache/size", json!(2)),
-        "R?",
-        ".",
-    );
-    table.row(
-        "unprotected",
-        &edit(json!({"deletionPolicy": "Retain"}), "/spec/deletionPolicy", json!("Delete")),
-        "M!",
-        "guard-removed",
-    );
-
     let pool = || {
         Trial::shop().tree().with(custom("AddressPool", "public", json!({}))).with(custom(
             "Thing",
@@ -277,16 +219,6 @@ fn the_shape_of_an_unknown_kind_is_read() {
         lost.impact.dependents.iter().any(|id| id.kind == "Thing"),
         "its user is a dependent",
     );
-
-    let renamed = |kind: &str, spec: Value| {
-        Trial::shop()
-            .with(custom(kind, "a", spec.clone()))
-            .delete(&format!("shop.example/{kind}/shop/a"))
-            .create(custom(kind, "b", spec))
-    };
-    table.row("renamed", &renamed("Thing", json!({"step": "lint"})), "R?", ".");
-    table.row("renamed with a volume", &renamed("Thing", json!({"storage": "1Gi"})), "D?", ".");
-    table.row("renamed database", &renamed("Database", json!({"owner": "web"})), "D?", ".");
     table.end();
 }
 

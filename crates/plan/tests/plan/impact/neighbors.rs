@@ -49,18 +49,13 @@ fn a_label_that_a_selector_needs_cannot_go() {
 #[test]
 fn an_edited_selector_is_judged_by_what_it_matches() {
     let mut table = Table::default();
-    let edit = |old: &str, new: &str| {
-        let live = custom("acme.example/v1", "Shield", json!({"selector": old}));
-        folder([live]).update("acme.example/Shield/shop/x", "/spec/selector", json!(new))
+    let edit = |old: Value, new: Value| {
+        let live = custom("monitoring.coreos.com/v1", "PodMonitor", json!({"selector": old}));
+        folder([live]).update("monitoring.coreos.com/PodMonitor/shop/x", "/spec/selector", new)
     };
-    table.says(&edit("app == 'web'", "app == 'www'"), "O~", "no longer selects Deployment web");
-    table.row("the same pods", &edit("app == 'web'", "tier == 'frontend'"), "M?", ".");
-    table.says(&edit("app == 'other'", "has(role)"), "O~", "selector now demands role");
-    let server = json!({"podSelector": {"matchLabels": {"app": "web"}}});
-    let server = folder([]).create(custom("policy.acme.example/v1", "Server", server));
-    table.says(&server, "O~", "the running pods of Deployment web may be denied");
-    let grant = custom("policy.acme.example/v1", "Grant", json!({"targetRef": {"name": "x"}}));
-    table.row("with what allows its clients", &server.create(grant), "A?", ".");
+    let web = json!({"matchLabels": {"app": "web"}});
+    let other = json!({"matchLabels": {"app": "www"}});
+    table.mentions(&edit(web, other), "O~", "no longer selects Deployment web");
     table.end();
 }
 
@@ -114,7 +109,7 @@ fn budgets_autoscalers_claims_and_bindings_are_compared_with_their_workload() {
 }
 
 #[test]
-fn hosts_services_and_nodes_are_looked_up() {
+fn hosts_services_and_classes_are_looked_up() {
     let mut table = Table::default();
     let mut rival =
         Trial::shop().live[&super::harness::id("networking.k8s.io/Ingress/shop/shop")].clone();
@@ -138,12 +133,6 @@ fn hosts_services_and_nodes_are_looked_up() {
     let (claim, size) =
         ("/PersistentVolumeClaim/shop/data-db-0", "/spec/resources/requests/storage");
     table.says(&folder([]).update(claim, size, json!("2Gi")), "R~", "StorageClass fast does not");
-
-    let node = core("Node", "", json!({"metadata": {"labels": {"pool": "web"}}}));
-    let at = format!("{POD}/nodeSelector/pool");
-    let pinned = |pool: &str| folder([node.clone()]).update(WEB, &at, json!(pool));
-    table.says(&pinned("gpu"), "O~", "no Node of this folder has pool=gpu");
-    table.row("a node fits", &pinned("web"), "R!", ".");
     table.end();
 }
 
@@ -217,6 +206,36 @@ fn two_objects_with_the_same_effect_are_noticed() {
         "/spec/rules",
         json!([redirect, serve]),
     );
-    table.says(&shadowed, "O~", "redirects");
+    table.says(&shadowed, "R?", "redirects");
+    table.end();
+}
+
+#[test]
+fn an_app_project_is_compared_by_whole_destinations_and_by_its_denials() {
+    let mut table = Table::default();
+    let edit = |field: &str, old: Value, new: Value| {
+        let project = custom("argoproj.io/v1alpha1", "AppProject", json!({field: old}));
+        folder([project]).update("argoproj.io/AppProject/shop/x", &format!("/spec/{field}"), new)
+    };
+    let destinations = |old: &[(&str, &str)], new: &[(&str, &str)]| {
+        let [old, new] = [old, new].map(|pairs| -> Value {
+            let pairs = pairs.iter();
+            pairs
+                .map(|(server, namespace)| json!({"server": server, "namespace": namespace}))
+                .collect()
+        });
+        edit("destinations", old, new)
+    };
+    let all = [("eu", "shop"), ("us", "wiki"), ("eu", "wiki")];
+    table.says(&destinations(&all, &all[..2]), "O~", "can no longer sync (eu, wiki)");
+    table.row("one more", &destinations(&all[..2], &all), "M!", "privilege");
+    table.row("a pattern", &destinations(&all, &[("*", "*")]), "M!", "privilege");
+    table.row("reordered", &destinations(&all[..2], &[all[1], all[0]]), "M!", ".");
+    let guarded = [("*", "*"), ("*", "!kube-system")];
+    let lifted = "guard-removed privilege";
+    table.row("a denial goes", &destinations(&guarded, &guarded[..1]), "M!", lifted);
+    table.row("a denial comes", &destinations(&guarded[..1], &guarded), "O~", ".");
+    let repositories = edit("sourceRepos", json!(["*", "!https://git.example/x"]), json!(["*"]));
+    table.row("a repository is no longer denied", &repositories, "M!", lifted);
     table.end();
 }

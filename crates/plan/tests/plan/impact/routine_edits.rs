@@ -74,26 +74,8 @@ fn proxy_settings_are_compared_with_their_defaults() {
 }
 
 #[test]
-fn the_release_of_another_workload_excuses_nothing() {
-    let (web, worker) = ("apps/Deployment/shop/web", "apps/Deployment/shop/worker");
-    let trial = Trial::shop().update(web, &format!("{POD}/dnsPolicy"), json!("Default"));
-    let trial = trial.update(worker, &format!("{POD}/containers/0/image"), json!("worker:3"));
-    let mut table = Table::default();
-    table.says(&trial, "O~", "can no longer resolve the names of Services");
-    table.end();
-}
-
-#[test]
 fn what_only_spares_more_is_no_outage() {
     let mut table = Table::default();
-    let db = "apps/StatefulSet/shop/db";
-    let halved = |image: &str| {
-        let trial = Trial::shop().live(db, &format!("{POD}/containers/0/image"), json!(image));
-        trial.update(db, "/spec/replicas", json!(1))
-    };
-    table.row("members vote", &halved("hashicorp/vault:1.17"), "O~", ".");
-    table.row("a similar name", &halved("vaultwarden/server:1.30"), "R!", ".");
-
     let report = "batch/CronJob/shop/report";
     let suspended = Trial::shop().live(report, "/spec/suspend", json!(true));
     table.row("a suspended CronJob", &suspended.delete(report), "M!", ".");
@@ -123,5 +105,130 @@ fn what_only_spares_more_is_no_outage() {
     table.row("the account decides", &unmounted, "O~", ".");
     let own = unmounted.live("apps/Deployment/shop/web", &format!("{POD}{token}"), json!(true));
     table.row("its pods decide", &own, "M!", ".");
+    table.end();
+}
+
+const DB: &str = "apps/StatefulSet/shop/db";
+const RBAC: &str = "rbac.authorization.k8s.io/v1";
+
+#[test]
+fn a_default_that_is_written_out_or_left_out_changes_nothing() {
+    let mut table = Table::default();
+    let claim = "/spec/volumeClaimTemplates/0";
+    for (at, default) in [
+        (format!("{claim}/kind"), json!("PersistentVolumeClaim")),
+        (format!("{claim}/spec/volumeMode"), json!("Filesystem")),
+        ("/spec/podManagementPolicy".to_owned(), json!("OrderedReady")),
+        ("/spec/updateStrategy".to_owned(), json!({"type": "RollingUpdate"})),
+        (format!("{POD}/tolerations"), json!([])),
+        (format!("{POD}/containers/0/imagePullPolicy"), json!("IfNotPresent")),
+        (format!("{POD}/containers/0/ports/0/protocol"), json!("TCP")),
+    ] {
+        table.row(&at, &edit(DB, &at, Value::Null, default.clone()).tree(), "M!", ".");
+        table.row(&at, &edit(DB, &at, default, Value::Null).tree(), "M!", ".");
+    }
+    let block = edit(DB, &format!("{claim}/spec/volumeMode"), Value::Null, json!("Block")).tree();
+    table.mentions(&block, "O!", "cannot be changed in place");
+    let always = format!("{POD}/containers/0/imagePullPolicy");
+    table.row("another value", &edit(DB, &always, Value::Null, json!("Always")), "R!", ".");
+    table.end();
+}
+
+#[test]
+fn a_hook_that_is_created_anew_is_judged_by_what_it_changes() {
+    let mut table = Table::default();
+    let rules = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}]);
+    let hook = json!({"helm.sh/hook": "pre-upgrade"});
+    let role = Trial::shop().with(object(RBAC, "Role", "shop", json!({"rules": rules})));
+    let (name, annotations) = ("rbac.authorization.k8s.io/Role/shop/x", "/metadata/annotations");
+    let of_hook = role.clone().live(name, annotations, hook.clone());
+    table.row("the same", &of_hook.clone().replace(name, &[]), "M!", ".");
+    let wider = of_hook.replace(name, &[("/rules/0/resources", json!(["secrets"]))]);
+    table.row("more rights", &wider, "M!", "escalation privilege");
+    table.row("no hook before", &role.replace(name, &[(annotations, hook)]), "O~", ".");
+    table.end();
+}
+
+/// A ServiceAccount, a ClusterRole and their binding, all with one name.
+fn access(name: &str, namespace: &str, verb: &str) -> [Value; 3] {
+    let metadata = json!({"name": name});
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": [verb]}]);
+    let binding = json!({
+        "metadata": metadata,
+        "roleRef": {"kind": "ClusterRole", "name": name},
+        "subjects": [{"kind": "ServiceAccount", "namespace": namespace, "name": name}],
+    });
+    [
+        core("ServiceAccount", namespace, json!({"metadata": metadata})),
+        object(RBAC, "ClusterRole", "", json!({"metadata": metadata, "rules": rules})),
+        object(RBAC, "ClusterRoleBinding", "", binding),
+    ]
+}
+
+#[test]
+fn renamed_access_is_no_escalation_unless_somebody_gains_a_right() {
+    let mut table = Table::default();
+    let of = |kind: &str, name: &str| format!("rbac.authorization.k8s.io/{kind}//{name}");
+    let renamed = |new: [Value; 3]| {
+        let old = access("old", "shop", "get").into_iter().fold(Trial::shop().tree(), Trial::with);
+        let deleted = old
+            .delete("/ServiceAccount/shop/old")
+            .delete(&of("ClusterRole", "old"))
+            .delete(&of("ClusterRoleBinding", "old"));
+        new.into_iter().fold(deleted, Trial::create)
+    };
+    let same = renamed(access("new", "shop", "get"));
+    for kind in ["ClusterRole", "ClusterRoleBinding"] {
+        table.of("the same rights", &same, &of(kind, "old"), "M!", ".");
+        table.of("the same rights", &same, &of(kind, "new"), "A!", ".");
+    }
+    for (case, name, namespace, verb) in [
+        ("more rights", "new", "shop", "list"),
+        ("another namespace", "new", "guests", "get"),
+        ("the account of all pods", "default", "shop", "get"),
+    ] {
+        let (trial, binding) =
+            (renamed(access(name, namespace, verb)), of("ClusterRoleBinding", name));
+        table.of(case, &trial, &binding, "A!", "escalation privilege");
+    }
+
+    let [account, role, binding] = access("old", "shop", "get");
+    let [_, new_role, _] = access("new", "shop", "get");
+    let moved = Trial::shop().tree().with(account).with(role).with(binding);
+    let moved = moved.delete(&of("ClusterRole", "old")).create(new_role);
+    table.row("a binding is left with the old name", &moved, "O~", ".");
+    let binding = of("ClusterRoleBinding", "old");
+    let followed = moved.replace(&binding, &[("/roleRef/name", json!("new"))]);
+    table.row("the binding follows", &followed, "M!", ".");
+    table.of("the binding follows", &followed, &binding, "M!", ".");
+    table.end();
+}
+
+#[test]
+fn a_new_namespace_may_come_with_its_administrators_and_its_quota() {
+    let mut table = Table::default();
+    let namespace = |name: &str| core("Namespace", "", json!({"metadata": {"name": name}}));
+    let binding = |namespace: &str, role: &str, group: &str| {
+        let role = json!({"kind": "ClusterRole", "name": role});
+        let subjects = json!([{"kind": "Group", "name": group}]);
+        object(RBAC, "RoleBinding", namespace, json!({"roleRef": role, "subjects": subjects}))
+    };
+    let quota =
+        |namespace| core("ResourceQuota", namespace, json!({"spec": {"hard": {"pods": 9}}}));
+    for shop in [Trial::shop(), Trial::shop().tree()] {
+        let in_new = |object: Value| shop.clone().create(object).create(namespace("team"));
+        table.row("admin", &in_new(binding("team", "admin", "team")), "A!", "privilege");
+        table.row("quota", &in_new(quota("team")), "A~", ".");
+        let escalation = "escalation privilege";
+        table.row("more", &in_new(binding("team", "cluster-admin", "team")), "A!", escalation);
+        table.row("elsewhere", &in_new(binding("shop", "admin", "team")), "A!", escalation);
+        let open = in_new(binding("team", "admin", "system:authenticated"));
+        table.row("everybody", &open, "A!", "escalation exposure privilege");
+    }
+    for name in ["shop", "default"] {
+        let folder = Trial::shop().tree().without("/Namespace//shop");
+        let adopted = folder.create(binding(name, "admin", "team")).create(namespace(name));
+        table.row("only its manifest is new", &adopted, "A!", "escalation privilege");
+    }
     table.end();
 }

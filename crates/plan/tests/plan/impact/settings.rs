@@ -1,8 +1,8 @@
-//! Settings of programs that no rule knows, and edits of a pod that keep it from starting or serving.
+//! What no rule knows: the settings of programs, and the fields of unknown kinds. Names decide nothing.
 
 use serde_json::{Value, json};
 
-use super::harness::{Table, Trial};
+use super::harness::{Table, Trial, shown};
 use super::rows::object;
 
 const WEB: &str = "apps/Deployment/shop/web";
@@ -18,83 +18,58 @@ fn edit_container(field: &str, old: Value, new: Value) -> Trial {
     edit(WEB, &format!("{CONTAINER}/{field}"), old, new)
 }
 
-#[test]
-fn a_setting_is_found_wherever_it_is_written() {
-    let mut table = Table::default();
-    let options = edit_container("args", json!(["--retention", "30d"]), json!(["--retention=1d"]));
-    table.says(&options, "D~", "(--retention: 30d to 1d)");
-    let variable = |value: &str| json!([{"name": "JAVA_OPTS", "value": value}]);
-    let [old, new] = ["none", "create"].map(|mode| variable(&format!("-Djpa.ddl-auto={mode}")));
-    table.says(&edit_container("env", old, new), "D~", "(jpa.ddl-auto: none to create)");
-    let file = |old: &str, new: &str| {
-        edit("/ConfigMap/shop/unused", "/data/app.conf", json!(old), json!(new))
-    };
-    table.says(&file("appendonly yes\n", "appendonly no\n"), "D~", "(appendonly: yes to no)");
-    let [old, new] = ["true", "false"].map(|value| format!("auth:\n  enabled: {value}\n"));
-    table.mentions(&file(&old, &new), "R~", "no longer checks who may connect (auth.enabled");
-    table.row("no telling name", &file("color red\n", "color blue\n"), "M!", ".");
-    table.row("no value to read", &file("retention 9d\n", "retention ${DAYS}\n"), "M!", ".");
-    table.end();
+/// Checks that an edit has only the class of any edit of its object, and is not examined.
+fn assert_unexamined(trial: &Trial, class: &str) {
+    let outcome = trial.run();
+    let assessment = &outcome.judged[&trial.edits[0].resource.id()];
+    assert_eq!(shown(assessment), class, "{assessment:?}");
+    assert!(assessment.unexamined && assessment.flags.is_empty(), "{assessment:?}");
 }
 
 #[test]
-fn a_filter_that_narrows_is_an_outage_unless_a_release_brings_it() {
-    let mut table = Table::default();
-    let args = |old: &[&str], new: &[&str]| edit_container("args", json!(old), json!(new));
-    let (one, two) = ("--domain-filter=a.example", "--domain-filter=b.example");
-    table.says(&args(&["--once"], &["--once", one]), "O~", "(--domain-filter: set to a.example)");
-    table.says(&args(&[one, two], &[one]), "O~", "no longer b.example");
-    table.row("wider", &args(&[one], &[one, two]), "R!", ".");
-    let release = [
-        (&*format!("{CONTAINER}/args"), json!([one])),
-        (&format!("{CONTAINER}/image"), json!("nginx:1.26")),
-    ];
-    table.mentions(&Trial::shop().update_all(WEB, &release), "R!", "the filter no longer matches");
-    table.end();
+fn the_name_of_a_setting_gives_no_class() {
+    let options = edit_container("args", json!(["--retention=30d"]), json!(["--retention=1d"]));
+    assert_unexamined(&options, "R!");
+    let [old, new] = ["appendonly yes\n", "appendonly no\n"].map(Value::from);
+    assert_unexamined(&edit("/ConfigMap/shop/unused", "/data/app.conf", old, new), "M!");
+    let values = json!({"spec": {"values": {"ingress": {"enabled": true}}}});
+    let release =
+        Trial::shop().with(object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "shop", values));
+    let name = "helm.toolkit.fluxcd.io/HelmRelease/shop/x";
+    assert_unexamined(&release.update(name, "/spec/values/ingress/enabled", json!(false)), "R?");
 }
 
 #[test]
-fn what_keeps_new_pods_from_starting_is_worse_where_the_old_ones_stop_first() {
-    let mut table = Table::default();
-    let at = format!("{POD}/nodeSelector");
-    let pinned = |name| Trial::shop().update(name, &at, json!({"pool": "gpu"}));
-    table.mentions(&pinned(WEB), "R!", "need a node with pool=gpu");
-    table.says(&pinned(DB), "O~", "need a node with pool=gpu");
-    let tolerations = json!([{"key": "db", "operator": "Exists"}]);
-    let untolerated = edit(DB, &format!("{POD}/tolerations"), tolerations, Value::Null);
-    table.says(&untolerated, "O~", "no longer tolerate the taint db");
-    let command = Trial::shop().update(DB, &format!("{CONTAINER}/command"), json!(["postgres"]));
-    table.says(&command, "O~", "the command postgres replaces the entrypoint");
-    let volume = |secret: Value| json!([{"name": "tls", "secret": secret}]);
-    let [old, new] =
-        [json!({"secretName": "db", "defaultMode": 416}), json!({"secretName": "db"})].map(volume);
-    table.says(&edit(DB, &format!("{POD}/volumes"), old, new), "O~", "mode 0644 instead of 0640");
-    let rights = edit_container("securityContext", Value::Null, json!({"runAsNonRoot": true}));
-    table.mentions(&rights, "R!", "refused if the image runs as root");
-    table.end();
+fn probes_limits_and_placement_only_restart_the_pods() {
+    let https = json!({"httpGet": {"port": 8443, "scheme": "HTTPS"}});
+    let limit = |memory: &str| json!({"limits": {"memory": memory}});
+    for trial in [
+        edit(
+            DB,
+            &format!("{CONTAINER}/livenessProbe"),
+            https,
+            json!({"tcpSocket": {"port": 8443}}),
+        ),
+        edit(DB, &format!("{CONTAINER}/resources"), limit("2Gi"), limit("256Mi")),
+        edit(DB, &format!("{POD}/nodeSelector"), Value::Null, json!({"pool": "gpu"})),
+    ] {
+        assert_unexamined(&trial, "R!");
+        assert!(trial.run().of(DB).is_guess());
+    }
 }
 
 #[test]
-fn edits_that_break_running_pods_are_named() {
+fn names_that_no_longer_resolve_are_outages() {
     let mut table = Table::default();
     let dns = Trial::shop().update(WEB, &format!("{POD}/dnsPolicy"), json!("Default"));
     table.says(&dns, "O~", "can no longer resolve the names of Services");
-    let probe = |delay: i64| json!({"tcpSocket": {"port": "http"}, "initialDelaySeconds": delay});
-    table.says(&edit_container("livenessProbe", probe(120), probe(5)), "O~", "more than 35s");
-    table.row("more patient", &edit_container("livenessProbe", probe(5), probe(120)), "R!", ".");
-    let port = |port: &str| json!([{"name": "PORT", "value": port}]);
-    table.says(&edit_container("env", port("8080"), port("9090")), "O~", "listen on port 9090");
     let (host, url) = (json!({"name": "H", "value": "db"}), json!({"name": "U", "value": "$(H)"}));
     let reordered = edit_container("env", json!([host, url]), json!([url, host]));
     table.says(&reordered, "O~", "the variable H is no longer defined");
+    let shell = edit_container("args", json!(["date"]), json!(["echo $(HOSTNAME)"]));
+    table.row("a name that was never defined", &shell, "R!", ".");
     let limit = |memory: &str| json!({"limits": {"memory": memory}});
-    let heap = Trial::shop().live(WEB, &format!("{CONTAINER}/resources"), limit("2Gi"));
-    let heap = heap.update(WEB, &format!("{CONTAINER}/args"), json!(["-Xmx2g"]));
-    table.says(&heap, "O~", "its heap (-Xmx2g) fills its memory limit of 2Gi");
     table.row("respelled", &edit_container("resources", limit("1Gi"), limit("1024Mi")), "M!", ".");
-    let schedule =
-        Trial::shop().update("batch/CronJob/shop/report", "/spec/schedule", json!("* 6 * * *"));
-    table.says(&schedule, "R~", "runs 60 times a day instead of once a day");
     table.end();
 }
 
@@ -105,27 +80,26 @@ fn edit_warehouse(at: &str, value: Value) -> Trial {
         "storage": {"size": "1Gi"},
         "logLevel": "info",
         "clusters": [{"name": "events", "layout": {"shardsCount": 4}}],
-        "profiles": [{"name": "fast"}, {"name": "slow"}],
-        "defaultProfile": "fast",
     });
     let live = object("acme.example/v1", "Warehouse", "shop", json!({"spec": spec}));
     Trial::shop().with(live).update(WAREHOUSE, at, value)
 }
 
 #[test]
-fn the_entries_and_counts_of_an_unknown_kind_are_read() {
-    let mut table = Table::default();
-    let shards = "/spec/clusters/0/layout/shardsCount";
-    table.says(&edit_warehouse(shards, json!(3)), "D?", "shardsCount: 4 to 3");
-    table.row("more shards", &edit_warehouse(shards, json!(5)), "M?", ".");
-    let renamed = edit_warehouse("/spec/clusters/0/name", json!("facts"));
-    table.says(&renamed, "D~", "renames events in clusters to facts");
-    let profiles = |name: &str| edit_warehouse("/spec/profiles", json!([{"name": name}]));
-    table.says(&profiles("slow"), "O~", "another of its fields still names it");
-    table.says(&profiles("fast"), "R~", "removes slow from profiles");
-    table.row("log level", &edit_warehouse("/spec/logLevel", json!("debug")), "M?", ".");
-    table.row("no telling name", &edit_warehouse("/spec/flavor", json!("b")), "R?", ".");
-    table.end();
+fn the_shape_of_an_unknown_kind_gives_no_class() {
+    assert_unexamined(&edit_warehouse("/spec/clusters/0/layout/shardsCount", json!(3)), "R?");
+    assert_unexamined(&edit_warehouse("/spec/clusters/0/name", json!("facts")), "R?");
+    assert_unexamined(&edit_warehouse("/spec/storage", Value::Null), "R?");
+}
+
+#[test]
+fn only_the_deletion_of_an_unknown_kind_is_an_unexamined_one() {
+    let unknown = Trial::shop().with(object("acme.example/v1", "Warehouse", "shop", json!({})));
+    let unknown = unknown.delete(WAREHOUSE);
+    assert_unexamined(&unknown, "D?");
+    assert!(unknown.run().of(WAREHOUSE).is_unexamined_deletion());
+    let claim = "/PersistentVolumeClaim/shop/data-db-0";
+    assert!(!Trial::shop().tree().delete(claim).run().of(claim).is_unexamined_deletion());
 }
 
 #[test]

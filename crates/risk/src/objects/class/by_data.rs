@@ -8,7 +8,6 @@ use super::change_kind::ChangeKind;
 use super::field_diff::ChangedField;
 use super::rule_context::{Findings, RuleContext};
 use super::rules::custom::Declared;
-use super::rules::hints;
 use crate::rules::format::{FieldRule, Resource};
 use crate::rules::{baseline, cause};
 
@@ -57,9 +56,6 @@ fn classify_field(
     }
     if rule.catch_all {
         out.leave_open(field.pointer.clone());
-        if class > Class::Mutating && hints::add_if_harmless(context, &field.pointer, out) {
-            return;
-        }
     }
     let is_unknown = context.case.unknown.iter().any(|unknown| field.pointer.is_within(unknown));
     let certainty = if is_unknown { Certainty::Unknown } else { certainty };

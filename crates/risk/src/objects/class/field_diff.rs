@@ -5,6 +5,7 @@ use countersign_manifest::document::operation::ResourceRef;
 use serde_json::Value;
 
 use super::immutable;
+use crate::objects::defaults;
 
 /// The diff of one change, computed once and shared.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +14,8 @@ pub struct ObjectDiff<'a> {
     pub changed: Vec<ChangedField<'a>>,
     /// See [`ObjectDiff::immutable_paths`].
     immutable_paths: Vec<Pointer>,
+    /// The new object with its defaults spelled like those of the old one, if they differ.
+    pub(super) respelled: Option<Value>,
 }
 
 impl<'a> ObjectDiff<'a> {
@@ -22,8 +25,14 @@ impl<'a> ObjectDiff<'a> {
             return Self::default();
         }
         let changed = changed_fields(before, after);
-        let fixed = immutable::changed_paths(resource, before, after, &changed);
-        Self { changed, immutable_paths: fixed }
+        let respelled = defaults::spell_like(resource, before, after);
+        let immutable_paths = match &respelled {
+            Some(after) => {
+                immutable::changed_paths(resource, before, after, &changed_fields(before, after))
+            }
+            None => immutable::changed_paths(resource, before, after, &changed),
+        };
+        Self { changed, immutable_paths, respelled }
     }
 
     /// The changed immutable paths, sorted. Any of them turns an update into a replacement.

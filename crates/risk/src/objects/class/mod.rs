@@ -16,7 +16,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Certainty, Class, Facts, PreviewState, Step};
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
-use countersign_manifest::parallel;
+use countersign_manifest::{hook, parallel};
 use serde_json::Value;
 
 use self::change_kind::ChangeKind;
@@ -39,8 +39,9 @@ pub fn classify(cases: &[ChangeView<'_>], facts: &Facts) -> Vec<Assessment> {
 }
 
 fn classify_change<'a>(change: &'a ChangeView<'a>, index: &'a FactIndex<'a>) -> Assessment {
-    let look = RuleContext::new(change, index);
     let mut findings = Findings::default();
+    let effective = effective_change(change, &mut findings);
+    let look = RuleContext::new(&effective, index);
     if look.verb != ChangeKind::NoOp {
         apply_rules(&look, index, &mut findings);
     }
@@ -62,9 +63,41 @@ fn classify_change<'a>(change: &'a ChangeView<'a>, index: &'a FactIndex<'a>) -> 
     findings.into_assessment(class, certainty)
 }
 
+/// The change as the rules should see it: without defaults that are only spelled in another way,
+/// and with a hook that is created anew as an update.
+fn effective_change<'a>(change: &'a ChangeView<'a>, out: &mut Findings) -> ChangeView<'a> {
+    let mut effective = change.clone();
+    if let Some(after) = &change.difference.respelled {
+        effective.after = after;
+        effective.difference = Arc::new(ObjectDiff::between(change.resource, change.before, after));
+        let is_all = effective.difference.changed.is_empty();
+        let says =
+            if is_all { "only values that are the defaults are added or removed" } else { "" };
+        out.add(Class::Mutating, Certainty::Certain, "defaults.spelled", says);
+    }
+    if ChangeKind::from_steps(change.actions) == ChangeKind::Replace && is_repeated_hook(change) {
+        effective.actions = &[Step::Update];
+        out.add(Class::Mutating, Certainty::Certain, "hook.repeated", "is a hook that runs again");
+    }
+    effective
+}
+
+/// Whether an object is deleted and created again for each release anyway, and holds no data. An
+/// annotation that the plan adds does not make it so.
+fn is_repeated_hook(change: &ChangeView<'_>) -> bool {
+    let has_hook_kind = matches!(
+        (change.id.group.as_str(), change.id.kind.as_str()),
+        ("", "ConfigMap" | "Pod" | "Secret" | "ServiceAccount")
+            | ("batch", "Job")
+            | ("rbac.authorization.k8s.io", _)
+    );
+    has_hook_kind && hook::is_made_anew(change.before) && hook::is_made_anew(change.after)
+}
+
 /// Applies both the rule files and the coded rules to a change.
 fn apply_rules<'a>(context: &RuleContext<'a>, index: &'a FactIndex<'a>, out: &mut Findings) {
-    if net_effect::classify_if_balanced(context, out) {
+    let is_balanced = net_effect::classify_if_balanced(context, out);
+    if is_balanced {
         rules::custom::apply_own_files(context, out);
         rules::metadata::evaluate(context, out);
         rules::custom::evaluate(context, out);
@@ -76,6 +109,8 @@ fn apply_rules<'a>(context: &RuleContext<'a>, index: &'a FactIndex<'a>, out: &mu
         evaluate_as_deletion(context, index, certainty, out);
     }
     if context.verb == ChangeKind::Update
+        && !is_balanced
+        && !is_repeated_hook(context.case)
         && let Some(path) = context.case.difference.immutable_paths().first()
     {
         evaluate_as_replacement(context, index, path, out);

@@ -328,12 +328,6 @@ impl Findings {
         self.examined.insert(field);
     }
 
-    /// Whether `at` lies in a field that no table, rule file or code has examined so far.
-    pub(crate) fn is_open(&self, at: &Pointer) -> bool {
-        let is_around = |field: &Pointer| at.is_within(field);
-        self.open.iter().any(is_around) && !self.examined.iter().any(is_around)
-    }
-
     fn is_unexamined(&self) -> bool {
         let is_examined = |field: &Pointer| self.examined.iter().any(|at| field.is_within(at));
         self.unexamined || !self.open.iter().all(is_examined)

@@ -80,8 +80,6 @@ pub(crate) const FIELDS_UNUSED: &str = "fields-unused";
 
 /// The selector in the part no longer matches the object.
 pub(crate) const UNSELECTED: &str = "unselected";
-/// The selector in the part is edited, and matches all that it did, such as this object.
-pub(crate) const STILL_SELECTED: &str = "still-selected";
 /// A workload's pods lack the request or limit in the part, which a quota demands.
 pub(crate) const QUOTA_UNMET: &str = "quota-unmet";
 /// The workloads of a namespace need more than a quota has of what is in the part.
@@ -96,8 +94,6 @@ pub(crate) const REQUEST_MISSING: &str = "request-missing";
 pub(crate) const CLAIM_SHARED: &str = "claim-shared";
 /// An Ingress claims the host and path in the part, which another one serves.
 pub(crate) const RIVAL: &str = "rival";
-/// A new policy of an unknown kind selects a running workload.
-pub(crate) const RESTRICTS: &str = "restricts";
 /// Pods no longer get the token with which they use a binding.
 pub(crate) const TOKEN_NEEDED: &str = "token-needed";
 /// A Service starts to select a workload that does not serve its port, beside those that do.
@@ -110,8 +106,6 @@ pub(crate) const PERMITS: &str = "permits";
 pub(crate) const SAME_OUTPUT: &str = "same-output";
 /// An unchanged object does all that a deleted one did.
 pub(crate) const TWIN: &str = "twin";
-/// A node of the folder. The edge exists afterwards if it fits a workload's new `nodeSelector`.
-pub(crate) const FITS_NODE: &str = "fits-node";
 /// An unchanged binding gives its role to the subject in the part, which loses another.
 pub(crate) const KEEPS: &str = "keeps";
 /// An object no longer admits one that uses it.
@@ -201,10 +195,12 @@ pub(crate) fn is_followed(by: &str, goes: bool) -> bool {
         // Only classification rules use these.
         ADMITS_NAMESPACE | POLICY_NAMESPACE | CONTROLS | BACKEND_PORT | USES_LOST | PORT_NUMBER
         | TARGET_PORT_LOST | VARIABLES | HOLDER | ISOLATED | IMMUTABLE | SCALE_PATH
-        | FIELDS_UNUSED | UNSELECTED | STILL_SELECTED | QUOTA_UNMET | QUOTA_EXCEEDED
-        | OUTSIDE_RANGE | EVICTION_BLOCKED | REQUEST_MISSING | CLAIM_SHARED | RIVAL | RESTRICTS
-        | TOKEN_NEEDED | PERMITS | SAME_OUTPUT | TWIN | FITS_NODE | INTRUDES | CANNOT_GROW
-        | KEEPS | SHUT_OUT | LEVEL_BROKEN | SCALED_TWICE | EVIDENCE => false,
+        | FIELDS_UNUSED | UNSELECTED | QUOTA_UNMET | QUOTA_EXCEEDED | OUTSIDE_RANGE
+        | EVICTION_BLOCKED | REQUEST_MISSING | CLAIM_SHARED | RIVAL | TOKEN_NEEDED | PERMITS
+        | SAME_OUTPUT | TWIN | INTRUDES | CANNOT_GROW | KEEPS | SHUT_OUT | LEVEL_BROKEN
+        | SCALED_TWICE | EVIDENCE => false,
+        // Plans of earlier releases have these too.
+        "still-selected" | "restricts" | "fits-node" => false,
         row => !row.ends_with("-absent"),
     }
 }

@@ -20,10 +20,8 @@ use crate::objects::assessment::ChangeView;
 use crate::objects::class::{ingress_class, is_made_redundant, may_be_redundant};
 use crate::objects::label_selector::map_matches;
 use crate::objects::object_fields::{
-    annotation, container_ports, id, is_true_at, labels, list, members, service_account,
-    target_port, template, text,
+    annotation, container_ports, id, is_true_at, list, service_account, target_port, template, text,
 };
-use crate::objects::selectors::{self, Candidates, Requirements};
 
 /// Collects these facts for all changes.
 pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut BTreeSet<Edge>) {
@@ -41,13 +39,11 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut B
         edges.extend(graph.rival_provider(node));
         edges.extend(intruded_service(graph, change));
         if node.before.is_none() {
-            edges.extend(governed_workload(graph, change, cases));
             continue;
         }
         edges.extend(lost_matches.edges(graph, node));
         edges.extend(actual_users::permitted(graph, change));
         edges.extend(missing_service(graph, change));
-        edges.extend(fitting_node(graph, change));
         edges.extend(unused_binding(graph, change));
         edges.extend(pod_security_levels::compare(graph, change));
         edges.extend(fixed_size_class(graph, change));
@@ -82,43 +78,6 @@ fn rival_ingress(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     })
 }
 
-/// A running workload that a new policy of an unknown kind selects. If the plan has another new object
-/// of the group that names the policy, that one is taken to allow what the pods need.
-fn governed_workload(
-    graph: &Graph<'_>,
-    change: &ChangeView<'_>,
-    cases: &[ChangeView<'_>],
-) -> Option<Edge> {
-    let id = &change.id;
-    let restricts = id.kind.ends_with("NetworkPolicy")
-        || id.kind.ends_with("Chaos")
-        || id.group.starts_with("policy.");
-    if !restricts || !graph.is_unknown_kind(id) {
-        return None;
-    }
-    let selectors = selectors::find(id, change.after);
-    let is_main = |one: &&selectors::Selector| {
-        one.candidates == Candidates::Pods && one.name.matches('.').count() <= 1
-    };
-    let selector = selectors.iter().filter(is_main).min_by_key(|one| one.name.len())?;
-    let name = Value::from(id.name.as_str());
-    let completes = |other: &ChangeView<'_>| {
-        let mut references = members(other.after, "/spec");
-        other.id.group == id.group && references.any(|(_, one)| one.get("name") == Some(&name))
-    };
-    if cases.iter().any(completes) {
-        return None;
-    }
-    graph.request(|lists| required_lists::workloads(lists, &id.namespace));
-    let is_selected = |node: &&Node<'_>| {
-        let pods = node.pod_labels(Side::Before).flatten();
-        (id.namespace.is_empty() || id.namespace == node.id.namespace)
-            && node.after.is_some()
-            && pods.is_some_and(|labels| selector.requirements.matches(labels))
-    };
-    Some(edge(id, graph.nodes.iter().find(is_selected)?.id, edge_types::RESTRICTS))
-}
-
 /// A Service that a setting starts to name, and that the folder lacks, in place of one that it has.
 fn missing_service(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     let [old, new] = [change.before, change.after]
@@ -135,29 +94,6 @@ fn missing_service(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
         is_local && !exists(id) && !graph.is_provided(id)
     };
     Some(edge(&change.id, new.difference(&old).find(is_missing)?, edge_types::USES_ABSENT))
-}
-
-/// For a new `nodeSelector`, an edge to a Node or node pool. It exists afterwards if that one fits.
-fn fitting_node(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
-    const POOL: (&str, &str) = ("karpenter.sh", "NodePool");
-    let [old, new] = [change.before, change.after].map(|side| {
-        template(&change.id.group, &change.id.kind, side)?.pointer("/spec/nodeSelector")
-    });
-    let wanted = Requirements::parse(new.filter(|_| old != new)?)?;
-    graph.request(|lists| {
-        required_lists::add_kind(lists, ("", "Node"), "");
-        required_lists::add_kind(lists, POOL, "");
-    });
-    let fits = |node: &&Node<'_>| {
-        let labelled = node.after.map(|one| one.pointer("/spec/template").unwrap_or(one));
-        labelled.and_then(labels).is_some_and(|labels| wanted.matches(labels))
-    };
-    let nodes: Vec<&Node<'_>> = graph.of_kind("", "Node").map(|(_, node)| node).collect();
-    // A pool's nodes get further labels from the cloud, so only a Node can show that none fits.
-    let pools = graph.of_kind(POOL.0, POOL.1).map(|(_, pool)| pool);
-    let fitting = nodes.iter().copied().chain(pools).find(fits);
-    let node = fitting.or(nodes.first().copied())?;
-    Some(Edge { after: fitting.is_some(), ..edge(&change.id, node.id, edge_types::FITS_NODE) })
 }
 
 /// A binding whose rights the pods can no longer use, because their token is no longer mounted.

@@ -1,4 +1,4 @@
-//! Finds the selectors of operators and Gateways that stop matching an object of the folder, whether
+//! Finds the selectors of known operators and Gateways that stop matching an object of the folder, whether
 //! the selector or the labels change. The selectors of Kubernetes' own kinds have their own edges.
 
 use std::cell::OnceCell;
@@ -26,8 +26,9 @@ struct Holder<'g, 'a> {
 }
 
 impl<'g, 'a> Holder<'g, 'a> {
-    fn new(node: &'g Node<'a>) -> Option<Self> {
-        let has_selectors = is_operator_kind(node.id) || node.id.kind == "Gateway";
+    fn new(graph: &Graph<'_>, node: &'g Node<'a>) -> Option<Self> {
+        let is_known_operator = is_operator_kind(node.id) && !graph.is_unknown_kind(node.id);
+        let has_selectors = is_known_operator || node.id.kind == "Gateway";
         if !has_selectors || node.workload.is_some() {
             return None;
         }
@@ -91,13 +92,16 @@ pub(super) struct LostMatches<'g, 'a>(OnceCell<Vec<Holder<'g, 'a>>>);
 impl<'g, 'a> LostMatches<'g, 'a> {
     /// The edges for an updated object, as the holder of selectors and as their match.
     pub(super) fn edges(&self, graph: &'g Graph<'a>, node: &'g Node<'a>) -> Vec<Edge> {
-        let mut edges = Holder::new(node).map(|own| after_edit(graph, &own)).unwrap_or_default();
+        let mut edges =
+            Holder::new(graph, node).map(|own| after_edit(graph, &own)).unwrap_or_default();
         let keys = changed_label_keys(node);
         if keys.is_empty() {
             return edges;
         }
         graph.request(|lists| keys.iter().for_each(|key| required_lists::mentions(lists, key)));
-        let holders = self.0.get_or_init(|| graph.nodes.iter().filter_map(Holder::new).collect());
+        let holders = self.0.get_or_init(|| {
+            graph.nodes.iter().filter_map(|node| Holder::new(graph, node)).collect()
+        });
         edges.extend(holders.iter().find_map(|holder| lost_edge(holder, node)));
         edges
     }
@@ -109,7 +113,7 @@ fn lost_edge(holder: &Holder<'_, '_>, other: &Node<'_>) -> Option<Edge> {
     Some(edge(holder.node.id, other.id, &by))
 }
 
-/// For edited selectors: one object that they lose, or else one that each of them keeps.
+/// For edited selectors: one object that each of them loses.
 fn after_edit(graph: &Graph<'_>, holder: &Holder<'_, '_>) -> Vec<Edge> {
     let [before, after] = &holder.selectors;
     let is_narrowed = |old: &&Selector| {
@@ -119,10 +123,8 @@ fn after_edit(graph: &Graph<'_>, holder: &Holder<'_, '_>) -> Vec<Edge> {
     let mut edges = Vec::new();
     for old in before.iter().filter(is_narrowed) {
         request_matches(graph, &old.requirements);
-        let mut matched = graph.nodes.iter().filter(|one| holder.selects(old, one, Side::Before));
-        let lost = matched.clone().find_map(|other| lost_edge(holder, other));
-        let by = edge_label(edge_types::STILL_SELECTED, &old.name);
-        edges.extend(lost.or_else(|| Some(edge(holder.node.id, matched.next()?.id, &by))));
+        let mut matched = graph.nodes.iter().filter(|node| holder.selects(old, node, Side::Before));
+        edges.extend(matched.find_map(|other| lost_edge(holder, other)));
     }
     edges
 }

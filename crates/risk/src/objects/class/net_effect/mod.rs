@@ -3,10 +3,10 @@
 
 pub(super) mod grants;
 pub(super) mod network_policies;
+mod renamed_access;
 pub(super) mod routes;
 pub(super) mod successors;
 
-use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
 use countersign_core::document::ids::ResourceId;
@@ -14,6 +14,7 @@ use countersign_manifest::document::effect::{Edge, Facts};
 
 use self::grants::Grants;
 use self::network_policies::NetworkPolicies;
+use self::renamed_access::RenamedAccess;
 use self::routes::Routes;
 use self::successors::Successors;
 use super::aliases::{ADDITIVE, CERTAIN, MUTATING};
@@ -21,7 +22,7 @@ use super::change_kind::ChangeKind;
 use super::rule_context::{Findings, RuleContext};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::{Side, edge_types};
-use crate::objects::object_fields::{annotation, containers, label, list, template, text};
+use crate::objects::object_fields::annotation;
 use crate::rules::quote;
 
 /// The indexes of one plan.
@@ -32,8 +33,7 @@ pub(crate) struct NetEffect<'a> {
     grants: OnceLock<Grants>,
     routes: OnceLock<Routes>,
     network_policies: OnceLock<NetworkPolicies>,
-    /// The namespaces in which an image or a chart gets another version.
-    releases: OnceLock<BTreeSet<String>>,
+    renamed_access: OnceLock<RenamedAccess>,
 }
 
 impl<'a> NetEffect<'a> {
@@ -45,7 +45,7 @@ impl<'a> NetEffect<'a> {
             grants: OnceLock::new(),
             routes: OnceLock::new(),
             network_policies: OnceLock::new(),
-            releases: OnceLock::new(),
+            renamed_access: OnceLock::new(),
         }
     }
 
@@ -66,17 +66,8 @@ impl<'a> NetEffect<'a> {
         self.network_policies.get_or_init(|| NetworkPolicies::new(self.cases))
     }
 
-    /// Whether a change comes with another version of its program. A workload shows that itself. Any
-    /// other object may belong to each image and chart of its namespace.
-    pub(super) fn has_release(&self, change: &ChangeView<'_>) -> bool {
-        if template(&change.id.group, &change.id.kind, change.after).is_some() {
-            return is_release(change);
-        }
-        let releases = self.releases.get_or_init(|| {
-            let released = self.cases.iter().filter(|case| is_release(case));
-            released.map(|case| case.id.namespace.clone()).collect()
-        });
-        releases.contains(&change.id.namespace)
+    fn renamed_access(&self) -> &RenamedAccess {
+        self.renamed_access.get_or_init(|| RenamedAccess::new(self.cases))
     }
 
     /// The deleted objects of a kind.
@@ -100,29 +91,13 @@ impl<'a> NetEffect<'a> {
     }
 }
 
-/// Whether an update has another chart, or another image for a container that stays.
-fn is_release(change: &ChangeView<'_>) -> bool {
-    if change.before.is_null() || change.after.is_null() {
-        return false;
-    }
-    let [old_chart, chart] = [change.before, change.after]
-        .map(|object| (label(object, "helm.sh/chart"), text(object, "/spec/chart/spec/version")));
-    let [old_pod, pod] = [change.before, change.after].map(|object| {
-        template(&change.id.group, &change.id.kind, object).unwrap_or(&serde_json::Value::Null)
-    });
-    let has_new_image = containers(pod).any(|new| {
-        let earlier = match list(old_pod, "/spec/containers") {
-            [only] if list(pod, "/spec/containers") == std::slice::from_ref(new) => Some(only),
-            _ => containers(old_pod).find(|old| old.get("name") == new.get("name")),
-        };
-        earlier.is_some_and(|old| old.get("image") != new.get("image"))
-    });
-    old_chart != chart || has_new_image
-}
-
-/// Classifies a creation or deletion that other changes of the plan make up for. Returns whether
-/// this is one.
+/// Classifies a change that other changes of the plan make up for. Returns whether this is one.
 pub(super) fn classify_if_balanced(context: &RuleContext<'_>, out: &mut Findings) -> bool {
+    if renamed_access::is_renamed(context) {
+        let class = if context.verb == ChangeKind::Create { ADDITIVE } else { MUTATING };
+        out.add(class, CERTAIN, "plan.same-rights", "only names change; the rights stay the same");
+        return true;
+    }
     // The side on which other objects have to do what this one does on the other.
     let absent_on = match context.verb {
         ChangeKind::Delete => Side::After,

@@ -147,24 +147,37 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
     let gives = format!("gives {} the role {}", describe_subject(first), role(context.after()));
     let to_masters = added.iter().any(|subject| subject.ends_with(" system:masters"));
     out.flags(&[Flag::Privilege]);
-    match describe_escalation(context) {
+    let open_subject = added.iter().find(|subject| is_everybody(subject));
+    let is_own_admin = open_subject.is_none() && administers_new_namespace(context);
+    match describe_escalation(context).filter(|_| !is_own_admin) {
         Some(cause) => out.flag(Flag::Escalation, rule, format!("{gives}, {cause}")),
         None if to_masters => out.flag(Flag::Escalation, rule, "binds the group system:masters"),
         None => out.flag(Flag::Privilege, rule, gives),
     }
-    let is_open = |subject: &&&String| {
-        subject.split_once(' ').is_some_and(|(_, name)| {
-            matches!(name, "system:unauthenticated" | "system:anonymous" | "system:authenticated")
-                || name.starts_with("system:serviceaccounts")
-        })
-    };
-    if let Some(subject) = added.iter().find(is_open) {
+    if let Some(subject) = open_subject {
         out.flag(
             Flag::Exposure,
             rule,
             format!("opens the role to all of {}", describe_subject(subject)),
         );
     }
+}
+
+fn is_everybody(subject: &str) -> bool {
+    subject.split_once(' ').is_some_and(|(_, name)| {
+        matches!(name, "system:unauthenticated" | "system:anonymous" | "system:authenticated")
+            || name.starts_with("system:serviceaccounts")
+    })
+}
+
+/// Whether a binding gives Kubernetes' role for the owners of a namespace in one that is new, and so
+/// has nothing to take over.
+fn administers_new_namespace(context: &RuleContext<'_>) -> bool {
+    let binding = context.after();
+    context.kind() == "RoleBinding"
+        && text(binding, "/roleRef/kind") == "ClusterRole"
+        && matches!(text(binding, "/roleRef/name"), "admin" | "edit")
+        && super::evidence::is_in_new_namespace(context)
 }
 
 fn describe_subject(subject: &str) -> String {

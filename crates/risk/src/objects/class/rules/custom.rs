@@ -1,10 +1,10 @@
-//! Applies the rule files to an object, and guesses the class of what no rule examines.
+//! Applies the rule files to an object, and gives a fixed class to what no rule examines.
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::edited_file;
 
-use super::{operator_fields, shape};
-use crate::objects::assessment::PRESUMED_RULE;
+use super::definition;
+use crate::objects::assessment::{PRESUMED_RULE, UNKNOWN_DELETION_RULE};
 use crate::objects::class::aliases::{
     ADDITIVE, CERTAIN, DATA_LOSS, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
 };
@@ -12,17 +12,17 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::field_diff::ChangedField;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
-use crate::objects::object_fields::is_operator_kind;
 use crate::rules::references::type_name;
 use crate::rules::{Evaluation, Subject, quote};
+
+/// The rule for an edited file that holds no objects.
+const UNKNOWN_FILE_RULE: &str = "unknown.file";
 
 /// What the rule files say about a change.
 pub(in crate::objects::class) struct Declared<'r> {
     evaluation: Evaluation<'r>,
     /// Whether a rule file names the kind.
     is_known: bool,
-    /// The fields that neither a rule for the kind nor a guess says anything about.
-    unexplained: Vec<Pointer>,
 }
 
 impl<'r> Declared<'r> {
@@ -42,13 +42,7 @@ impl<'r> Declared<'r> {
             out.add(class, certainty, &format!("{}.delete", context.kind().to_lowercase()), says);
             evaluation.classifies_deletion = true;
         }
-        let can_guess = context.verb == ChangeKind::Update && is_operator_kind(&context.case.id);
-        let unexplained = if can_guess {
-            operator_fields::guess(context, &evaluation, out)
-        } else {
-            vec![Pointer::default()]
-        };
-        Self { evaluation, is_known: rules.names(&name), unexplained }
+        Self { evaluation, is_known: rules.names(&name) }
     }
 
     /// Whether a rule file has a rule or an entry for a field of a built-in kind.
@@ -62,25 +56,21 @@ impl<'r> Declared<'r> {
         context: &RuleContext<'_>,
         out: &mut Findings,
     ) {
+        let is_file = context.group() == edited_file::GROUP;
         let (class, rule, says) = match context.verb {
             ChangeKind::Create if self.evaluation.class().is_some() => return,
-            ChangeKind::Create if self.is_known && context.group() != edited_file::GROUP => {
+            ChangeKind::Create if is_file => (ADDITIVE, UNKNOWN_FILE_RULE, ""),
+            ChangeKind::Create if self.is_known => {
                 return out.add(ADDITIVE, UNKNOWN, "custom.create", "a controller may act on it");
             }
             ChangeKind::Create => (ADDITIVE, "unknown.create", "a controller may act on it"),
             _ if self.evaluation.classifies_deletion => return,
-            // The file declares no objects, but may be an input to a build.
             ChangeKind::Delete if edited_file::is_plain(&context.case.id) => {
-                (DISRUPTIVE, "file.delete", "what is built from it changes")
+                (MUTATING, UNKNOWN_FILE_RULE, "")
             }
-            ChangeKind::Delete if has_stateless_successor(context) => {
-                (DISRUPTIVE, "unknown.renamed", "an equal object with another name takes its place")
+            ChangeKind::Delete | ChangeKind::Replace => {
+                (DATA_LOSS, UNKNOWN_DELETION_RULE, "no rule examined what is deleted with it")
             }
-            ChangeKind::Delete | ChangeKind::Replace => (
-                DATA_LOSS,
-                "unknown.delete",
-                "its controller may delete the data or resources behind it",
-            ),
             ChangeKind::Update | ChangeKind::NoOp => return,
         };
         out.add(class, UNKNOWN, rule, says);
@@ -104,26 +94,24 @@ impl<'r> Declared<'r> {
             return;
         }
         let is_unknown_kind = !has_table && !self.is_known;
-        if is_unknown_kind && shape::classify_field(context, changed, out) {
+        if is_unknown_kind && definition::classify_field(context, changed, out) {
             return;
         }
-        let is_explained = changed.segments.first().is_some_and(|first| first == "spec")
-            && !self.unexplained.iter().any(|at| path.is_within(at) || at.is_within(path));
-        let (class, rule, says) =
-            if path.as_str().starts_with("/metadata/") || path.as_str() == "/apiVersion" {
-                (MUTATING, "unknown.metadata", "a controller may read it")
-            } else if self.is_known && self.evaluation.presumes_harmless(path) {
-                (
-                    MUTATING,
-                    PRESUMED_RULE,
-                    "no rule examined this field, but its block is usually harmless",
-                )
-            } else if is_explained || self.evaluation.examined(path) {
-                // The name of a field is a hint, not knowledge.
-                (MUTATING, "unknown.guessed", "")
-            } else {
-                (DISRUPTIVE, "unknown.update", "a controller may restart what it runs")
-            };
+        let (class, rule, says) = if edited_file::is_plain(&context.case.id) {
+            (MUTATING, UNKNOWN_FILE_RULE, "")
+        } else if context.group() == edited_file::GROUP {
+            (DISRUPTIVE, UNKNOWN_FILE_RULE, "what is built from it may change")
+        } else if path.as_str().starts_with("/metadata/") || path.as_str() == "/apiVersion" {
+            (MUTATING, "unknown.metadata", "a controller may read it")
+        } else if self.is_known && self.evaluation.presumes_harmless(path) {
+            (
+                MUTATING,
+                PRESUMED_RULE,
+                "no rule examined this field, but its block is usually harmless",
+            )
+        } else {
+            (DISRUPTIVE, "unknown.update", "a controller may restart what it runs")
+        };
         out.add_at(path, class, UNKNOWN, rule, says);
         out.leave_open(path.clone());
     }
@@ -135,12 +123,6 @@ pub(in crate::objects::class) fn apply_own_files(context: &RuleContext<'_>, out:
     let mut evaluation = rules.evaluate(&Subject::new(&name, context.before(), context.after()));
     evaluation.matches.retain(|one| rules.is_own(&one.rule));
     out.add_matches(&evaluation);
-}
-
-fn has_stateless_successor(context: &RuleContext<'_>) -> bool {
-    context.plan().other_name(&context.case.id).is_some()
-        && context.group() != edited_file::GROUP
-        && !shape::may_store_data(context)
 }
 
 /// Checks for references that the plan leaves without their object.

@@ -1,21 +1,39 @@
 //! Lowers the warnings that the other objects of a folder show to be unfounded.
 
-use countersign_manifest::document::effect::Class;
+use countersign_manifest::document::effect::{Class, PreviewState};
 
 use crate::objects::class::aliases::{ADDITIVE, DISRUPTIVE, MUTATING};
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{Evidence, edge_types};
+use crate::objects::object_fields::id;
 use crate::rules::quote;
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     for edge in context.outgoing(edge_types::EVIDENCE) {
-        let Some(evidence) = Evidence::from_edge(edge) else { continue };
-        let says = describe(evidence, &quote::object(&edge.to));
-        // A project may use a built-in product name, and its own rules are never lowered.
-        let mut rules = answered_rules(evidence).to_vec();
-        rules.retain(|rule| !context.case.rules.is_own(rule));
-        out.lower(&rules, remaining_class(context, evidence), &says);
+        if let Some(evidence) = Evidence::from_edge(edge) {
+            lower(context, evidence, &quote::object(&edge.to), out);
+        }
     }
+    if is_in_new_namespace(context) {
+        lower(context, Evidence::NewNamespace, "", out);
+    }
+}
+
+fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut Findings) {
+    // A project may use a built-in product name, and its own rules are never lowered.
+    let mut rules = answered_rules(evidence).to_vec();
+    rules.retain(|rule| !context.case.rules.is_own(rule));
+    out.lower(&rules, remaining_class(context, evidence), &describe(evidence, witness));
+}
+
+/// Whether the plan also creates the namespace of the object. A cluster shows that itself, but a
+/// folder may only be getting the first manifest of a namespace that is in use.
+pub(super) fn is_in_new_namespace(context: &RuleContext<'_>) -> bool {
+    let namespace = context.change_for(&id("", "Namespace", "", &context.case.id.namespace));
+    let is_new_in_cluster = namespace.is_some_and(|namespace| {
+        namespace.before.is_null() && namespace.preview.state == PreviewState::Server
+    });
+    is_new_in_cluster || is_shown(context, Evidence::NewNamespace)
 }
 
 /// Whether the folder has this evidence about the change.
@@ -49,6 +67,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
         Evidence::WithinRange => {
             &["kubernetes.default-limit-cut", "limitrange.create", "limits.range"]
         }
+        Evidence::NewNamespace => &["limitrange.create", "resourcequota.create"],
         Evidence::EnoughReplicas => &["horizontalpodautoscaler.create"],
         Evidence::CompliantPods => &["namespace.enforce"],
         Evidence::UsersAdmitted => &[
@@ -96,6 +115,7 @@ fn describe(evidence: Evidence, witness: &str) -> String {
         Evidence::AlreadyRestricted => {
             format!("only allows more, since {witness} already denies the rest")
         }
+        Evidence::NewNamespace => "applies only to a new namespace".to_owned(),
         Evidence::SelectsNothing => "selected no workload of this folder".to_owned(),
         Evidence::WithinQuota => {
             "leaves room for the workloads of this folder, also during a rollout".to_owned()

@@ -3,29 +3,27 @@
 
 mod access;
 mod admission;
+mod argo_project;
 mod cluster;
 mod cluster_settings;
 mod config;
 mod corefile;
+mod definition;
 mod evidence;
 mod mesh_access;
 mod mesh_routes;
 pub(super) mod culprits;
 pub(super) mod custom;
 pub(crate) mod crd;
-pub(super) mod hints;
 pub(super) mod metadata;
 mod namespace;
 mod neighbors;
-mod operator_fields;
 mod pod;
 mod pod_content;
 pub(super) mod pod_security;
-mod schedule;
 mod sealed_secret;
 mod service;
 mod service_ports;
-mod shape;
 mod stateful;
 mod storage;
 mod networking;
@@ -58,9 +56,9 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     namespace::evaluate(context, out);
     cluster::evaluate(context, out);
     sealed_secret::evaluate(context, out);
+    argo_project::evaluate(context, out);
     custom::evaluate(context, out);
     neighbors::evaluate(context, out);
-    // These come last: they judge what the others left open, and lower what those only feared.
-    hints::evaluate(context, out);
+    // This comes last, because it lowers what the other rules only feared.
     evidence::evaluate(context, out);
 }

@@ -8,7 +8,7 @@ use crate::objects::facts::edge_types;
 use crate::rules::quote;
 
 /// The types of the edges between two objects that do not fit. Either may be the changed one.
-const CONFLICTS: [&str; 16] = [
+const CONFLICTS: [&str; 15] = [
     edge_types::UNSELECTED,
     edge_types::QUOTA_UNMET,
     edge_types::QUOTA_EXCEEDED,
@@ -17,7 +17,6 @@ const CONFLICTS: [&str; 16] = [
     edge_types::REQUEST_MISSING,
     edge_types::CLAIM_SHARED,
     edge_types::RIVAL,
-    edge_types::RESTRICTS,
     edge_types::TOKEN_NEEDED,
     edge_types::INTRUDES,
     edge_types::CANNOT_GROW,
@@ -52,7 +51,6 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
 fn is_new_workload(context: &RuleContext<'_>, edge: &Edge) -> bool {
     let harms_others = [
         edge_types::RIVAL,
-        edge_types::RESTRICTS,
         edge_types::QUOTA_EXCEEDED,
         edge_types::INTRUDES,
         edge_types::SAME_OUTPUT,
@@ -106,13 +104,6 @@ fn describe(edge: &Edge) -> Option<(Class, String)> {
         edge_types::RIVAL => (
             OUTAGE,
             format!("{from} claims {part}, which {to} serves; only one of them gets the requests"),
-        ),
-        edge_types::RESTRICTS if edge.from.kind.ends_with("Chaos") => {
-            (OUTAGE, format!("injects faults into the running pods of {to}"))
-        }
-        edge_types::RESTRICTS => (
-            OUTAGE,
-            format!("the running pods of {to} may be denied all traffic that no policy allows"),
         ),
         edge_types::TOKEN_NEEDED => {
             (OUTAGE, format!("new pods get no API token, and cannot use the rights of {to}"))

@@ -40,6 +40,10 @@ fn check_listeners(context: &RuleContext<'_>, out: &mut Findings) {
         if let Some(loss) = describe_listener_loss(old, new) {
             let says = format!("its listener {} {loss}", name(old));
             out.add(OUTAGE, POSSIBLE, "traffic.way-gone", says);
+        } else if new.is_some_and(|new| new.get("tls") != old.get("tls")) {
+            let says = format!("its listener {} gets other TLS settings", name(old));
+            out.add(MUTATING, UNKNOWN, "unknown.listener-tls", says);
+            out.mark_unexamined();
         }
     }
     if let Some(listener) = after.iter().find(|listener| !before.contains(listener)) {
@@ -75,14 +79,7 @@ fn describe_listener_loss(old: &Value, new: Option<&Value>) -> Option<String> {
             "admits other routes (namespaces: {from}), and drops those that it no longer admits"
         ));
     }
-    let certificates = |side| list(side, "/tls/certificateRefs");
-    let keeps_certificates = certificates(old).iter().all(|one| certificates(new).contains(one));
-    let others = |side| {
-        members(side, "/tls")
-            .filter(|(key, value)| *key != "certificateRefs" && *value != "Terminate")
-    };
-    (!keeps_certificates || !others(old).eq(others(new)))
-        .then(|| "changes its certificate or TLS settings, which clients may refuse".to_owned())
+    None
 }
 
 /// Checks for backends that will not exist after the plan is applied.

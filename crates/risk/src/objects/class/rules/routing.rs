@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_manifest::document::effect::Flag;
 use serde_json::Value;
 
-use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::routes::{
     Destination, Entrance, RoutingTable, ingress_class, is_route,
 };
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::Side;
-use crate::objects::object_fields::{list, strings};
+use crate::objects::object_fields::list;
 use crate::rules::quote;
 
 const WAY_GONE: &str = "traffic.way-gone";
@@ -41,24 +41,31 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         !after.serves(entrance, all)
             && !remaining.is_some_and(|others| others.serves(entrance, all))
     };
-    let (shifted, lost): (Vec<_>, Vec<_>) = before
+    // Requests that go elsewhere are still answered. Whether the answers are right, no manifest says.
+    let (moved, lost): (Vec<_>, Vec<_>) = before
         .0
         .iter()
         .filter(is_lost)
-        .partition(|(entrance, old)| only_shifts_weight(old, after.route(entrance)));
-    if let Some((entrance, old)) = lost.first() {
-        out.add(OUTAGE, POSSIBLE, WAY_GONE, describe_loss(entrance, old, &after));
-        let published: BTreeSet<&str> = backends(&before).collect();
-        if backends(&after).any(|backend| !backend.is_empty() && !published.contains(backend)) {
-            out.flags(&[Flag::Exposure]);
-        }
-    } else if !shifted.is_empty() {
-        out.add(
-            DISRUPTIVE,
-            CERTAIN,
-            "traffic.shifted",
-            "moves all traffic away from one of its backends",
-        );
+        .partition(|(entrance, _)| live_destinations(&after, entrance).next().is_some());
+    if let Some((entrance, _)) = lost.first() {
+        out.add(OUTAGE, POSSIBLE, WAY_GONE, describe_loss(entrance, &after));
+    }
+    let new_destination = moved.iter().find_map(|(entrance, old)| {
+        let new = live_destinations(&after, entrance).find(|new| !old.contains_key(new))?;
+        Some(describe_move(entrance, old, new))
+    });
+    if let Some(says) = new_destination {
+        out.add(DISRUPTIVE, UNKNOWN, "unknown.destination", says);
+        out.mark_unexamined();
+    } else if !moved.is_empty() {
+        let says = "moves all traffic away from one of its backends";
+        out.add(DISRUPTIVE, CERTAIN, "traffic.shifted", says);
+    }
+    let published: BTreeSet<&str> = backends(&before).collect();
+    if (!moved.is_empty() || !lost.is_empty())
+        && backends(&after).any(|backend| !backend.is_empty() && !published.contains(backend))
+    {
+        out.flags(&[Flag::Exposure]);
     }
     let is_new = |(entrance, all): &(&Entrance, &BTreeMap<Destination, bool>)| {
         !before.0.contains_key(entrance)
@@ -72,41 +79,42 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
             format!("is also reached at {}", entrance.describe()),
         );
     }
-    check_certificates(context, out);
+    if context.touches("/spec/tls") {
+        out.add(MUTATING, UNKNOWN, "unknown.tls", "");
+        out.mark_unexamined();
+    }
     if filters(context.before()) != filters(context.after()) {
         out.mark_unexamined();
     }
 }
 
-/// Whether the traffic goes only to backends that the rule had already, as in a canary release.
-fn only_shifts_weight(
-    old: &BTreeMap<Destination, bool>,
-    new: Option<&BTreeMap<Destination, bool>>,
-) -> bool {
-    let mut live = new.into_iter().flatten().filter(|(_, is_live)| **is_live).peekable();
-    live.peek().is_some() && live.all(|(destination, _)| old.contains_key(destination))
+/// Where the requests of an entrance go, without the destinations whose weight is 0.
+fn live_destinations<'t>(
+    table: &'t RoutingTable,
+    entrance: &Entrance,
+) -> impl Iterator<Item = &'t Destination> + use<'t> {
+    let destinations = table.route(entrance).into_iter().flatten();
+    destinations.filter(|(_, is_live)| **is_live).map(|(destination, _)| destination)
 }
 
-fn describe_loss(
+fn describe_loss(entrance: &Entrance, after: &RoutingTable) -> String {
+    if !after.0.is_empty() && after.0.keys().all(|other| other.parent != entrance.parent) {
+        format!("is no longer attached to {}", quote::name(&entrance.parent))
+    } else {
+        format!("no longer serves {}", entrance.describe())
+    }
+}
+
+fn describe_move(
     entrance: &Entrance,
     old: &BTreeMap<Destination, bool>,
-    after: &RoutingTable,
+    new: &Destination,
 ) -> String {
     let requests = entrance.describe();
-    if !after.0.is_empty() && after.0.keys().all(|other| other.parent != entrance.parent) {
-        return format!("is no longer attached to {}", quote::name(&entrance.parent));
-    }
-    let mut live = after.route(entrance).into_iter().flatten().filter(|(_, is_live)| **is_live);
-    match live.find(|(destination, _)| !old.contains_key(destination)) {
-        None => format!("no longer serves {requests}"),
-        Some((new, _))
-            if new.backend.is_empty() || old.keys().any(|old| old.backend == new.backend) =>
-        {
-            format!("rewrites, redirects or filters requests for {requests} in another way")
-        }
-        Some((new, _)) => {
-            format!("sends requests for {requests} to {} instead", quote::name(&new.backend))
-        }
+    if new.backend.is_empty() || old.keys().any(|old| old.backend == new.backend) {
+        format!("rewrites, redirects or filters requests for {requests} in another way")
+    } else {
+        format!("sends requests for {requests} to {} instead", quote::name(&new.backend))
     }
 }
 
@@ -116,25 +124,4 @@ fn backends(table: &RoutingTable) -> impl Iterator<Item = &str> {
 
 fn filters(route: &Value) -> Vec<&Value> {
     list(route, "/spec/rules").iter().flat_map(|rule| list(rule, "/filters")).collect()
-}
-
-/// A host that is still served, and loses its certificate, answers with the controller's default.
-fn check_certificates(context: &RuleContext<'_>, out: &mut Findings) {
-    fn secured(ingress: &Value) -> impl Iterator<Item = &str> {
-        list(ingress, "/spec/tls").iter().flat_map(|tls| strings(tls, "/hosts"))
-    }
-    let is_served = |host: &str| {
-        list(context.after(), "/spec/rules")
-            .iter()
-            .any(|rule| rule.get("host").is_some_and(|own| own == host))
-    };
-    let is_secured = |host: &str| {
-        let wildcard = host.split_once('.').map(|(_, domain)| format!("*.{domain}"));
-        secured(context.after()).any(|own| own == host || Some(own) == wildcard.as_deref())
-    };
-    if let Some(host) = secured(context.before()).find(|host| is_served(host) && !is_secured(host))
-    {
-        let says = format!("has no certificate for {} any more", quote::name(host));
-        out.add(OUTAGE, POSSIBLE, "ingress.certificate-gone", says);
-    }
 }

@@ -10,7 +10,7 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::properties::{MAX_ORDINALS, endangered_claims};
 use crate::objects::object_fields::{
-    claim_templates, image_name, list, number, ordinals, resolve_int_or_percent, text,
+    claim_templates, number, ordinals, resolve_int_or_percent, text,
 };
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
@@ -23,7 +23,6 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
                 check_rollout(context, out);
             }
             check_replicas(context, out);
-            check_quorum(context, out);
             check_ordinals(context, out);
             check_claims(context, out);
         }
@@ -60,42 +59,6 @@ fn check_rollout(context: &RuleContext<'_>, out: &mut Findings) {
         add_full_stop(n, rule, out);
     } else {
         out.add(DISRUPTIVE, CERTAIN, rule, "restarts its pods");
-    }
-}
-
-/// Programs whose members vote, and stop unless more than half of them are up.
-const VOTING_PROGRAMS: [&str; 12] = [
-    "cockroach",
-    "consul",
-    "elasticsearch",
-    "etcd",
-    "keeper",
-    "mongo",
-    "mongodb",
-    "nats",
-    "opensearch",
-    "rabbitmq",
-    "vault",
-    "zookeeper",
-];
-
-/// Compares whole words, so that neither `vaultwarden` nor `etcd-exporter` counts.
-fn is_voting_program(image: &str) -> bool {
-    let program = image_name(image).rsplit('/').next().unwrap_or_default();
-    let is_helper = ["exporter", "express", "operator"].iter().any(|end| program.ends_with(end));
-    !is_helper && program.split('-').any(|word| VOTING_PROGRAMS.contains(&word))
-}
-
-fn check_quorum(context: &RuleContext<'_>, out: &mut Findings) {
-    let [old, new] =
-        [context.before(), context.after()].map(|set| number(set, "/spec/replicas").unwrap_or(1));
-    let mut images = list(context.after(), "/spec/template/spec/containers")
-        .iter()
-        .map(|one| text(one, "/image"));
-    if (1..=old / 2).contains(&new) && images.any(is_voting_program) {
-        let says =
-            format!("{new} of {old} members are no majority, so it may lose its quorum and stop");
-        out.add(OUTAGE, POSSIBLE, "statefulset.quorum", says);
     }
 }
 

@@ -46,10 +46,12 @@ pub(crate) enum Evidence {
     Unnamed,
     /// One StorageClass becomes the default in place of another.
     DefaultMoves,
+    /// The namespace of a new object is new too, and the folder had nothing in it.
+    NewNamespace,
 }
 
 impl Evidence {
-    const NAMES: [(Self, &'static str); 11] = [
+    const NAMES: [(Self, &'static str); 12] = [
         (Self::OnlyNewPods, "only-new-pods"),
         (Self::AlreadyRestricted, "already-restricted"),
         (Self::SelectsNothing, "selects-nothing"),
@@ -61,6 +63,7 @@ impl Evidence {
         (Self::ListenersKept, "listeners-kept"),
         (Self::Unnamed, "unnamed"),
         (Self::DefaultMoves, "default-moves"),
+        (Self::NewNamespace, "new-namespace"),
     ];
 
     /// The evidence in an edge of the type [`edge_types::EVIDENCE`].
@@ -82,6 +85,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> 
     let mut edges = unnamed::deletions(graph, cases);
     for change in cases.iter().filter(|change| !change.actions.is_empty()) {
         edges.extend(restrictions::only_new_pods(graph, change));
+        edges.extend(restrictions::new_namespace(graph, change));
         edges.extend(restrictions::already_restricted(graph, change));
         edges.extend(restrictions::selects_nothing(graph, change));
         edges.extend(capacity::room::evidence(graph, change));

@@ -77,17 +77,30 @@ fn selected_workloads<'g, 'a>(
     if has_unseen_pods(graph, namespace) {
         return Vec::new();
     }
-    if selection.required_keys().next().is_none() {
-        let own = graph.node(&id("", "Namespace", "", namespace));
-        if own.is_none_or(|node| node.before.is_some()) {
-            return Vec::new();
-        }
-        if graph.in_namespace(namespace).any(|node| node.before.is_some()) {
-            return Vec::new();
-        }
+    if selection.required_keys().next().is_none() && !is_new_namespace(graph, namespace) {
+        return Vec::new();
     }
     graph.request(|lists| required_lists::workloads(lists, namespace));
     graph.in_namespace(namespace).filter(|node| is_selected(node, selection)).collect()
+}
+
+fn is_new_namespace(graph: &Graph<'_>, namespace: &str) -> bool {
+    if graph.node(&id("", "Namespace", "", namespace)).is_none_or(|node| node.before.is_some()) {
+        return false;
+    }
+    graph.request(|lists| required_lists::contents(lists, namespace));
+    graph.in_namespace(namespace).all(|node| node.before.is_none())
+}
+
+/// For the quotas and bindings that come with a namespace.
+pub(super) fn new_namespace(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    let namespace = change.id.namespace.as_str();
+    // Every cluster has these, whether or not they have a manifest.
+    let is_built_in = namespace == "default" || namespace.starts_with("kube-");
+    let is_set_up =
+        matches!(change.id.kind.as_str(), "LimitRange" | "ResourceQuota" | "RoleBinding");
+    (is_set_up && !is_built_in && is_new_namespace(graph, namespace))
+        .then(|| Evidence::NewNamespace.edge(&change.id, &id("", "Namespace", "", namespace)))
 }
 
 /// The directions in which a policy of Istio or Cilium denies what no policy allows.

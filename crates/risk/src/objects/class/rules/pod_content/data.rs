@@ -1,33 +1,12 @@
-//! Rules for pods with persistent volumes: whether they still find their data, and can read it.
+//! Rules for pods with persistent volumes: whether they still find their data, and can write it.
 
-use countersign_manifest::document::effect::Flag;
 use serde_json::Value;
 
 use super::{ContainerEdit, PodEdit};
 use crate::objects::class::aliases::{DATA_LOSS, OUTAGE, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
-use crate::objects::object_fields::{
-    claim_templates, image_name, is_true_at, list, number, strings, text,
-};
-use crate::rules::compare::{tag, version};
+use crate::objects::object_fields::{claim_templates, is_true_at, list, strings, text};
 use crate::rules::quote;
-
-/// Programs whose first number is a major version even if the tag has no other.
-const DATABASES: [&str; 10] = [
-    "cassandra",
-    "elasticsearch",
-    "mariadb",
-    "mongo",
-    "mysql",
-    "opensearch",
-    "postgis",
-    "postgres",
-    "rabbitmq",
-    "timescale",
-];
-
-/// A first number from here on is a year or the number of a build.
-const LEAST_SERIAL_NUMBER: u64 = 100;
 
 /// A folder of a claim, as a container sees it.
 struct Mount<'a> {
@@ -84,11 +63,6 @@ pub(super) fn check(context: &RuleContext<'_>, edit: &PodEdit<'_>, out: &mut Fin
         }
         let new = mounts(context.after(), edit.after, container.after);
         check_mounts(container, &old, &new, out);
-        check_data_settings(container, &old, &new, out);
-        if old.iter().any(|mount| !mount.is_read_only) {
-            check_major_version(container, out);
-            check_owner(edit, container, out);
-        }
     }
 }
 
@@ -144,80 +118,5 @@ fn check_mounts(
         };
         let class = if mount.is_read_only { OUTAGE } else { DATA_LOSS };
         out.add_at(&at, class, POSSIBLE, "pod.claim-mount", says);
-    }
-}
-
-/// Checks settings such as `PGDATA` and `--data-dir`, which say where on a claim the data is.
-fn check_data_settings(
-    container: &ContainerEdit<'_>,
-    old: &[Mount<'_>],
-    new: &[Mount<'_>],
-    out: &mut Findings,
-) {
-    let old_settings = path_settings(container.before);
-    for (name, value) in path_settings(container.after) {
-        let lowercase = name.to_ascii_lowercase();
-        if !["data", "dbpath", "storage"].iter().any(|word| lowercase.contains(word)) {
-            continue;
-        }
-        let earlier =
-            old_settings.iter().find(|(other, _)| *other == name).map(|(_, value)| *value);
-        let default = (name == "PGDATA").then_some("/var/lib/postgresql/data");
-        let Some(earlier) = earlier.or(default).filter(|earlier| *earlier != value) else {
-            continue;
-        };
-        if locate(old, earlier).is_some_and(|place| Some(place) != locate(new, value)) {
-            let [name, earlier, value] = [name, earlier, value].map(quote::name);
-            let says = format!(
-                "{name} moves from {earlier} to {value}, so its pods start without their data"
-            );
-            out.add_at(&container.at, DATA_LOSS, POSSIBLE, "pod.data-folder", says);
-        }
-    }
-}
-
-fn check_major_version(container: &ContainerEdit<'_>, out: &mut Findings) {
-    let images = [container.before, container.after].map(|side| text(side, "/image"));
-    let [old_program, program] =
-        images.map(|image| image_name(image).rsplit('/').next().unwrap_or_default());
-    // Without a tag, the numbers would be those of the name.
-    let tagged = images.map(|image| {
-        Some(image)
-            .filter(|image| tag(image) != image_name(image).rsplit('/').next().unwrap_or_default())
-    });
-    let [Some(old), Some(new)] = tagged.map(|image| version(image?)) else { return };
-    let is_database = DATABASES.iter().any(|name| program.starts_with(name));
-    let is_version = |numbers: &[u64]| {
-        (is_database || numbers.len() > 1)
-            && numbers.first().is_some_and(|major| *major < LEAST_SERIAL_NUMBER)
-    };
-    if (old_program != program && !is_database)
-        || old.first() == new.first()
-        || !is_version(&old)
-        || !is_version(&new)
-    {
-        return;
-    }
-    let [old, new] = images.map(|image| quote::name(tag(image)));
-    let says = format!(
-        "{} {old} to {new} is another major version, which may refuse or convert the stored data",
-        quote::name(program)
-    );
-    out.add_at(&container.at.join("image"), OUTAGE, POSSIBLE, "pod.major-version", says);
-    out.flags(&[Flag::Irreversible]);
-}
-
-/// Files belong to the user who wrote them, unless `fsGroup` hands them over.
-fn check_owner(edit: &PodEdit<'_>, container: &ContainerEdit<'_>, out: &mut Findings) {
-    let user = |pod, container| {
-        number(container, "/securityContext/runAsUser")
-            .or_else(|| number(pod, "/spec/securityContext/runAsUser"))
-    };
-    let (old, new) = (user(edit.before, container.before), user(edit.after, container.after));
-    if let Some(user) = new.filter(|user| *user != 0 && old != new)
-        && number(edit.after, "/spec/securityContext/fsGroup").is_none()
-    {
-        let says = format!("runs as user {user} without fsGroup, and may be refused its own files");
-        out.add_at(&container.at.join("securityContext"), OUTAGE, POSSIBLE, "pod.file-owner", says);
     }
 }

@@ -1,20 +1,15 @@
 //! Rules for what an edit of a pod template changes, apart from the restart that it causes.
 
 mod data;
-mod placement;
-mod probes;
-mod resources;
-mod startup;
+mod references;
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
-use countersign_manifest::document::effect::Class;
+use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::Value;
 
-use super::hints;
-use crate::objects::class::aliases::{DISRUPTIVE, OUTAGE, POSSIBLE};
+use crate::objects::class::aliases::{CERTAIN, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::grants;
 use crate::objects::class::rule_context::{Findings, RuleContext};
@@ -24,19 +19,16 @@ use crate::objects::object_fields::{
 };
 use crate::rules::baseline;
 use crate::rules::quote;
-use crate::rules::settings::changed_settings;
 
-/// Fields of a container that the rules here compare, or that only decide when an image is pulled.
-const EXAMINED_IN_CONTAINER: [&str; 4] = ["image", "imagePullPolicy", "ports", "resources"];
+/// Fields of a container that the rules compare.
+const EXAMINED_IN_CONTAINER: [&str; 2] = ["image", "ports"];
 
-/// Fields of a pod that rules compare.
-const EXAMINED_IN_POD: [&str; 5] = [
-    "containers",
-    "initContainers",
-    "serviceAccount",
-    "serviceAccountName",
-    "terminationGracePeriodSeconds",
-];
+/// Fields of a container whose values only its program understands.
+const PROGRAM_SETTINGS: [&str; 3] = ["args", "command", "env"];
+
+/// Fields of a pod that the rules compare.
+const EXAMINED_IN_POD: [&str; 4] =
+    ["containers", "initContainers", "serviceAccount", "serviceAccountName"];
 
 /// A pod template before and after.
 struct PodEdit<'a> {
@@ -46,30 +38,12 @@ struct PodEdit<'a> {
     at: Pointer,
     /// The long-running containers that it has on both sides.
     containers: Vec<ContainerEdit<'a>>,
-    /// The object that has the new template.
-    object: &'a Value,
-    /// The class of new pods that cannot start, which is worse if the old ones stop first.
-    when_stuck: Class,
-    /// The highest class of a warning. See [`hints::temper`].
-    worst_warning: Class,
 }
 
 impl PodEdit<'_> {
     /// Where a member of the pod's `spec` is.
     fn field(&self, name: &str) -> Pointer {
         self.at.join("spec").join(name)
-    }
-
-    /// Adds a finding that holds unless the program or the cluster is prepared for the edit.
-    fn warn(
-        &self,
-        at: &Pointer,
-        class: Class,
-        rule: &str,
-        says: impl Into<Cow<'static, str>>,
-        out: &mut Findings,
-    ) {
-        out.add_at(at, class.min(self.worst_warning), POSSIBLE, rule, says);
     }
 }
 
@@ -94,37 +68,19 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
     let at: Pointer =
         workload.map_or("/spec/template", Workload::template_pointer).parse().unwrap_or_default();
-    let stops_old_pods = matches!(workload, Some(Workload::StatefulSet | Workload::DaemonSet))
-        || text(context.after(), "/spec/strategy/type") == "Recreate";
-    let edit = PodEdit {
-        before,
-        after,
-        containers: pair_containers(before, after, "containers", &at),
-        at,
-        object: context.after(),
-        when_stuck: if stops_old_pods { OUTAGE } else { DISRUPTIVE },
-        worst_warning: hints::temper(context, OUTAGE),
-    };
+    let containers = pair_containers(before, after, "containers", &at);
+    let edit = PodEdit { before, after, at, containers };
     data::check(context, &edit, out);
-    placement::check(context, &edit, out);
-    startup::check_dns(&edit, out);
-    startup::check_file_modes(&edit, out);
-    startup::check_containers(&edit, out);
-    resources::check_scratch_space(&edit, out);
+    references::check(&edit, out);
     for container in &edit.containers {
-        resources::check(&edit, container, out);
-        probes::check(&edit, container, out);
-        startup::check(&edit, container, out);
-        check_settings(context, &edit, container, out);
+        check_requests(container, out);
     }
     check_target_ports(context, out);
     check_account(context, &edit, out);
     if workload.is_some() {
         out.mark_examined(edit.at.clone());
     }
-    if has_other_edits(&edit) {
-        out.mark_unexamined();
-    }
+    mark_unexamined_fields(&edit, out);
 }
 
 /// Pairs containers by name. A single container is the same one under any name.
@@ -157,44 +113,56 @@ fn differing<'v>(before: &'v Value, after: &'v Value, at: &str) -> BTreeSet<&'v 
         .collect()
 }
 
-/// Whether something changes whose meaning only the program knows, such as a variable or argument.
-fn has_other_edits(edit: &PodEdit<'_>) -> bool {
+/// Records the edits of which the rules know only that they restart the pods.
+fn mark_unexamined_fields(edit: &PodEdit<'_>, out: &mut Findings) {
     let PodEdit { before, after, at, .. } = edit;
-    let has_other_container_edits = |field: &str| {
+    let mut unknown_fields: Vec<Pointer> = differing(before, after, "/spec")
+        .into_iter()
+        .filter(|key| !EXAMINED_IN_POD.contains(key))
+        .map(|key| edit.field(key))
+        .collect();
+    let mut changes_program = differing(before, after, "/metadata/annotations")
+        .into_iter()
+        .any(|key| !baseline::is_descriptive_annotation(key));
+    for field in ["containers", "initContainers"] {
         let pairs = pair_containers(before, after, field, at);
         let counts = [before, after].map(|pod| list(pod, &format!("/spec/{field}")).len());
-        counts != [pairs.len(); 2]
-            || pairs.iter().any(|pair| {
-                image_name(text(pair.before, "/image")) != image_name(text(pair.after, "/image"))
-                    || differing(pair.before, pair.after, "")
-                        .iter()
-                        .any(|key| !EXAMINED_IN_CONTAINER.contains(key))
-            })
-    };
-    differing(before, after, "/spec").iter().any(|key| !EXAMINED_IN_POD.contains(key))
-        || differing(before, after, "/metadata/annotations")
-            .iter()
-            .any(|key| !baseline::is_descriptive_annotation(key))
-        || ["containers", "initContainers"].into_iter().any(has_other_container_edits)
+        if counts != [pairs.len(); 2] {
+            unknown_fields.push(edit.field(field));
+        }
+        for pair in &pairs {
+            changes_program |=
+                image_name(text(pair.before, "/image")) != image_name(text(pair.after, "/image"));
+            for key in differing(pair.before, pair.after, "") {
+                if PROGRAM_SETTINGS.contains(&key) {
+                    changes_program = true;
+                } else if !EXAMINED_IN_CONTAINER.contains(&key) {
+                    unknown_fields.push(pair.at.join(key));
+                }
+            }
+        }
+    }
+    for field in &unknown_fields {
+        out.add_at(field, MUTATING, UNKNOWN, "unknown.pod-field", "");
+    }
+    if changes_program || !unknown_fields.is_empty() {
+        out.mark_unexamined();
+    }
 }
 
-/// Judges variables and options by their names.
-fn check_settings(
-    context: &RuleContext<'_>,
-    edit: &PodEdit<'_>,
-    container: &ContainerEdit<'_>,
-    out: &mut Findings,
-) {
-    // An option may move between the command and its arguments.
-    let [old, new] = [container.before, container.after].map(|side| {
-        let words = [list(side, "/command"), list(side, "/args")].concat();
-        serde_json::json!({"args": words, "env": side.get("env")})
-    });
-    let settings =
-        changed_settings(&container.at, [Some(&old), Some(&new)], &context.case.id.namespace);
-    hints::warn(context, &settings, image_name(text(container.after, "/image")), out);
-    for setting in &settings {
-        startup::check_listen_port(edit, container, setting, out);
+fn check_requests(container: &ContainerEdit<'_>, out: &mut Findings) {
+    if container.before.get("resources") == container.after.get("resources") {
+        return;
+    }
+    for (name, limit) in members(container.after, "/resources/limits") {
+        let requests = container.after.pointer("/resources/requests");
+        let request = requests.and_then(|all| quantity_in_nanos(all.get(name)?));
+        if quantity_in_nanos(limit).is_some_and(|limit| request > Some(limit)) {
+            let name = quote::name(name);
+            let says = format!("requests more {name} than its limit, which the API refuses");
+            let at = container.at.join("resources");
+            out.add_at(&at, OUTAGE, CERTAIN, "pod.request-above-limit", says);
+        }
     }
 }
 

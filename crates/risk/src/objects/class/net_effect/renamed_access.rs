@@ -1,0 +1,85 @@
+//! Finds the roles and bindings that grant the same as before under other names, as after a new
+//! `namePrefix` or release name. The roles, bindings and ServiceAccounts may all be renamed at once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::collect::CollectMap as _;
+use countersign_core::document::ids::ResourceId;
+use serde_json::{Value, json};
+
+use crate::objects::assessment::ChangeView;
+use crate::objects::class::rule_context::RuleContext;
+use crate::objects::facts::properties::{binding_subjects, bound_role};
+use crate::objects::facts::{Side, edge_types};
+use crate::objects::object_fields::{list, members};
+
+const RBAC: &str = "rbac.authorization.k8s.io";
+
+/// The ids of such roles and bindings, under their old and new names.
+pub(super) struct RenamedAccess(BTreeSet<ResourceId>);
+
+impl RenamedAccess {
+    pub(super) fn new(cases: &[ChangeView<'_>]) -> Self {
+        let old = rights_only_on(cases, Side::Before);
+        let new = rights_only_on(cases, Side::After);
+        let old_rights: BTreeSet<&String> = old.values().collect();
+        let new_rights: BTreeSet<&String> = new.values().collect();
+        let is_kept = |id: &&ResourceId| {
+            old.get(*id).is_none_or(|rights| new_rights.contains(rights))
+                && new.get(*id).is_none_or(|rights| old_rights.contains(rights))
+        };
+        Self(old.keys().chain(new.keys()).copied().filter(is_kept).cloned().collect())
+    }
+}
+
+/// Whether a role or binding changes only in names, and no binding is left with the old name.
+pub(super) fn is_renamed(context: &RuleContext<'_>) -> bool {
+    let id = &context.case.id;
+    let is_still_bound = || context.incoming(edge_types::GRANTS).any(|edge| edge.after);
+    id.group == RBAC
+        && !context.case.rules.has_own_entry(&format!("{RBAC}/{}", id.kind))
+        && context.plan().renamed_access().0.contains(id)
+        && !(context.after().is_null() && is_still_bound())
+}
+
+/// What the roles and bindings grant that exist only on one side, as text without their names. A
+/// binding that gets another role counts on both sides.
+fn rights_only_on<'c>(cases: &'c [ChangeView<'_>], side: Side) -> BTreeMap<&'c ResourceId, String> {
+    let present = || cases.iter().filter(move |case| !case.on(side).is_null());
+    let lone = || present().filter(move |case| case.on(side.other()).is_null());
+    let roles: BTreeMap<&ResourceId, String> = lone()
+        .filter(|case| case.id.group == RBAC && case.id.kind.ends_with("Role"))
+        .map(|case| (&case.id, describe_role(&case.id, case.on(side))))
+        .collect_map();
+    // The account `default` is always there, whether or not it has a manifest.
+    let accounts: BTreeSet<String> = lone()
+        .filter(|case| case.id.group.is_empty() && case.id.kind == "ServiceAccount")
+        .filter(|case| case.id.name != "default")
+        .map(|case| format!("ServiceAccount {}/{}", case.id.namespace, case.id.name))
+        .collect();
+    let mut rights = roles.clone();
+    for case in present().filter(|case| case.id.group == RBAC && case.differs("/roleRef")) {
+        let Some(role) = bound_role(&case.id, case.on(side)) else { continue };
+        let role = roles.get(&role).cloned().unwrap_or_else(|| role.to_string());
+        // Whoever can run pods in a namespace can use each of its accounts, so a new account may
+        // take the place of a deleted one there.
+        let mut subjects: Vec<Value> = Vec::new();
+        for subject in binding_subjects(&case.id, case.on(side)) {
+            match subject.rsplit_once('/').filter(|_| accounts.contains(&subject)) {
+                Some((namespace, _)) => subjects.push(json!({"any": namespace})),
+                None => subjects.push(subject.into()),
+            }
+        }
+        subjects.sort_by_cached_key(Value::to_string);
+        let grant = json!([case.id.kind, case.id.namespace, role, subjects]);
+        rights.insert(&case.id, grant.to_string());
+    }
+    rights
+}
+
+fn describe_role(id: &ResourceId, role: &Value) -> String {
+    let rules: BTreeSet<String> = list(role, "/rules").iter().map(Value::to_string).collect();
+    let aggregated_into: Vec<_> =
+        members(role, "/metadata/labels").filter(|(key, _)| key.contains("aggregate")).collect();
+    json!([id.kind, id.namespace, rules, role.get("aggregationRule"), aggregated_into]).to_string()
+}
