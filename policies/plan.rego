@@ -92,3 +92,24 @@ require_approval contains {
 	settings.unexamined_role != ""
 	count(object.get(input.effect.impact, "unexamined", [])) > 0
 }
+
+# A change that breaks a build, or that the API server refuses. Edition 2 denies it everywhere.
+deny contains object.union(finding, {"id": "will_not_apply"}) if {
+	lib.listed(input.proposal.environment, settings.will_not_apply_denied)
+	some finding in apply_errors
+}
+
+warn contains object.union(finding, {"id": "will_not_apply"}) if {
+	not lib.listed(input.proposal.environment, settings.will_not_apply_denied)
+	some finding in apply_errors
+}
+
+apply_errors contains {"change": error.change, "msg": msg} if {
+	some error in input.effect.willNotApply
+	parts := [error.subject, "will not apply", place(error), error.message]
+	msg := concat(": ", [part | some part in parts; part != ""])
+}
+
+place(error) := sprintf("%s:%d", [error.file, error.line]) if error.line > 0
+
+place(error) := error.file if error.line == 0

@@ -71,3 +71,12 @@ test_unexamined_changes_need_the_role_of_the_settings if {
 	count(plan.require_approval) == 0 with input as fixtures.plan({}) with data.settings.unexamined_role as "platform"
 	fixtures.ids(plan.require_approval) == {"unexamined"} with input as unexamined with data.settings.unexamined_role as "platform"
 }
+
+test_what_will_not_apply_is_denied_or_told if {
+	error := {"cause": "build", "file": "a.yaml", "line": 3, "subject": "", "change": "", "message": "no b.yaml"}
+	broken := fixtures.plan({"willNotApply": [error]})
+	finding := {"id": "will_not_apply", "change": "", "msg": "will not apply: a.yaml:3: no b.yaml"}
+	plan.deny == {finding} with input as broken with data.settings.will_not_apply_denied as ["*"]
+	plan.warn == {finding} with input as broken with data.settings.will_not_apply_denied as []
+	count(plan.deny) == 0 with input as broken with data.settings.will_not_apply_denied as []
+}

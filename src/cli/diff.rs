@@ -53,6 +53,9 @@ pub(super) struct DiffArgs {
     /// Also evaluate the policies in this folder, which may be conftest's (repeatable)
     #[arg(long = "policy", value_name = "FOLDER")]
     policies: Vec<PathBuf>,
+    /// Validate custom kinds against the JSON Schemas in this folder, named GROUP/kind_VERSION.json
+    #[arg(long, value_name = "FOLDER")]
+    schemas: Option<PathBuf>,
     /// Look only at this environment; for files, the one that policies see
     #[arg(long, value_name = "ENVIRONMENT")]
     env: Option<Label>,
@@ -123,6 +126,9 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
     let mut rules = Rules::load(&args.policies, args.env.clone(), session)?;
     if args.download {
         rules.allow_downloads();
+    }
+    if let Some(folder) = &args.schemas {
+        rules.use_schemas(session.path(folder));
     }
     if let Some(count) = args.history {
         return run_history(args, count.get(), rules, session);
@@ -353,6 +359,10 @@ fn exit_code(diff: &Diff, thresholds: &[Threshold], session: &mut Session<'_, '_
     if let Some(class) = diff.class().filter(is_reached) {
         session.warn(&format!("Failed, because a change has class {class} (--fail-on)."));
         return Code::ChangesPresent;
+    }
+    if diff.is_broken() {
+        session.warn("Failed, because the change breaks a build.");
+        return Code::Error;
     }
     let gap = if !diff.modules.is_empty() {
         "a changed root module has no review"

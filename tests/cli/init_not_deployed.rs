@@ -95,7 +95,7 @@ fn doctor_prints_the_same_lines_for_an_earlier_project() {
     let shop = git_repository(&FILES.map(|(path, text, _)| (path, text)));
     shop.run(&["init"]).exits(0);
     let written = shop.text("shop/countersign.toml");
-    let (head, rest) = written.split_once("sign-sources").unwrap();
+    let (head, rest) = written.split_once("edition = 2").unwrap();
     let (_, rest) = rest.split_once("\n]\n").unwrap();
     shop.write("shop/countersign.toml", format!("{head}{rest}"));
 
@@ -105,5 +105,6 @@ fn doctor_prints_the_same_lines_for_an_earlier_project() {
     assert_eq!(finding["state"], "advice");
     let lines: Vec<String> = serde_json::from_value(finding["lines"].clone()).unwrap();
     let completed = Config::parse(&format!("{}\n{head}{rest}", lines.join("\n"))).unwrap();
-    assert_eq!(completed, Config::parse(&written).unwrap());
+    assert!(completed.sign_sources);
+    assert_eq!(completed.not_deployed, Config::parse(&written).unwrap().not_deployed);
 }

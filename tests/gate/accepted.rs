@@ -122,7 +122,7 @@ fn without_the_setting_a_denial_is_final() {
     let all = ["--key=../keys/alice", "--acknowledge=data-loss", "--accept=data_loss"];
     let said = project.run(&[&["approve", PLAN, "--digest", &digest], &all[..]].concat());
     said.assert_message(Code::PolicyDenied, "create policies/settings.json");
-    assert!(project.run(&["doctor"]).out.contains("acceptable-denials = ["));
+    assert!(project.run(&["doctor"]).out.contains("`acceptable-denials`"));
 }
 
 #[test]

@@ -199,7 +199,7 @@ fn a_standing_approval_covers_direct_pushes_within_its_terms_while_the_tip_has_i
 fn the_quorum_cannot_turn_signed_sources_off() {
     let world = World::new();
     world.land("loosen", || {
-        world.project.edit("countersign.toml", "sign-sources = true", "sign-sources = false");
+        world.project.edit("countersign.toml", "edition = 2", "sign-sources = false\nedition = 2");
     });
     world.holds("publishing needs `sign-sources = true`");
 }

@@ -27,8 +27,8 @@ fn everything_must_be_signed_and_so_must_the_sources_of_the_controller() {
         let world = World::unpublished(|world| {
             world.project.edit(
                 "countersign.toml",
-                &format!("{key} = true"),
-                &format!("{key} = false"),
+                "edition = 2",
+                &format!("{key} = false\nedition = 2"),
             );
         });
         world.start().assert_message(Code::TrustInvalid, key);

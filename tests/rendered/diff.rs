@@ -16,13 +16,13 @@ const ARGO: &str = "apiVersion: argoproj.io/v1alpha1\nkind: Application\n\
     spec: {source: {repoURL: 'https://git.example/shop', path: app}, destination: {namespace: shop}}\n";
 
 /// A repository with these files on `main`, and without a project.
-fn without_project(files: &[(&str, &str)]) -> Team {
+pub(super) fn without_project(files: &[(&str, &str)]) -> Team {
     let team = Team::new("", files);
     team.ok("git switch -q main; git rm -qr countersign.toml trust.json policies manifests; save; git push -q origin main");
     team
 }
 
-fn with_programs(script: &str) -> String {
+pub(super) fn with_programs(script: &str) -> String {
     format!("PATH={}:$PATH; {script}", kubectl().display())
 }
 

@@ -2,6 +2,7 @@
 
 mod builds;
 mod after_init;
+mod as_api_server;
 mod charts;
 mod clusters;
 mod diff;
@@ -10,6 +11,7 @@ mod guards;
 mod new_entry_points;
 mod one_planner;
 mod overlays;
+mod will_not_apply;
 
 use countersign_manifest::document::effect::TargetIdentity;
 

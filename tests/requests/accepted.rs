@@ -50,7 +50,7 @@ fn a_replacement_is_planned_at_once_and_a_hook_in_any_project() {
     office.says(&edit("manifests"), 0, "Deploying this fails until the old object is deleted");
     office.ok("approve bob; verify");
 
-    office.ok("branch one; sed -i '/^acceptable-denials/,/^]/d' countersign.toml; onto_main");
+    office.ok("branch one; sed -i '1i acceptable-denials = []' countersign.toml; onto_main");
     office.ok(&format!("{}; approve bob; verify", edit("staging")));
     office.says(&format!("{}; verify", edit("manifests")), 16, "--allow-replace`");
     office.ok("cs plan --again $(new_plan) --allow-replace; approve bob; verify");

@@ -34,7 +34,7 @@ fn commands_and_the_doctor_name_a_trap() {
     office.says("cs -q doctor", 1, "advice no enrolled person can get a rule change approved");
     office.says(
         "git checkout -q .; for environment in prod staging; do cs trust quorum $environment --from data-loss --require approver=1; done
-        sed -i /^key-recovery/d countersign.toml; cs trust quorum prod --from data-loss --require approver=2",
+        sed -i '1i key-recovery = false' countersign.toml; cs trust quorum prod --from data-loss --require approver=2",
         0,
         "if alice or bob or carol loses their key, too few approvers are left to approve its replacement. To avoid that, put `key-recovery = true`",
     );

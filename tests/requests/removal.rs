@@ -49,7 +49,10 @@ fn a_plan_stays_until_it_is_applied_and_a_deleted_branch_frees_it() {
     team.ok("git push -q origin :closed");
     assert!(removes("next"));
 
-    rewrite_rules(&team, "sed -i /^sign-sources/d countersign.toml; git push -q origin :next");
+    rewrite_rules(
+        &team,
+        "sed -i '1i sign-sources = false' countersign.toml; git push -q origin :next",
+    );
     assert!(!removes("older-project"));
 }
 

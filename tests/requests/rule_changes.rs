@@ -48,7 +48,10 @@ fn a_merged_rule_change_waits_for_nobody() {
 fn every_kind_of_rule_needs_approval() {
     let team = Team::new("", &[]);
     for (edit, sentence) in [
-        ("sed -i /approve-rule-changes/d countersign.toml", "lets rules change without approval"),
+        (
+            "sed -i '1i approve-rule-changes = false' countersign.toml",
+            "lets rules change without approval",
+        ),
         ("git rm -q policies/replicas*", "removes a policy"),
         ("echo '* -diff' > manifests/.gitattributes", "how Git checks files out"),
         ("mkdir -p .gitea/workflows; ln -s x .gitea/workflows/a.yml", "changes the pipeline"),
@@ -68,7 +71,7 @@ fn nothing_is_applied_under_rules_that_bypassed_the_check() {
     let team = team();
     let start = team.ok("git rev-parse main");
     team.says(
-        &format!("{LOWER} --from data-loss; sed -i /approve-rule-changes/d countersign.toml; land"),
+        &format!("{LOWER} --from data-loss; sed -i '1i approve-rule-changes = false' countersign.toml; land"),
         11,
         "nothing was applied",
     );
@@ -158,7 +161,7 @@ fn tests_that_only_conftest_can_run_do_not_stop_its_rules() {
 #[test]
 fn a_project_without_the_key_gets_a_notice() {
     let team = Team::new("", &[]);
-    team.ok("sed -i /approve-rule-changes/d countersign.toml; merge; branch two; cs trust remove bob; check");
+    team.ok("sed -i '1i approve-rule-changes = false' countersign.toml; merge; branch two; cs trust remove bob; check");
     assert!(
         team.read("../comment").lines().nth(1).unwrap().contains("approve-rule-changes = true")
     );

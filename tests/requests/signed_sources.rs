@@ -178,7 +178,7 @@ fn a_plan_without_its_sources_covers_nothing() {
     let team = shop("");
     team.ok(
         "git worktree add -q --detach ../trusted main; git worktree add -q --detach ../older main
-        sed -i /^sign-sources/d ../older/countersign.toml
+        sed -i '1i sign-sources = false' ../older/countersign.toml
         sed -i s/w1/w2/ overlay/kustomization.yaml; cs plan --trusted ../older; approve bob",
     );
     assert!(team.read("plans/one-overlay/plan.json").contains("\"rules\":2"));
@@ -264,7 +264,7 @@ fn the_plan_of_a_module_shows_the_edits_of_the_whole_branch() {
 #[test]
 fn a_project_without_the_setting_is_told_what_passes_unsigned() {
     let team = shop("");
-    rewrite_rules(&team, "sed -i /^sign-sources/d countersign.toml");
+    rewrite_rules(&team, "sed -i '1i sign-sources = false' countersign.toml");
     team.says("echo '# why' >> base/web.yaml; check", 0, "set `sign-sources = true`");
     assert!(
         team.read("../comment").contains("sign-sources")

@@ -90,7 +90,10 @@ fn each_changed_path_has_one_state() {
         ],
     );
     // Only such a project has paths without effect.
-    super::signed_sources::rewrite_rules(&team, "sed -i /^sign-sources/d countersign.toml");
+    super::signed_sources::rewrite_rules(
+        &team,
+        "sed -i '1i sign-sources = false' countersign.toml",
+    );
     team.ok("sed -i s/one/two/ manifests/a.yaml; cs plan; approve bob; echo '# note' | tee -a README.md manifests/a.txt overlay/b.yaml infra/main.tf");
     let found = team.json("check --report-only");
     for (path, state) in [

@@ -35,7 +35,7 @@ fn deploy(project: &KubeProject<'_>, password: &str) {
 fn project() -> KubeProject<'static> {
     let project = KubeProject::new();
     let config = project.shop.text("shop/countersign.toml");
-    project.shop.write("shop/countersign.toml", config.replace("sign-sources = true", ""));
+    project.shop.write("shop/countersign.toml", format!("sign-sources = false\n{config}"));
     deploy(&project, "canary-one");
     project
 }

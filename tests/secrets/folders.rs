@@ -83,7 +83,7 @@ fn a_part_of_a_tracked_line_is_refused_like_any_new_secret() {
 fn without_signed_sources_an_agent_sees_that_a_value_changes() {
     let shop = Shop::new();
     let config = shop.text("shop/countersign.toml");
-    shop.write("shop/countersign.toml", config.replace("sign-sources = true", ""));
+    shop.write("shop/countersign.toml", format!("sign-sources = false\n{config}"));
     shop.write("shop/manifests/db.yaml", map("canary-one"));
     let mut agent = Client::start(shop.command(&["mcp"]));
     let mut propose =

@@ -277,10 +277,10 @@ fn a_password_that_an_earlier_plan_set_drifts_and_undo_keeps_it() {
         |password: &str| project.map("users", &json!({"level": "info", "DB_PASSWORD": password}));
     // A record has a mask only for a secret that its plan did not write.
     let config = shop.text("shop/countersign.toml");
-    shop.write("shop/countersign.toml", config.replace("sign-sources = true", ""));
+    shop.write("shop/countersign.toml", format!("sign-sources = false\n{config}"));
     project.approved(&json!([{"apply": with_password("k7Rw1pXq")}]));
     project.apply().exits(0);
-    for (config, level) in [(config.replace("sign-sources = true", ""), "warn"), (config, "debug")]
+    for (config, level) in [(format!("sign-sources = false\n{config}"), "warn"), (config, "debug")]
     {
         shop.write("shop/countersign.toml", config);
         std::fs::remove_dir_all(shop.path(&format!("shop/{PLAN}"))).unwrap();

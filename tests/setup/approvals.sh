@@ -235,7 +235,7 @@ people_learn_what_expires_and_which_keys_do_not_sign() {
   team github
   exits 0 countersign status
   lacks "expires"
-  sed -i /^approval-hours/d countersign.toml
+  sed -i '1i approval-hours = 8' countersign.toml
   jq '.expiresAt = (now + 29 * 86400 | floor | todate)' trust.json >"$ROOT/trust.json"
   cp "$ROOT/trust.json" trust.json
   countersign -q trust fmt

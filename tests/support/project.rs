@@ -147,17 +147,15 @@ impl Project {
         Self { clock: Arc::new(clock), ..self }
     }
 
-    /// Like a project from before `init` wrote `sign-sources`.
+    /// Turns `sign-sources` off.
     pub(crate) fn without_signed_sources(self) -> Self {
-        self.edit("countersign.toml", "sign-sources = true", "sign-sources = false");
+        self.edit("countersign.toml", "edition = 2", "sign-sources = false\nedition = 2");
         self
     }
 
-    /// Like a project from before `init` wrote `acceptable-denials`.
+    /// Lets nobody accept a denial.
     pub(crate) fn with_final_denials(self) -> Self {
-        let text = std::fs::read_to_string(self.file("countersign.toml")).unwrap();
-        let key = &text[text.find("acceptable-denials").unwrap()..];
-        self.edit("countersign.toml", &key[..=key.find(']').unwrap()], "");
+        self.edit("countersign.toml", "edition = 2", "acceptable-denials = []\nedition = 2");
         self
     }
 

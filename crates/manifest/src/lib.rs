@@ -13,7 +13,7 @@ pub mod image;
 pub mod kustomization;
 pub mod left_alone;
 pub mod parallel;
-mod names;
+pub mod names;
 pub mod nearest;
 pub mod span;
 pub mod object;

@@ -22,8 +22,7 @@ const PATH_SEGMENT_GROUPS: [&str; 5] = [
 ];
 
 /// Describes a valid RFC 1123 label, for error messages.
-pub(super) const LABEL_RULE: &str =
-    "1 to 63 of a-z, 0-9 and -, with a letter or digit at either end";
+pub const LABEL_RULE: &str = "1 to 63 of a-z, 0-9 and -, with a letter or digit at either end";
 const SUBDOMAIN_RULE: &str =
     "up to 253 of a-z, 0-9, - and ., with a letter or digit at either end of each part";
 const PATH_SEGMENT_RULE: &str = "no `/`, `%` or control character, and not `.` or `..`";
@@ -32,11 +31,7 @@ const PATH_SEGMENT_RULE: &str = "no `/`, `%` or control character, and not `.` o
 ///
 /// # Errors
 /// A description of the violated rule.
-pub(super) fn validate_object_name(
-    group: &str,
-    kind: &str,
-    name: &str,
-) -> Result<(), &'static str> {
+pub fn validate_object_name(group: &str, kind: &str, name: &str) -> Result<(), &'static str> {
     let (good, rule) =
         if PATH_SEGMENT_GROUPS.contains(&group) || PATH_SEGMENT_KINDS.contains(&(group, kind)) {
             (is_path_segment(name), PATH_SEGMENT_RULE)
@@ -49,12 +44,12 @@ pub(super) fn validate_object_name(
 }
 
 /// RFC 1123 label.
-pub(super) fn is_label(text: &str) -> bool {
+pub fn is_label(text: &str) -> bool {
     text.parse::<Label>().is_ok()
 }
 
 /// RFC 1123 subdomain, whose parts may be of any length.
-pub(super) fn is_subdomain(text: &str) -> bool {
+pub fn is_subdomain(text: &str) -> bool {
     let inner = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'-';
     let part = |part: &str| {
         !part.is_empty()

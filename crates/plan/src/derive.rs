@@ -101,8 +101,18 @@ pub(super) fn derive(
     if let Content::Files(files) = &mut content {
         files.extend(written.into_iter().map(|file| file.change));
     }
-    let effect =
-        Effect { target, masking, facts, changes, content, unread, impact, waves, complete };
+    let effect = Effect {
+        target,
+        masking,
+        facts,
+        changes,
+        content,
+        unread,
+        will_not_apply: Vec::new(),
+        impact,
+        waves,
+        complete,
+    };
     Ok(DerivedPlan { effect, assessments: judgements, order })
 }
 

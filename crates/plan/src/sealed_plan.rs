@@ -8,7 +8,7 @@ use std::sync::Arc;
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::ids::{Digest, Pointer, ResourceId};
 use countersign_manifest::document::content::Content;
-use countersign_manifest::document::effect::{Change, Effect, Facts, FileChange};
+use countersign_manifest::document::effect::{ApplyError, Change, Effect, Facts, FileChange};
 use countersign_manifest::document::plan::{
     ApiVersion, PACKED_RULES, PlanDocument, PlanKind, RULES, rules_for,
 };
@@ -154,6 +154,19 @@ impl Plan {
         Ok(Self { bytes, digest, document, assessments, order, recorded: None, live_verdict: None })
     }
 
+    /// Records in a fresh plan why it will not apply.
+    ///
+    /// # Errors
+    /// [`MakeError`].
+    pub fn with_apply_errors(mut self, errors: Vec<ApplyError>) -> Result<Self, MakeError> {
+        if errors.is_empty() {
+            return Ok(self);
+        }
+        self.document.effect.will_not_apply = errors;
+        let bytes = packing::to_bytes(&mut self.document, self.live_verdict.as_ref())?;
+        Ok(Self { digest: Digest::of(&bytes), bytes, ..self })
+    }
+
     /// A fresh plan of a cluster without the text that it leaves alone; `None` if it has no such text.
     ///
     /// # Errors
@@ -226,6 +239,7 @@ impl Plan {
         if order::is_valid(&signed.waves, &effect, &document.proposal) {
             effect.waves.clone_from(&signed.waves);
         }
+        effect.will_not_apply.clone_from(&signed.will_not_apply);
         let mut recorded = None;
         if effect != *signed || !other_flags.is_empty() || document.rules == 1 {
             recorded = Some(RecordedRisk::new(signed, &effect, &other_flags));

@@ -127,6 +127,17 @@ impl Bundle {
         Ok(Self { files, data, namespaces, digests, first_folder })
     }
 
+    /// Gives the built-in settings the defaults of edition 2. A project's own settings still win.
+    #[must_use]
+    pub fn with_second_edition(mut self) -> Self {
+        let builtin = self.data.iter_mut().flatten().filter(|file| file.builtin);
+        let setting = "/settings/will_not_apply_denied";
+        for environments in builtin.filter_map(|file| file.value.pointer_mut(setting)) {
+            *environments = Value::from(["*"]);
+        }
+        self
+    }
+
     /// SHA-256 over the JCS of `[[bundle, path, sha256], …]`, sorted: the user's files
     /// except tests, whether the built-in bundle is on, and the package patterns of each bundle whose
     /// input is not the plan.

@@ -13,7 +13,7 @@ use countersign_policy::bundle::Bundle;
 use thiserror::Error;
 
 use super::standing::StandingFolder;
-use crate::config::{Config, ConfigError, PolicyFolder};
+use crate::config::{Config, ConfigError, Edition, PolicyFolder};
 use crate::files::{self, FileError, Folder};
 use crate::policy::folders::{BundleError, BundleFolder, load_bundle};
 use crate::workflow_error::WorkflowError;
@@ -65,7 +65,7 @@ impl Trusted {
         let config = read_config(&folder)?;
         let root = read_root(&folder)?;
         let bundles = bundle_folders(&folder, &config)?;
-        let bundle = load_bundle(config.policy.builtin, &bundles).map_err(Box::new)?;
+        let bundle = load_policies(&config, &bundles).map_err(Box::new)?;
         let standing = StandingFolder::read_all(&folder);
         Ok(Self { folder: Arc::new(folder), config, root, bundle, standing })
     }
@@ -92,6 +92,18 @@ impl Trusted {
     pub fn reread_root(&self) -> Result<TrustRoot, TrustedError> {
         read_root(&self.folder)
     }
+}
+
+/// Loads these folders of policies, and the built-in ones as the configuration wants them.
+///
+/// # Errors
+/// [`BundleError`].
+pub fn load_policies(config: &Config, folders: &[BundleFolder]) -> Result<Bundle, BundleError> {
+    let bundle = load_bundle(config.policy.builtin, folders)?;
+    Ok(match config.edition {
+        Edition::First => bundle,
+        Edition::Second => bundle.with_second_edition(),
+    })
 }
 
 /// Opens the folders of policies that the configuration of the project in `folder` names.

@@ -11,6 +11,7 @@ use countersign_project::git::ObjectId;
 use crate::builds::Recipe;
 use crate::folder::FolderTarget;
 use crate::gitops::{Comparison, Destinations, Engine, EntryPoint, FolderSources};
+use crate::will_not_apply::BuildReport;
 use crate::{BUILD_INPUTS_FILE, Builds, Manifests, Reads, RenderError};
 
 /// How a change affects one target.
@@ -28,6 +29,8 @@ pub struct BuildDiff {
     pub failure: Option<BuildFailure>,
     /// What programs and servers said about applications that cannot be built. Untrusted text.
     pub notes: Vec<String>,
+    /// What the change breaks.
+    pub report: BuildReport,
 }
 
 /// A side of a change that the files themselves keep from being built.
@@ -140,6 +143,7 @@ impl Builds {
             // Nobody knows how far the program got, or what it looked for in vain.
             reads.extend(old_sources.nearby().chain(new_sources.nearby()).cloned());
         }
+        let report = BuildReport::of_folder(&old, &new, new_sources.new_faults(&old_sources));
         let (before_builds, after_builds) = (old.is_ok(), new.is_ok());
         let old = self.or_available_part(old.ok(), engine, folder, &old_sources)?;
         let new = self.or_available_part(new.ok(), engine, folder, &new_sources)?;
@@ -156,6 +160,7 @@ impl Builds {
             reads,
             failure: reason.map(|reason| BuildFailure { reason, before_builds, after_builds }),
             notes: Vec::new(),
+            report,
         };
         // The record stands in for objects that only a cluster gets. Beside a visible change it
         // would only make requests for the same chart conflict.
@@ -202,7 +207,8 @@ fn compare_applications(
     let old = engine.discover(entry, change.before)?;
     let configured = engine.discover(entry, change.after)?;
     let new = engine.follow_root(&old, &configured)?;
-    let Comparison { mut before, mut after, notes } = engine.compare(&old, &new, destinations)?;
+    let Comparison { mut before, mut after, notes, report } =
+        engine.compare(&old, &new, destinations)?;
     before.hidden_values = old.secret_values_from(change.paths);
     after.hidden_values = new.secret_values_from(change.paths);
     let mut reads = old.reads(destinations);
@@ -211,7 +217,8 @@ fn compare_applications(
         // Later requests are compared with what the configured entry point deploys.
         reads.extend(configured.reads(destinations).paths().cloned());
     }
-    let mut diff = BuildDiff { before, after, reads, failure: None, notes: Vec::from_iter(notes) };
+    let mut diff =
+        BuildDiff { before, after, reads, failure: None, notes: Vec::from_iter(notes), report };
     if change.touches(&diff.reads) {
         return Ok(Some(diff));
     }

@@ -20,6 +20,7 @@ pub mod discovery;
 pub mod gitops;
 pub mod modules;
 pub mod schema;
+pub mod will_not_apply;
 
 pub use builds::{BuildSetup, Builds};
 pub use diff::{BuildDiff, BuildFailure};

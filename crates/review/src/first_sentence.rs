@@ -14,6 +14,9 @@ use super::{labels, version_change};
 
 /// The worst consequence, and what there is beside it.
 pub(super) fn lead(plan: &PlanDocument, items: &[ChangeItem]) -> Consequence {
+    if let Some(error) = super::broken::lead(&plan.effect) {
+        return error;
+    }
     let mut groups = consequence::groups(items).into_iter();
     let worst = groups.next().unwrap_or_default();
     let (Some(first), Some(mut lead)) = (worst.first(), consequence::describe(&worst)) else {

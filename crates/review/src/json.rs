@@ -71,6 +71,7 @@ pub fn json(page: &Page<'_>) -> Value {
         "impact": effect.impact,
         "changes": changes,
         "buildRecords": records,
+        "willNotApply": effect.will_not_apply,
         "sources": proposal.sources,
         "intent": proposal.intent,
         "planner": proposal.planner,

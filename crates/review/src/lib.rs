@@ -4,7 +4,8 @@
 
 pub mod approvals;
 mod blocks;
-pub mod built;
+pub mod broken;
+mod built;
 pub mod change;
 mod change_notes;
 pub mod comment;

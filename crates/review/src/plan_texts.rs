@@ -120,7 +120,9 @@ impl<'p> PlanTexts<'p> {
     pub(super) fn tells_more(&self, index: usize, change: &Change) -> bool {
         let is_file = change.id.group == edited_file::GROUP && self.own_files.contains_key(&index);
         let is_one_sided = change.before.is_null() || change.after.is_null();
-        is_file || (is_one_sided && !super::built::has_no_text(self.effect, change))
+        let has_no_text = super::built::has_no_text(self.effect, change)
+            || super::broken::is_missing(self.effect, change);
+        is_file || (is_one_sided && !has_no_text)
     }
 
     /// The diff of a change: that of its file if it has one to itself, else that of the object.

@@ -24,7 +24,8 @@ use super::status::{self, ApplyMethod, State};
 use super::text_diff::DiffSet;
 use super::untrusted::Untrusted;
 use super::{
-    Detail, built, cost, first_sentence, labels, notes, overview, readiness, unbuilt, ways_on,
+    Detail, broken, built, cost, first_sentence, labels, notes, overview, readiness, unbuilt,
+    ways_on,
 };
 
 /// Lines shown per quote on a folded page.
@@ -214,7 +215,9 @@ impl Page<'_> {
             }
             let folder = self.draft.is_none().then(|| self.folder.unwrap_or("PLAN"));
             // Allowing a deletion for good is no answer to a build that fails.
-            if unbuilt::applications(&plan.effect).is_some() && !verdict.allowed_by.is_empty() {
+            let lacks_build =
+                plan.effect.is_broken() || unbuilt::applications(&plan.effect).is_some();
+            if lacks_build && !verdict.allowed_by.is_empty() {
                 beside.extend(folder.map(ways_on::command_for_settings));
             } else {
                 beside.extend(ways_on::short_settings_edits(verdict, folder));
@@ -271,8 +274,11 @@ impl Page<'_> {
     /// Builds the content around these diffs.
     pub(super) fn content_with(&self, diffs: Arc<DiffSet>, detail: Detail) -> PageContent {
         let PlanDocument { api_version: _, kind: _, rules: _, proposal, effect } = self.plan;
-        let (changes, losses, brief) = self.changes(detail);
+        let (mut changes, losses, brief) = self.changes(detail);
         let mut remarks = notes::plan_notes(effect, &changes, &losses, detail);
+        if detail == Detail::Folded {
+            remarks.extend(broken::fold_missing(effect, self.verdict, &mut changes));
+        }
         let mut background = self.background();
         let cost = self.verdict.and_then(|verdict| verdict.cost.as_ref());
         let place = if cost.is_some_and(cost::differs) { &mut remarks } else { &mut background };
@@ -294,6 +300,7 @@ impl Page<'_> {
             draft: self.draft,
             diffs,
         };
+        broken::shorten_first_finding(effect, &mut content.findings);
         if let Some(masker) = self.prerendered().and_then(|drawn| drawn.masker.as_deref()) {
             masker.content(&mut content);
         }
@@ -385,7 +392,11 @@ fn plan_level_findings(verdict: &Verdict, effect: &Effect) -> Vec<FindingView> {
 }
 
 fn quotes(plan: &PlanDocument, detail: Detail) -> Vec<Quote> {
-    let (proposal, unbuilt) = (&plan.proposal, plan.effect.target.unbuilt_reason().to_owned());
+    let proposal = &plan.proposal;
+    // The first sentence has the error of a broken build.
+    let is_told = plan.effect.is_broken() && detail == Detail::Folded;
+    let unbuilt =
+        if is_told { String::new() } else { plan.effect.target.unbuilt_reason().to_owned() };
     let all = [
         ("Stated goal (untrusted)", &proposal.intent.request),
         ("Summary (untrusted)", &proposal.intent.summary),

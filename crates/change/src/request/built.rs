@@ -1,6 +1,7 @@
 //! How a change affects a target whose manifests are built.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::effect::{FileChange, SourceScope};
@@ -8,6 +9,7 @@ use countersign_manifest::{Limits, read};
 use countersign_project::config::{Config, DownloadConsent};
 use countersign_project::git::Difference;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::will_not_apply::BuildReport;
 use countersign_render::{BuildDiff, BuildFailure, Builds, Reads, gitops};
 use serde_json::Value;
 
@@ -25,8 +27,8 @@ pub struct BuiltChange {
     pub reads: Option<Reads>,
     /// What programs and servers said about applications that cannot be built. Untrusted text.
     pub notes: Vec<String>,
-    /// Whether the change makes the build fail.
-    pub(super) is_broken: bool,
+    /// What the change breaks.
+    pub report: Arc<BuildReport>,
     /// The values of the built Secrets. A generator takes them from files that do not look secret.
     pub(super) secret_values: BTreeSet<String>,
 }
@@ -44,10 +46,9 @@ impl BuiltChange {
             files: changed_files(&diff, folder),
             sources: paths.filter(|path| diff.reads(path)).cloned().collect(),
             secret_values: if config.sign_sources { secret_values(&diff) } else { BTreeSet::new() },
-            is_broken: (diff.failure.as_ref())
-                .is_some_and(|failure| failure.before_builds && !failure.after_builds),
             reads: Some(diff.reads),
             notes: diff.notes,
+            report: Arc::new(diff.report.with_builds(diff.before, diff.after)),
         }
     }
 
@@ -125,6 +126,7 @@ impl ChangeSet {
             let mut text =
                 TextChange::new(tree, name.clone(), SourceScope::Unbuilt, &read, config)?;
             text.reason = reason;
+            text.origin = self.origin(&text.paths, Arc::clone(&built.report));
             // A cluster still gets what builds now, through a plan of its own.
             if target.as_directory().is_some() || !after_builds {
                 let added = text.add_objects(&built.edits(&folder)?, settings.namespace);

@@ -2,6 +2,7 @@
 //! so they cannot disagree about it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::SourceScope;
@@ -10,6 +11,7 @@ use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::Builds;
+use countersign_render::will_not_apply::{BuildReport, GitFiles, Origin};
 
 use super::built::BuiltChange;
 use super::error::RequestError;
@@ -56,6 +58,8 @@ pub struct ChangeSet {
     pub plans: BTreeSet<String>,
     /// Plans with new approvals.
     pub signed: BTreeSet<String>,
+    /// The files after the change, for the checks of its objects.
+    pub(super) repository: Arc<GitFiles>,
 }
 
 impl ChangeSet {
@@ -107,6 +111,16 @@ impl ChangeSet {
             rules: changed_rules.iter().map(|rule| rule.path.clone()).collect(),
             plans: BTreeSet::new(),
             signed: BTreeSet::new(),
+            repository: Arc::new(GitFiles::new(
+                tree.repository().clone(),
+                after.clone(),
+                config
+                    .policy
+                    .schemas
+                    .as_ref()
+                    .map(|path| tree.top().join(tree.prefix()).join(path)),
+                config.limits.max_read_bytes(),
+            )),
         };
         if config.approve_rule_changes {
             changes.texts = tree.rule_changes(&changed_rules, rules)?;
@@ -181,6 +195,13 @@ impl ChangeSet {
         config: &Config,
     ) -> impl Iterator<Item = &Difference> {
         self.differences.iter().filter(|difference| tree.is_source(&difference.path, config))
+    }
+
+    /// Where the objects of a plan come from, if it has these changed paths.
+    pub(super) fn origin(&self, paths: &BTreeSet<String>, report: Arc<BuildReport>) -> Origin {
+        let sources = self.differences.iter().filter(|difference| paths.contains(&difference.path));
+        let repository = Some(Arc::clone(&self.repository));
+        Origin { repository, sources: sources.cloned().collect(), report }
     }
 
     fn find_plans(&mut self) {

@@ -17,7 +17,7 @@ use regex::bytes::Regex;
 use super::{ChangeSet, RequestError, TextChange, WorkTree};
 
 /// The changed inputs of a root module.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct ModuleChange {
     /// The same change as source text, for a module that cannot be planned.
     pub text: TextChange,

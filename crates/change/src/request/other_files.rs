@@ -94,12 +94,14 @@ impl ChangeSet {
         for EditedObject { resource, before, after, .. } in objects.into_iter().chain(unbuilt) {
             changes.entry(resource.id()).or_insert((resource, before, after));
         }
+        let paths = sources.iter().map(|edit| edit.path.clone()).collect();
         let text = TextChange {
             environment: environment.clone(),
             target: OTHER_FILES_TARGET.parse().ok()?,
             scope: SourceScope::Edits,
             reason: String::new(),
-            paths: sources.iter().map(|edit| edit.path.clone()).collect(),
+            origin: self.origin(&paths, Default::default()),
+            paths,
             files: Vec::new(),
             sources,
             changes,

@@ -52,7 +52,7 @@ impl ChangeSet {
         let mut states = Vec::new();
         for (name, built) in &self.built {
             for path in &built.sources {
-                let state = if built.is_broken {
+                let state = if built.report.has_broken_build() {
                     ReadState::Broken
                 } else if self.is_unbuilt(name) || unknown_inputs.reads(path) {
                     ReadState::PartlyRead

@@ -1,19 +1,21 @@
 //! Turns a change into the edits that the plan of each folder or cluster is made from.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::{object, parallel};
 use countersign_project::config::{Config, Target};
+use countersign_render::will_not_apply::Origin;
 
 use super::owner::{owners, retain_in_scope};
 use super::plain_files::{changes_no_object, ensure_content_change};
 use super::{ChangeSet, ChangedFile, RequestError, TargetName};
 
 /// The edits to one target.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct TargetEdits {
     /// The environment whose quorum decides.
     pub environment: Label,
@@ -24,12 +26,20 @@ pub struct TargetEdits {
     pub files: Vec<FileChange>,
     /// The diffs that the plan binds beside them.
     pub sources: Vec<SourceEdit>,
+    /// The files to check for what will not apply.
+    pub origin: Origin,
 }
 
 impl TargetEdits {
     /// No edits, for a target that is planned as a whole.
     pub fn none((environment, target): TargetName) -> Self {
-        Self { environment, target, files: Vec::new(), sources: Vec::new() }
+        Self {
+            environment,
+            target,
+            files: Vec::new(),
+            sources: Vec::new(),
+            origin: Origin::default(),
+        }
     }
 
     /// The environment and the target.
@@ -63,9 +73,25 @@ impl ChangeSet {
         }
         let edits = by_target.into_iter().map(|(name, mut files)| {
             files.sort_by(|a, b| a.path.cmp(&b.path));
-            TargetEdits { files, sources: self.source_edits_of(&name), ..TargetEdits::none(name) }
+            let origin = self.origin_of_edits(&name, &files, config);
+            TargetEdits {
+                files,
+                sources: self.source_edits_of(&name),
+                origin,
+                ..TargetEdits::none(name)
+            }
         });
         Ok(edits.collect())
+    }
+
+    fn origin_of_edits(&self, name: &TargetName, files: &[FileChange], config: &Config) -> Origin {
+        if let Some(built) = self.built.get(name) {
+            return self.origin(&built.sources, Arc::clone(&built.report));
+        }
+        let folder = config.target(&name.0, &name.1).ok().and_then(Target::folder);
+        let folder = folder.map(|folder| folder.prefix()).unwrap_or_default();
+        let paths = files.iter().map(|file| format!("{}{folder}{}", self.prefix, file.path));
+        self.origin(&paths.collect(), Arc::default())
     }
 
     fn plain_edits(

@@ -19,6 +19,7 @@ use countersign_plan::check::directory::edited_objects;
 use countersign_plan::check::{FileTexts, Observed};
 use countersign_project::config::Config;
 use countersign_project::git::{Difference, Entry, EntryKind};
+use countersign_render::will_not_apply::Origin;
 use countersign_risk::objects::observed::{ObservedChange, RelatedObjects};
 use serde_json::{Value, json};
 
@@ -28,7 +29,7 @@ use super::{RequestError, WorkTree};
 pub(super) const MAX_TEXT_BYTES: usize = 4 << 20;
 
 /// What a plan of source text must contain.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct TextChange {
     /// The environment whose highest quorum decides.
     pub environment: Label,
@@ -44,6 +45,8 @@ pub struct TextChange {
     pub files: Vec<FileChange>,
     /// The hunks that a plan of scope `edits` has in place of whole texts and digests.
     pub sources: Vec<SourceEdit>,
+    /// The files to check for what will not apply.
+    pub origin: Origin,
     /// Each file and each known object, before and after.
     pub(super) changes: BTreeMap<ResourceId, (ResourceRef, Value, Value)>,
 }
@@ -77,7 +80,17 @@ impl TextChange {
         files.sort_by(|a, b| a.path.cmp(&b.path));
         let paths = differences.iter().map(|one| one.path.clone()).collect();
         let (reason, sources) = (String::new(), Vec::new());
-        Ok(Self { environment, target, scope, reason, paths, files, sources, changes })
+        Ok(Self {
+            environment,
+            target,
+            scope,
+            reason,
+            paths,
+            files,
+            sources,
+            origin: Origin::default(),
+            changes,
+        })
     }
 
     /// The environment and the target.

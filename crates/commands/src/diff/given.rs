@@ -10,6 +10,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_manifest::{Limits, object};
 use countersign_project::config::{DirectoryTarget, TargetPath};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::will_not_apply::Origin;
 use countersign_render::{BuildDiff, GivenObjects, Manifests};
 use countersign_review::DraftOf;
 
@@ -53,7 +54,14 @@ pub fn compare_manifests(
     let mut folder = DirectoryTarget::new(TargetPath::project());
     folder.namespace = Some(label("default")?);
     let names = rules.metadata(&rules.environment_of_input()?, &label("manifests")?)?;
-    let planned = plan_in_memory(names, &edits, Arc::new(sides.after), &folder, &rules.trusted)?;
+    let planned = plan_in_memory(
+        names,
+        &edits,
+        &Origin::default(),
+        Arc::new(sides.after),
+        &folder,
+        &rules.trusted,
+    )?;
     diff.judge(vec![planned.into()], DraftOf::Input, rules, session)?;
     Ok(diff)
 }

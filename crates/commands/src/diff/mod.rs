@@ -165,6 +165,11 @@ impl Diff {
             })
     }
 
+    /// Whether the change makes a build fail.
+    pub fn is_broken(&self) -> bool {
+        self.drafts.iter().any(|draft| draft.plan.document().effect.is_broken())
+    }
+
     /// The worst class of all changes; `None` if there is no plan.
     pub fn class(&self) -> Option<Class> {
         self.drafts.iter().map(Draft::class).max()

@@ -15,7 +15,7 @@ use countersign_project::custody::key_file::SecretKey;
 use countersign_project::custody::random;
 use countersign_project::files;
 use countersign_project::policy::folders::{BundleFolder, load_bundle};
-use countersign_project::trusted::{Trusted, bundle_folders};
+use countersign_project::trusted::{Trusted, bundle_folders, load_policies};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::html::PolicySources;
 
@@ -26,6 +26,9 @@ use crate::review::view::rule_texts;
 const NOBODY: &str = "diff";
 /// The environment of what nothing assigns to another.
 const DEFAULT_ENVIRONMENT: &str = "prod";
+
+/// Without a project, there are no rules to guard and no approvers to accept a denial.
+const NOBODY_SIGNS: &str = "approve-rule-changes = false\nacceptable-denials = []\n";
 
 /// What a change is judged by. Nothing is downloaded until [`Rules::allow_downloads`].
 #[derive(Clone, Debug)]
@@ -58,10 +61,9 @@ impl Rules {
             for typed in policies {
                 folders.push(policy_folder(typed, context)?);
             }
-            trusted.bundle =
-                load_bundle(trusted.config.policy.builtin, &folders).map_err(|error| {
-                    WorkflowError::general(error).hint("fix the folder of --policy")
-                })?;
+            trusted.bundle = load_policies(&trusted.config, &folders).map_err(|error| {
+                WorkflowError::general(error).hint("fix the folder of --policy")
+            })?;
         }
         if project.is_none() {
             trusted.bundle.relax_size_limits();
@@ -110,6 +112,11 @@ impl Rules {
         (config.environments, config.gitops) = (discovered.environments, discovered.gitops);
         config.gitops.consent = consent;
         Ok(())
+    }
+
+    /// Validates custom kinds against the JSON Schemas in a directory.
+    pub fn use_schemas(&mut self, directory: PathBuf) {
+        self.trusted.config.policy.schemas = Some(directory);
     }
 
     /// Lets builds download. A project says from where; elsewhere its manifests do.
@@ -176,9 +183,9 @@ pub(super) fn label(text: &str) -> Result<Label, WorkflowError> {
 }
 
 fn built_in_rules(context: &Context) -> Result<Trusted, WorkflowError> {
-    let text = format!("name = \"{NOBODY}\"\nsign-sources = true\n");
+    let text = format!("name = \"{NOBODY}\"\nedition = 2\n{NOBODY_SIGNS}");
     let config = Config::parse(&text).map_err(WorkflowError::general)?;
-    let bundle = load_bundle(true, &[]).map_err(WorkflowError::general)?;
+    let bundle = load_policies(&config, &[]).map_err(WorkflowError::general)?;
     let root = root_of_nobody(&[], context)?;
     Ok(Trusted::in_memory(files::open_folder(&context.directory)?, config, root, bundle))
 }

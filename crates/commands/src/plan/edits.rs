@@ -168,7 +168,8 @@ pub(crate) fn plan_unattended(
     }
     let proposal =
         edit_proposal(names, &edits.files, Consent::Refused).map_err(WorkflowError::general)?;
-    plan_folder_edits(proposal, edits.files.clone(), trusted, session)
+    let plan = plan_folder_edits(proposal, edits.files.clone(), trusted, session)?;
+    super::schema::record_apply_errors(plan, &edits.origin, Consent::Refused)
 }
 
 /// Makes the plan of edited files of a folder. A built one is built from the work tree.

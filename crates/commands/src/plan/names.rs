@@ -23,7 +23,9 @@ impl EditsToPlan {
     ) -> Result<Label, WorkflowError> {
         let text = match part {
             Part::Edits(edits) => return self.plan_name(edits, context),
-            Part::Text(text) if self.unbuilt.contains(text) => {
+            Part::Text(text)
+                if self.unbuilt.iter().any(|unbuilt| unbuilt.name() == text.name()) =>
+            {
                 return self.name_unbuilt(text, context);
             }
             Part::Text(text) => text,

@@ -3,11 +3,12 @@
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_gate::observe::{self, PlanError};
-use countersign_manifest::document::operation::Action;
+use countersign_manifest::document::operation::{Action, Consent};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::will_not_apply::Origin;
 
 use super::input::ReadProposal;
 use super::{PlanningContext, edits, schema, secret_input};
@@ -55,6 +56,8 @@ pub fn plan_from_input(
     };
     secret_input::check_files(&plan.document().effect, trusted, session)?;
     schema::check(&plan, written.as_ref(), &trusted.config.limits)?;
+    // A proposal says itself whether it may replace an object, and is blocked otherwise.
+    let plan = schema::record_apply_errors(plan, &Origin::default(), Consent::Allowed)?;
     Ok((plan, notes, input))
 }
 

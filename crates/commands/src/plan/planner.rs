@@ -16,11 +16,12 @@ use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::proposal::{Intent, Proposal};
 use countersign_plan::Plan;
-use countersign_project::config::DirectoryTarget;
+use countersign_project::config::{DirectoryTarget, Edition};
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::will_not_apply::Origin;
 use countersign_render::{Builds, Manifests};
 
 use super::edits::{plan_objects, plan_observed_edits};
@@ -108,9 +109,15 @@ impl Part<'_> {
 impl Planned {
     /// Checks a plan of edited files against the schemas and the size limit.
     pub(super) fn new(plan: Plan, notes: Vec<String>, input: Digest, rules: &Trusted) -> Self {
-        let edited = ProposalInput::from_edits(&plan, rules);
-        let checked = schema::check(&plan, Some(&edited), &rules.config.limits)
-            .and_then(|()| check_size(&plan, rules));
+        // Later editions leave a mismatch to the policy, whose denial people can accept.
+        let checked = match rules.config.edition {
+            Edition::First => {
+                let edited = ProposalInput::from_edits(&plan, rules);
+                schema::check(&plan, Some(&edited), &rules.config.limits)
+            }
+            Edition::Second => Ok(()),
+        };
+        let checked = checked.and_then(|()| check_size(&plan, rules));
         Self { plan, notes, input, refusal: checked.err() }
     }
 
@@ -159,12 +166,12 @@ impl Planner<'_> {
         edits: &TargetEdits,
         session: &mut Session<'_>,
     ) -> Result<Option<Planned>, WorkflowError> {
-        let TargetEdits { environment, target, files, sources } = edits;
+        let TargetEdits { environment, target, files, sources, origin } = edits;
         let names = ProposalMetadata { sources: sources.clone(), ..names };
         let declared = self.rules.config.target(environment, target).ok();
         match (declared.and_then(|declared| declared.as_directory()), self.surroundings) {
             (Some(folder), Surroundings::Project(context)) => {
-                self.plan_in_project(names, files, folder, context, session).map(Some)
+                self.plan_in_project(names, edits, folder, context, session).map(Some)
             }
             (Some(folder), Surroundings::Git { tree, builds }) => {
                 let manifests = if folder.render.is_some() {
@@ -173,7 +180,7 @@ impl Planner<'_> {
                 } else {
                     Arc::new(self.read_folder(folder, tree)?)
                 };
-                plan_in_memory(names, files, manifests, folder, self.rules).map(Some)
+                plan_in_memory(names, files, origin, manifests, folder, self.rules).map(Some)
             }
             (None, Surroundings::Project(context)) => {
                 let Some((plan, notes)) = plan_objects(names, files, context, session)? else {
@@ -191,7 +198,7 @@ impl Planner<'_> {
     fn plan_in_project(
         &self,
         names: ProposalMetadata,
-        edits: &[FileChange],
+        TargetEdits { files: edits, origin, .. }: &TargetEdits,
         folder: &DirectoryTarget,
         context: &PlanningContext<'_>,
         session: &mut Session<'_>,
@@ -205,7 +212,7 @@ impl Planner<'_> {
         plan_folder(
             proposal,
             edits,
-            &Folder { settings: folder, objects: &*target, read: &read },
+            &Folder { settings: folder, objects: &*target, read: &read, origin },
             self.rules,
         )
     }
@@ -242,12 +249,14 @@ struct Folder<'f> {
     objects: &'f dyn Preview,
     /// Reads a file by its path in the folder.
     read: &'f dyn Fn(&str) -> Option<Vec<u8>>,
+    origin: &'f Origin,
 }
 
 /// Plans `edits` among `manifests`, which are those after the edits.
 pub(crate) fn plan_in_memory(
     names: ProposalMetadata,
     edits: &[FileChange],
+    origin: &Origin,
     manifests: Arc<Manifests>,
     settings: &DirectoryTarget,
     rules: &Trusted,
@@ -256,7 +265,12 @@ pub(crate) fn plan_in_memory(
     let limits = &rules.config.limits;
     let objects = RenderedDirectory { built: manifests, target: settings, limits, executes: false };
     let read = |path: &str| objects.built.files.get(path).map(|text| text.clone().into_bytes());
-    plan_folder(proposal, edits, &Folder { settings, objects: &objects, read: &read }, rules)
+    plan_folder(
+        proposal,
+        edits,
+        &Folder { settings, objects: &objects, read: &read, origin },
+        rules,
+    )
 }
 
 fn plan_folder(
@@ -265,22 +279,18 @@ fn plan_folder(
     folder: &Folder<'_>,
     rules: &Trusted,
 ) -> Result<Planned, WorkflowError> {
+    // Only the author's own consent says that the object will be deleted first.
+    let replace = proposal.operations.first().map_or(Consent::Refused, |edit| edit.replace);
     let (plan, notes) = plan_with_replacements(proposal, &rules.config, |proposal| {
         Ok((plan_observed_edits(proposal, edits.to_vec(), folder.objects, rules)?, Vec::new()))
     })?;
+    let plan = schema::record_apply_errors(plan, folder.origin, replace)?;
     let mut planned = Planned::new(plan, notes, input_digest(edits), rules);
-    match folder.settings.render {
-        None => match kustomize::check_lists(edits, folder.settings, folder.read) {
+    if folder.settings.render.is_none() {
+        match kustomize::check_lists(edits, folder.settings, folder.read) {
             Ok(notes) => planned.notes.extend(notes),
             Err(refusal) => planned.refusal = Some(refusal),
-        },
-        // Unknown values and other people's charts need not match the schemas.
-        Some(renderer) if renderer.is_controller() => {
-            let mismatches = countersign_render::schema::plan::mismatches(planned.plan.document());
-            let problems = mismatches.iter().map(|(_, problem)| problem.to_string_with_hint());
-            planned.notes.extend(problems);
         }
-        Some(_) => {}
     }
     Ok(planned)
 }
@@ -303,6 +313,7 @@ pub(crate) fn plan_text(
         proposal = rules.bundle.with_risk_rules(proposal);
     }
     let plan = Plan::make(text.observe(proposal)).map_err(WorkflowError::general)?;
+    let plan = schema::record_apply_errors(plan, &text.origin, Consent::Refused)?;
     let refusal = check_size(&plan, rules).err();
     Ok(Planned { plan, notes: Vec::new(), input: input_digest(&text.files), refusal })
 }

@@ -1,14 +1,16 @@
-//! Reports fields that an API server would reject, with their location in the input.
+//! Records in a plan why it will not apply, and refuses an input that does not match its schema.
 
 use std::collections::BTreeSet;
 
 use countersign_change::proposal::{self, Defaults, Source};
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_project::config::{Limits, Target, TargetPath};
 use countersign_project::trusted::Trusted;
+use countersign_render::will_not_apply::{self, Origin};
 
 use super::WorkflowError;
 
@@ -55,6 +57,16 @@ impl ProposalInput {
         };
         Self { sources: document.effect.files().iter().filter_map(source).collect(), defaults }
     }
+}
+
+/// Adds to a fresh plan what its change newly breaks.
+pub(super) fn record_apply_errors(
+    plan: Plan,
+    origin: &Origin,
+    replace: Consent,
+) -> Result<Plan, WorkflowError> {
+    let errors = will_not_apply::find(&plan.document().effect, origin, replace)?;
+    plan.with_apply_errors(errors).map_err(WorkflowError::general)
 }
 
 /// Rejects a plan whose objects do not match their schemas. Each mismatch becomes a cause.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::class::Certainty;
 use super::ids::Label;
 
-/// The built-in rules about risk and size. The denials of all other rules are final.
+/// The built-in rules about risk, size and mistakes. The denials of all other rules are final.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -38,11 +38,13 @@ pub enum AcceptableRule {
     Host,
     /// An object of the system itself changes.
     System,
+    /// The change breaks a build, or has an object that the API server refuses.
+    WillNotApply,
 }
 
 impl AcceptableRule {
     /// All of them.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::DataLoss,
         Self::StatefulRemoved,
         Self::NamespaceInUse,
@@ -55,6 +57,7 @@ impl AcceptableRule {
         Self::Escalation,
         Self::Host,
         Self::System,
+        Self::WillNotApply,
     ];
 
     /// The package of the built-in bundle that has the rule.
@@ -70,6 +73,7 @@ impl AcceptableRule {
             | Self::TooManyOutages
             | Self::TooManyNamespaces => "countersign.blast_radius",
             Self::Escalation | Self::Host | Self::System => "countersign.security",
+            Self::WillNotApply => "countersign.plan",
         }
     }
 

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use super::apply_error::{ApplyError, ApplyErrorCause};
 use super::content::Content;
 pub use super::facts::{
     ContentFact, DeclaredFact, Edge, Facts, InstanceFact, Known, OwnerFact, OwnerState, RoleFact,
@@ -233,6 +234,9 @@ pub struct Effect {
     /// Observed: unreadable files of a directory target that mention a changed object, sorted by
     /// path. Absent in plans with `rules: 1`.
     pub unread: Vec<UnreadFile>,
+    /// Observed when the plan was made: what the change newly breaks, a build first. Omitted if
+    /// empty.
+    pub will_not_apply: Vec<ApplyError>,
     /// Derived: the blast radius.
     pub impact: Impact,
     /// Derived: order of execution.
@@ -260,6 +264,16 @@ impl Effect {
     /// The highest class of its changes.
     pub fn worst_class(&self) -> Class {
         self.changes.iter().map(|change| change.class).max().unwrap_or(Class::None)
+    }
+
+    /// Why the change makes a build fail; nothing if it does not.
+    pub fn build_errors(&self) -> impl Iterator<Item = &ApplyError> {
+        self.will_not_apply.iter().filter(|error| error.cause == ApplyErrorCause::Build)
+    }
+
+    /// Whether the change makes a build fail.
+    pub fn is_broken(&self) -> bool {
+        self.build_errors().next().is_some()
     }
 
     /// Whether any change has this flag.

@@ -1,5 +1,6 @@
 //! Validated types for proposals, plans and their effects.
 
+mod apply_error;
 pub mod content;
 pub mod edited_file;
 pub mod effect;

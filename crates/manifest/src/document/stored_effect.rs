@@ -7,7 +7,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::content::Content;
-use super::effect::{Change, Effect, Facts, FileChange, Impact, TargetIdentity, UnreadFile};
+use super::effect::{
+    ApplyError, Change, Effect, Facts, FileChange, Impact, TargetIdentity, UnreadFile,
+};
 use super::root_module::RootModule;
 use super::stack::Stack;
 
@@ -23,6 +25,8 @@ pub(super) struct StoredEffect<'e> {
     stack: Option<Cow<'e, Stack>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     module: Option<Cow<'e, RootModule>>,
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    will_not_apply: Cow<'e, [ApplyError]>,
     impact: Cow<'e, Impact>,
     waves: Cow<'e, [Vec<ResourceId>]>,
     complete: bool,
@@ -30,8 +34,18 @@ pub(super) struct StoredEffect<'e> {
 
 impl Serialize for Effect {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self { target, masking, facts, changes, content, unread, impact, waves, complete } =
-            self;
+        let Self {
+            target,
+            masking,
+            facts,
+            changes,
+            content,
+            unread,
+            will_not_apply,
+            impact,
+            waves,
+            complete,
+        } = self;
         let stored = StoredEffect {
             target: Cow::Borrowed(target),
             masking: masking.into(),
@@ -41,6 +55,7 @@ impl Serialize for Effect {
             unread: unread.into(),
             stack: content.stack().map(Cow::Borrowed),
             module: content.module().map(Cow::Borrowed),
+            will_not_apply: will_not_apply.into(),
             impact: Cow::Borrowed(impact),
             waves: waves.into(),
             complete: *complete,
@@ -69,6 +84,7 @@ impl TryFrom<StoredEffect<'_>> for Effect {
             changes: stored.changes.into_owned(),
             content,
             unread: stored.unread.into_owned(),
+            will_not_apply: stored.will_not_apply.into_owned(),
             impact: stored.impact.into_owned(),
             waves: stored.waves.into_owned(),
             complete: stored.complete,

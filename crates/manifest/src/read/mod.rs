@@ -128,6 +128,13 @@ pub fn parse_as(text: &str, limits: &Limits, dialect: Dialect) -> ParseOutput {
     reader.finish()
 }
 
+/// The line at which a text stops being YAML. Any tag, key and scalar is taken, since the text may be
+/// for any program.
+pub fn first_syntax_error(text: &str, limits: &Limits) -> Option<usize> {
+    let mut parser = Parser::new_from_str_with_options(text, parser_options(limits));
+    parser.find_map(Result::err).map(|error| error.marker().line())
+}
+
 fn parser_options(limits: &Limits) -> Options {
     let depth = limits.max_depth + 1;
     // Allow any number of consecutive comments.

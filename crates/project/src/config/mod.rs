@@ -3,6 +3,7 @@
 mod validate;
 mod cloudformation;
 mod directory;
+mod edition;
 mod exclude;
 mod freeze;
 mod gitops;
@@ -32,6 +33,7 @@ use thiserror::Error;
 
 pub use cloudformation::{CloudformationTarget, DeploymentMode, OnFailure, RollbackOn};
 pub use directory::DirectoryTarget;
+pub use edition::Edition;
 pub use exclude::{Exclude, PatternError};
 pub use freeze::Freeze;
 pub use gitops::{DownloadConsent, Gitops, GitopsCluster, GitopsPlugin};
@@ -122,26 +124,32 @@ pub struct Config {
     /// Random id that distinguishes projects with the same name; part of the local ledger's name.
     /// Without it, such projects share one local ledger.
     pub id: Option<Label>,
+    /// The set of defaults. Edition 2, which `init` writes, denies a change that will not apply, and
+    /// implies `approve-rule-changes`, `key-recovery`, `sign-sources`, all `acceptable-denials` and
+    /// `approval-hours = 96`. Default: 1.
+    #[serde(default)]
+    pub edition: Edition,
     /// Whether a pull request that changes the rules, a workflow or `.gitattributes` needs the
-    /// highest quorum of the rules before it. `init` turns this on.
+    /// highest quorum of the rules before it. Edition 2 turns this on.
     #[serde(default)]
     pub approve_rule_changes: bool,
     /// Whether the author of a rule change counts beside another approver, if it only replaces or
-    /// removes the key of a third person. `init` turns this on.
+    /// removes the key of a third person. Edition 2 turns this on.
     #[serde(default)]
     pub key_recovery: bool,
     /// Whether every changed path needs an approved plan with its diff, whatever the builds say.
-    /// `init` turns this on.
+    /// Edition 2 turns this on.
     #[serde(default)]
     pub sign_sources: bool,
     /// With `sign-sources`, the paths that need no plan while no target reads them, as `.gitignore`
     /// patterns relative to the root of the repository.
     #[serde(default)]
     pub not_deployed: Exclude,
-    /// The built-in policies whose denials the highest quorum can accept for one plan. `init` lists all.
+    /// The built-in policies whose denials the highest quorum can accept for one plan. Edition 2: all.
     #[serde(default)]
     pub acceptable_denials: BTreeSet<AcceptableRule>,
-    /// For how many hours an approval is valid, unless its signer says otherwise. Default: 8.
+    /// For how many hours an approval is valid, unless its signer says otherwise. Default: 8, and 96 in
+    /// edition 2.
     pub approval_hours: Option<std::num::NonZeroU16>,
     /// The address of the repository that `countersign publish` writes, which `doctor` examines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -303,6 +311,7 @@ impl Config {
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
         let mut config: Self =
             toml::from_str(text).map_err(|error| parse_error::from_toml_error(text, &error))?;
+        edition::apply_defaults(&mut config, &text.parse().unwrap_or_default());
         validate::check_settings(&config)?;
         config.exclude_policy_folders();
         validate::check_reserved_paths(&config)?;

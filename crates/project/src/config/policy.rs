@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::path::PathBuf;
 
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::ids::Label;
@@ -33,11 +34,15 @@ pub struct Policy {
     /// Whether to evaluate the built-in bundle.
     #[serde(default = "super::yes")]
     pub builtin: bool,
+    /// A directory with JSON Schemas of custom kinds, as `GROUP/kind_VERSION.json`. It is absolute, or
+    /// relative to the project.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schemas: Option<PathBuf>,
 }
 
 impl Default for Policy {
     fn default() -> Self {
-        Self { bundles: Vec::new(), builtin: true }
+        Self { bundles: Vec::new(), builtin: true, schemas: None }
     }
 }
 

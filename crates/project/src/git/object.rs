@@ -1,5 +1,6 @@
 //! Reads trees and blobs. A read either returns everything or fails.
 
+use std::collections::BTreeSet;
 use std::sync::PoisonError;
 
 use super::Repository;
@@ -107,6 +108,30 @@ impl Repository {
         let entry = self.tree(commit, Some(path))?.into_iter().find(is_it);
         let ids: Vec<ObjectId> = entry.into_iter().map(|entry| entry.id).collect();
         Ok(self.blobs(&ids, limit)?.pop().flatten())
+    }
+
+    /// The paths of the YAML and JSON files in a commit or tree that have a word.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn manifests_containing(
+        &self,
+        commit: &ObjectId,
+        word: &str,
+    ) -> Result<BTreeSet<String>, GitError> {
+        let options = ["grep", "--no-color", "--full-name", "-l", "-z", "-F", "-e", word];
+        let mut call = GitCommand::new("git grep", &options).argument(commit.as_str());
+        for argument in ["--", ":/*.yaml", ":/*.yml", ":/*.json"] {
+            call = call.argument(argument);
+        }
+        let output = self.run(call)?;
+        // This code says that no file has the word.
+        if output.code == Some(1) {
+            return Ok(BTreeSet::new());
+        }
+        let (listed, prefix) = (output.into_text()?, format!("{commit}:"));
+        let paths = listed.split('\0').filter_map(|entry| entry.strip_prefix(&prefix));
+        Ok(paths.map(str::to_owned).collect())
     }
 
     /// The tree of a commit.

@@ -19,7 +19,7 @@ use super::RenderError;
 use super::cache::{Cache, Memo};
 use super::discover::Deployment;
 use super::download::Downloads;
-use super::failure::{Built, Failure};
+use super::failure::{Blame, Built, Failure};
 use super::helm::Chart;
 use super::inputs::Inputs;
 use super::kustomize::Overlay;
@@ -215,7 +215,8 @@ impl Engine {
         if let RenderError::Sources(reason) = error {
             return Failure::new(reason);
         }
-        Failure::new(format!("{} cannot build it", tool.name())).because(error)
+        let blame = if error.is_refusal() { Blame::Program } else { Blame::Unknown };
+        Failure { blame, ..Failure::new(format!("{} cannot build it", tool.name())).because(error) }
     }
 }
 

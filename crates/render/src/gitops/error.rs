@@ -123,6 +123,11 @@ impl RenderError {
         matches!(self, Self::NoProgram(_))
     }
 
+    /// Whether a program refuses the files, or prints what no cluster takes.
+    pub(crate) fn is_refusal(&self) -> bool {
+        matches!(self, Self::Failed { .. } | Self::Manifests(_) | Self::DuplicateObject(_))
+    }
+
     /// Whether a server stayed busy.
     pub fn is_busy(&self) -> bool {
         if let Self::Shared(error) = self {

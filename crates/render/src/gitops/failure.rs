@@ -11,21 +11,50 @@ pub(super) struct Failure {
     pub(super) reason: String,
     /// What a program or server said, or the next step. Only displayed.
     pub(super) detail: String,
-    /// Whether it is about a download or a plugin, which the controller may well have.
-    pub(super) is_external: bool,
+    pub(super) blame: Blame,
+}
+
+/// Whether the controller meets a failure too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Blame {
+    /// Nothing tells.
+    Unknown,
+    /// It is about a download or a plugin, which the controller may well have.
+    External,
+    /// The files are wrong.
+    Files,
+    /// Kustomize or Helm refuses what it was given.
+    Program,
 }
 
 impl Failure {
     pub(super) fn new(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), detail: String::new(), is_external: false }
+        Self { reason: reason.into(), detail: String::new(), blame: Blame::Unknown }
+    }
+
+    /// A failure that the controller meets too.
+    pub(super) fn in_files(reason: impl Into<String>) -> Self {
+        Self { blame: Blame::Files, ..Self::new(reason) }
+    }
+
+    pub(super) fn is_external(&self) -> bool {
+        self.blame == Blame::External
+    }
+
+    /// The reason with its detail.
+    pub(super) fn describe(&self) -> String {
+        match self.detail.as_str() {
+            "" => self.reason.clone(),
+            detail => format!("{} ({detail})", self.reason),
+        }
     }
 
     pub(super) fn external(reason: impl Into<String>) -> Self {
-        Self { is_external: true, ..Self::new(reason) }
+        Self { blame: Blame::External, ..Self::new(reason) }
     }
 
     pub(super) fn missing(path: &str) -> Self {
-        Self::new(format!("{path} does not exist"))
+        Self::in_files(format!("{path} does not exist"))
     }
 
     pub(super) fn because(self, detail: impl Display) -> Self {

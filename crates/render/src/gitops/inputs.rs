@@ -32,6 +32,8 @@ pub(super) struct Inputs {
     pub(super) assumes_clusters: bool,
     /// Why parts were left out.
     pub(super) gaps: BTreeSet<Failure>,
+    /// What the schemas of its charts refuse in the values.
+    pub(super) refused_values: BTreeSet<String>,
     /// Whether one of several sources, or a dependency of a chart, was left out as a whole.
     pub(super) is_partial: bool,
     /// Whether an outline had no need to build it, so that it has no objects.
@@ -66,6 +68,7 @@ impl Inputs {
             chart,
             assumes_clusters,
             gaps,
+            refused_values,
             is_partial,
             is_skipped,
             has_undecrypted_secrets,
@@ -83,6 +86,7 @@ impl Inputs {
         self.chart = self.chart.take().or(chart);
         self.assumes_clusters |= assumes_clusters;
         self.gaps.extend(gaps);
+        self.refused_values.extend(refused_values);
         self.is_partial |= is_partial;
         self.is_skipped |= is_skipped;
         self.has_undecrypted_secrets |= has_undecrypted_secrets;
@@ -92,7 +96,7 @@ impl Inputs {
 
     /// Whether all that was left out is a download or a plugin.
     pub(super) fn has_only_external_gaps(&self) -> bool {
-        self.gaps.iter().all(|gap| gap.is_external)
+        self.gaps.iter().all(|gap| gap.is_external())
     }
 
     /// Whether `path` is a chart whose side values files only count if a release names them. A build

@@ -19,6 +19,7 @@ use super::placement::{Placed, path_of, unique_name};
 use super::reads::Reads;
 use super::tree::ancestors;
 use super::value::{Fields, digest, merge};
+use crate::will_not_apply::BuildReport;
 
 /// What a target deploys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,6 +48,8 @@ pub struct Comparison {
     pub after: Manifests,
     /// What programs and servers said about the affected applications that cannot be built.
     pub notes: BTreeSet<String>,
+    /// What the change breaks.
+    pub report: BuildReport,
 }
 
 /// Files by path, with the applications that deploy them.
@@ -170,6 +173,7 @@ impl Node {
             self.reason(),
             &inputs.conditional,
             &inputs.downloads,
+            &inputs.refused_values,
         ))
     }
 
@@ -260,14 +264,14 @@ impl Engine {
         }
         let (old, new) = (before.select(wanted), after.select(wanted));
         let mut known: BTreeSet<String> = old.iter().map(|node| node.fingerprint()).collect();
-        let changed: Vec<_> =
-            new.iter().filter(|node| !known.remove(&node.fingerprint())).collect();
+        let changed: Vec<&Node> =
+            new.iter().copied().filter(|node| !known.remove(&node.fingerprint())).collect();
         let transition = self.conclude(Transition::new(self, before, after))?;
         let marker = Marker::new(&transition, &old, self.setup.signs_sources);
         if changed.is_empty() && known.is_empty() && !marker.finds_recreation() {
             return Ok(found);
         }
-        for node in changed {
+        for node in &changed {
             let gaps = node.inputs.gaps.iter().filter(|gap| !gap.detail.is_empty());
             found.notes.extend(
                 gaps.map(|gap| {
@@ -278,10 +282,11 @@ impl Engine {
         // A definition that is added or deleted must not seem to move the objects of its kind.
         let old_scopes = scopes(&[new.as_slice(), &old].concat());
         let new_scopes = scopes(&[old.as_slice(), &new].concat());
-        let mut old = self.conclude(self.lay_out(&old, &old_scopes))?;
-        let mut new = self.conclude(self.lay_out(&new, &new_scopes))?;
-        self.conclude(marker.mark(&mut old, &mut new))?;
-        (found.before.files, found.after.files) = (texts(old), texts(new));
+        let mut old_files = self.conclude(self.lay_out(&old, &old_scopes))?;
+        let mut new_files = self.conclude(self.lay_out(&new, &new_scopes))?;
+        self.conclude(marker.mark(&mut old_files, &mut new_files))?;
+        found.report = super::faults::report(&old, &changed, &new_files);
+        (found.before.files, found.after.files) = (texts(old_files), texts(new_files));
         Ok(found)
     }
 

@@ -166,7 +166,7 @@ pub(crate) fn parse_output(output: &[u8]) -> Result<(&str, Vec<read::Document>),
 
 /// Parses the documents of `name`, and the items of its lists.
 pub(super) fn parse_documents(name: &str, bytes: &[u8]) -> Built<Vec<Object>> {
-    let invalid = || Failure::new(format!("{name} is not valid YAML"));
+    let invalid = || Failure::in_files(format!("{name} is not valid YAML"));
     let decoded = text::decode(bytes).map_err(|problem| invalid().because(problem))?;
     let text = decoded.content();
     let limits = Limits::default();

@@ -118,7 +118,7 @@ pub(super) fn unique_name(text: &str) -> String {
     if name == text { name } else { format!("{name}-{}", start(&digest(&text), 8)) }
 }
 
-pub(super) fn path_of(value: &Value) -> String {
+pub(crate) fn path_of(value: &Value) -> String {
     let (group, kind) = value.group_kind();
     let folder = match value.text("metadata/namespace") {
         "" => "_cluster".to_owned(),

@@ -94,7 +94,8 @@ pub(super) fn join(folder: &str, name: &str) -> String {
 
 /// Resolves a relative path.
 pub(super) fn locate(folder: &str, entry: &str) -> Built<String> {
-    resolve(folder, entry).ok_or_else(|| Failure::new(format!("{entry} is outside the repository")))
+    resolve(folder, entry)
+        .ok_or_else(|| Failure::in_files(format!("{entry} is outside the repository")))
 }
 
 /// A path and each folder above it.

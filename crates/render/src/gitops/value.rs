@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::failure::{Built, Failure};
 
 /// The start of every placeholder for an unknown value. It is valid in names and labels.
-pub(super) const UNKNOWN: &str = "unknown--";
+pub(crate) const UNKNOWN: &str = "unknown--";
 
 /// The start of a value that SOPS has encrypted.
 pub(super) const CIPHERTEXT: &str = "ENC[";
@@ -142,8 +142,9 @@ pub(super) fn strings_mut(value: &mut Value) -> Vec<&mut String> {
 
 /// Parses the first document of the file `name`. An empty file is an empty map.
 pub(super) fn parse(name: &str, bytes: &[u8]) -> Built<Value> {
-    let found = first_document(bytes)
-        .map_err(|problem| Failure::new(format!("{name} is not valid YAML")).because(problem))?;
+    let found = first_document(bytes).map_err(|problem| {
+        Failure::in_files(format!("{name} is not valid YAML")).because(problem)
+    })?;
     Ok(found.filter(|value| !value.is_null()).unwrap_or_else(|| Value::Object(Map::new())))
 }
 

@@ -3,10 +3,8 @@
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::diagnostic::Problem;
-use countersign_manifest::document::effect::TargetIdentity;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::object;
-use serde_json::Value;
 
 use crate::schema::{self, Mismatch};
 
@@ -19,7 +17,6 @@ pub fn mismatches(plan: &PlanDocument) -> Vec<(ResourceId, Problem)> {
     if plan.effect.target.folder().is_none() {
         return Vec::new();
     }
-    let is_built = matches!(plan.effect.target, TargetIdentity::Directory { render: Some(_), .. });
     let changes = plan.effect.changes.iter().filter(|change| !change.after.is_null());
     let found = changes.flat_map(|change| {
         let mut all = schema::introduced(&change.before, &change.after);
@@ -27,12 +24,7 @@ pub fn mismatches(plan: &PlanDocument) -> Vec<(ResourceId, Problem)> {
         if !change.before.is_null() && plan.proposal.edit().is_none() {
             all.extend(schema::pods::introduced(&change.before, &change.after));
         }
-        // The deployer gets a real value where a build has a placeholder.
-        all.retain(|mismatch| {
-            let value = change.after.pointer(mismatch.pointer.as_str()).and_then(Value::as_str);
-            !(is_built && value.is_some_and(|text| text.starts_with(VARYING_VALUE)))
-        });
-        all.into_iter().map(|Mismatch { pointer, message, hint }| {
+        all.into_iter().map(|Mismatch { pointer, message, hint, .. }| {
             let message = format!("{message}, in {}", object::display_id(&change.id));
             (change.id.clone(), Problem::new(message).at_pointer(pointer).hint(hint))
         })

@@ -7,6 +7,8 @@ use serde_json::Value;
 
 use super::Mismatch;
 
+const NO_IMAGE: &str = "a container without an image";
+
 /// The violations that a change adds to an object of a built-in kind.
 pub fn introduced(before: &Value, after: &Value) -> Vec<Mismatch> {
     let known = violations(before);
@@ -14,13 +16,14 @@ pub fn introduced(before: &Value, after: &Value) -> Vec<Mismatch> {
     violations(after).into_iter().filter(is_new).collect()
 }
 
-fn violations(object: &Value) -> Vec<Mismatch> {
+pub(super) fn violations(object: &Value) -> Vec<Mismatch> {
     let mut found = Vec::new();
     let mut report = |at: String, message: &str, hint: &str| {
         found.push(Mismatch {
             pointer: at.parse::<Pointer>().unwrap_or_default(),
             message: message.to_owned(),
             hint: hint.to_owned(),
+            is_omission: message == NO_IMAGE,
         });
     };
     if !super::is_known(object) {
@@ -53,8 +56,8 @@ fn violations(object: &Value) -> Vec<Mismatch> {
     {
         for (index, container) in list(object, &all).iter().enumerate() {
             if text(container, "/image").is_empty() {
-                let hint = "`merge` replaces a list whole; write `strategic` instead, which merges containers by name";
-                report(format!("{all}/{index}"), "a container without an image", hint);
+                let hint = "give it one; in a proposal, `merge` replaces a list whole, so write `strategic` instead, which merges containers by name";
+                report(format!("{all}/{index}"), NO_IMAGE, hint);
             }
             for probe in ["livenessProbe", "readinessProbe", "startupProbe"] {
                 if container.get(probe).is_some_and(|one| {

@@ -12,6 +12,11 @@ static LINES: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
     TEXT.lines().filter_map(line).collect()
 });
 
+/// The API version and name of each kind.
+pub(super) fn all_kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
+    TEXT.lines().filter_map(|line| line.split_once(" = ")?.0.split_once(' '))
+}
+
 /// The type of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FieldType {

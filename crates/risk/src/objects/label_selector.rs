@@ -18,7 +18,7 @@ pub(crate) fn map_matches(selector: &Value, labels: Labels<'_>) -> bool {
 
 /// Matches a label selector. An empty selector matches everything, and so does an unknown
 /// operator, so that no dependent is missed.
-pub(crate) fn matches(selector: &Value, labels: Labels<'_>) -> bool {
+pub fn matches(selector: &Value, labels: Labels<'_>) -> bool {
     let equal = members(selector, "/matchLabels")
         .all(|(key, value)| value_of(labels, key) == value.as_str());
     equal

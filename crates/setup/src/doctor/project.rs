@@ -9,10 +9,10 @@ use countersign_commands::standing::manage::{self, Ending};
 use countersign_gate::policy::check::check_policies;
 use countersign_manifest::document::effect::Class;
 use countersign_project::config::Ledger;
+use countersign_project::config::{Config, Edition};
 use countersign_project::trusted::Trusted;
 
 use super::{Findings, State};
-use crate::init::scaffold::acceptable_denials_lines;
 
 /// From Friday evening to Monday morning.
 const WEEKEND_HOURS: u32 = 64;
@@ -63,6 +63,7 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
             );
         }
     }
+    check_edition(config, findings);
     findings.advise(
         config.approve_rule_changes,
         "changes of the rules (countersign.toml, trust.json, policies, CI) need approval",
@@ -72,11 +73,10 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
     let mut environments = config.environments.keys();
     if config.policy.builtin && environments.all(|one| config.acceptable_denials_in(one).is_empty())
     {
-        findings.add_with_lines(
+        findings.add(
             State::Advice,
             "approvers cannot accept a denial of the built-in policies, so each exception needs a change of the settings",
-            "to let the highest quorum accept a denial for one plan, add this at the top of countersign.toml:",
-            acceptable_denials_lines(),
+            "to let the highest quorum accept a denial for one plan, use `edition = 2` without `acceptable-denials`",
         );
     }
     findings.advise(
@@ -132,4 +132,29 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
             );
         }
     }
+}
+
+/// Says what edition 2 would change for a project that does not have it.
+fn check_edition(config: &Config, findings: &mut Findings) {
+    let implied = [
+        (config.sign_sources, "sign-sources"),
+        (config.approve_rule_changes, "approve-rule-changes"),
+        (config.key_recovery, "key-recovery"),
+        (config.approval_hours.is_some(), "approval-hours = 96"),
+        (!config.acceptable_denials.is_empty(), "all acceptable-denials"),
+    ];
+    let mut changes = vec!["denies a change that will not apply".to_owned()];
+    let unset = implied.into_iter().filter(|(is_set, _)| !is_set);
+    changes.extend(unset.map(|(_, key)| format!("implies {key}")));
+    let mut fix =
+        format!("put `edition = 2` at the top of countersign.toml: that {}", changes.join(", "));
+    if !config.acceptable_denials.is_empty() {
+        fix.push_str("; remove `acceptable-denials`, or add `will_not_apply` to it");
+    }
+    findings.advise(
+        config.edition == Edition::Second,
+        "the project has the current defaults",
+        "the project has the defaults of edition 1, so a change that will not apply is only a warning",
+        fix,
+    );
 }

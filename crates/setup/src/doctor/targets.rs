@@ -119,7 +119,7 @@ fn check_signed_sources(config: &Config, files: &RepositoryFiles, findings: &mut
         State::Advice,
         "a changed file can be merged unsigned if no target reads it, or if it changes no rendered object",
         "check that nothing in this list is deployed, and add it at the top of countersign.toml:",
-        propose_not_deployed(config, files).toml_lines(),
+        [vec!["sign-sources = true".to_owned()], propose_not_deployed(config, files).toml_lines()].concat(),
     );
 }
 

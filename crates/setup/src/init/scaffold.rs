@@ -1,7 +1,6 @@
 //! Creates machine keys in the state folder and the project's files. Never overwrites anything.
 
 use countersign_commands::state_error;
-use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::key::PublicKey;
@@ -47,18 +46,6 @@ pub(crate) fn ensure_masking_key(state: &StateDir) -> Result<bool, WorkflowError
     Ok(true)
 }
 
-/// The key that lets people accept the denials of all built-in rules about risk and size.
-pub(crate) fn acceptable_denials_lines() -> Vec<String> {
-    let head = "acceptable-denials = [        # approvers (the highest quorum) can accept these for one plan";
-    let mut lines = vec![head.to_owned()];
-    for rules in AcceptableRule::ALL.chunk_by(|one, next| one.package() == next.package()) {
-        let names: Vec<String> = rules.iter().map(|rule| format!("\"{rule}\",")).collect();
-        lines.push(format!("  {}", names.join(" ")));
-    }
-    lines.push("]".to_owned());
-    lines
-}
-
 /// countersign.toml, with the lines of its first target and those about signed sources.
 pub(super) fn toml(
     project: &Label,
@@ -67,15 +54,12 @@ pub(super) fn toml(
     sources: &[String],
     policies: &str,
 ) -> String {
-    let keys = acceptable_denials_lines().into_iter().chain(sources.iter().cloned());
-    let keys: String = keys.map(|line| format!("{line}\n")).collect();
+    let keys: String = sources.iter().map(|line| format!("{line}\n")).collect();
     format!(
         "# In CI, the copy on the protected branch counts. `countersign schema config` describes every key.\n\
          name = \"{project}\"\n\
          id = \"{id}\"   # random: distinguishes projects with the same name\n\
-         approve-rule-changes = true   # changes of this file, trust.json, policies and CI need approval\n\
-         key-recovery = true           # whoever replaces a colleague's lost key may also approve that\n\
-         approval-hours = 96           # an approval lasts over a weekend\n\
+         edition = 2   # the current defaults: changes of files and of these rules need approval\n\
          {keys}\
          \n\
          {target}\

@@ -136,7 +136,9 @@ fn quorum(environment: &Label, old: &TrustRoot, new: &TrustRoot, found: &mut Vec
 fn configuration(before: &str, after: &str) -> Option<Vec<String>> {
     let (old, new): (Value, Value) = (toml::from_str(before).ok()?, toml::from_str(after).ok()?);
     let sentence = |(keys, was, is): ChangedKey<'_>| match keys.as_slice() {
-        ["approve-rule-changes"] if is != true => "lets rules change without approval".to_owned(),
+        ["approve-rule-changes" | "edition"] if guards_rules(&old) && !guards_rules(&new) => {
+            "lets rules change without approval".to_owned()
+        }
         ["acceptable-denials"] => "changes which denials approvers can accept".to_owned(),
         ["environments", environment, "acceptable-denials"] => {
             format!("changes which denials approvers can accept in {environment}")
@@ -161,6 +163,12 @@ fn configuration(before: &str, after: &str) -> Option<Vec<String>> {
         _ => key_sentence((keys, was, is)),
     };
     Some(changed_keys(Vec::new(), &old, &new).into_iter().map(sentence).collect())
+}
+
+/// Whether a configuration has `approve-rule-changes`, by that key or by its edition.
+fn guards_rules(config: &Value) -> bool {
+    let by_edition = config.get("edition").and_then(Value::as_u64) > Some(1);
+    config.get("approve-rule-changes").and_then(Value::as_bool).unwrap_or(by_edition)
 }
 
 fn settings(before: &str, after: &str) -> Option<Vec<String>> {

@@ -24,6 +24,7 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
     let namespace = options.text_or("namespace", application.default_namespace());
     let mut release = Release::new(name, namespace, &context.entry.helm).with_capabilities(options);
     release.skip_crds = options.is_true("skipCrds");
+    release.skips_schema = options.is_true("skipSchemaValidation");
     for entry in options.texts("valueFiles") {
         let found = find_files(source, entry, inputs)?;
         if found.is_empty() && !options.is_true("ignoreMissingValueFiles") {

@@ -33,6 +33,9 @@ pub(in crate::gitops) fn build(
         skip_crds: (spec.text("install/crds") == "Skip" || spec.is_true("install/skipCRDs"))
             && spec.text_or("upgrade/crds", "Skip") == "Skip",
         skip_hooks: ["install", "upgrade"].iter().all(|step| spec.at(step).is_true("disableHooks")),
+        skips_schema: ["install", "upgrade"]
+            .iter()
+            .any(|step| spec.at(step).is_true("disableSchemaValidation")),
         ..Release::new(&name(application), application.default_namespace(), &context.entry.helm)
     };
     let chart = chart(context, application, inputs)?;
@@ -127,7 +130,7 @@ fn from_template(
         let version = plain(spec.at("version"));
         (engine.download_chart(source.text("spec/url"), name, &version, inputs)?, String::new())
     } else if name.is_empty() {
-        return Err(Failure::new("it names no chart"));
+        return Err(Failure::in_files("it names no chart"));
     } else {
         (
             source::files(context, by, reference, name, inputs)?,

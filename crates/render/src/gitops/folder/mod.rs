@@ -104,6 +104,12 @@ impl FolderSources {
         self.inputs.nearby.iter().chain(&self.inputs.charts_without_files)
     }
 
+    /// What is wrong with these files, and was not with the `old` ones.
+    pub(crate) fn new_faults(&self, old: &Self) -> Vec<String> {
+        let faults = super::faults::new_faults(Some(&old.inputs), &self.inputs);
+        faults.into_iter().map(Failure::describe).collect()
+    }
+
     /// Differs whenever the output may.
     pub(crate) fn digest(&self) -> String {
         match &self.content {
@@ -175,7 +181,7 @@ impl Engine {
         if tree.kustomization(folder).is_none() {
             inputs.record(tree, folder);
             let name = if folder.is_empty() { "the repository" } else { folder };
-            let failure = Failure::new(format!("{name} has no kustomization.yaml"));
+            let failure = Failure::in_files(format!("{name} has no kustomization.yaml"));
             return Err(failure.because("`path` or `source` of the target names what is built"));
         }
         let kustomization = self.kustomization(place, inputs)?;
@@ -276,10 +282,7 @@ pub(crate) fn has_varying_value(text: &str) -> bool {
 }
 
 fn list_gaps(inputs: &Inputs) -> String {
-    let named = inputs.gaps.iter().take(MAX_REASONS).map(|gap| match gap.detail.as_str() {
-        "" => gap.reason.clone(),
-        detail => format!("{} ({detail})", gap.reason),
-    });
+    let named = inputs.gaps.iter().take(MAX_REASONS).map(Failure::describe);
     let more = inputs.gaps.len().saturating_sub(MAX_REASONS);
     let rest = (more > 0).then(|| format!("and {more} more"));
     named.chain(rest).collect::<Vec<_>>().join("; ")

@@ -192,7 +192,7 @@ impl Engine {
     fn assemble(&self, place: Place<'_>, depth: usize, inputs: &mut Inputs) -> Built<Files> {
         let Place { tree, folder } = place;
         if depth > MAX_DEPTH {
-            return Err(Failure::new("charts depend on each other"));
+            return Err(Failure::in_files("charts depend on each other"));
         }
         let mut files = tree.subtree(folder, inputs)?;
         if let Some(packed) = files.get("") {
@@ -244,7 +244,7 @@ impl Engine {
             let to = format!("charts/{}", normalize(&format!("{name}-{version}")));
             match found {
                 Ok(inner) => nest(&mut files, &to, &inner),
-                Err(gap) if gap.is_external => {
+                Err(gap) if gap.is_external() => {
                     inputs.gaps.insert(gap);
                     nest(&mut files, &to, &empty_chart(name));
                 }

@@ -4,6 +4,7 @@ mod api_groups;
 mod builtin_apis;
 mod chart;
 pub(super) mod probe;
+mod values_schema;
 mod varying;
 
 use std::sync::Arc;
@@ -43,12 +44,15 @@ pub(super) struct Release {
     // Plans hold digests of this struct, so the fields below are left out unless they are set.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_upgrade: bool,
-    /// Whether the values must match the chart's schema. Placeholders in them would not.
+    /// Whether Helm fails for values that the chart's schema refuses.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) checks_schema: bool,
     /// Whether `api_versions` is the whole list, so that the built-in APIs are not added.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) lists_all_apis: bool,
+    /// Whether the controller is told to ignore the schema.
+    #[serde(skip)]
+    pub(super) skips_schema: bool,
 }
 
 impl Release {
@@ -151,6 +155,7 @@ impl Engine {
             }
             result => result?,
         };
+        self.record_refused_values(&output, release, inputs)?;
         if self.asks_cluster(chart)? {
             inputs.conditional.insert(output.key.clone());
         }
@@ -176,7 +181,7 @@ impl Engine {
         self.step(&("helm", &chart.digest, release), |key| {
             let invocation = release.invocation(chart);
             let (first, second) = self.variation(&invocation)?.render(|zone| {
-                let printed = self.invoke(&invocation, zone);
+                let printed = self.render_checked(chart, release, key, zone);
                 let printed = printed.map_err(|error| self.failure_of(Tool::Helm, error))?;
                 let mut objects = parse_documents("the output of Helm", &printed)?;
                 objects.retain(|one| !is_test(&one.value));

@@ -118,7 +118,7 @@ impl Engine {
         inputs: &mut Inputs,
     ) -> Built<Arc<Overlay>> {
         let key = format!("{} {}", place.tree.id, place.folder);
-        let cycle = Failure::new("kustomizations include each other");
+        let cycle = Failure::in_files("kustomizations include each other");
         if above.contains(&key) || above.len() > MAX_DEPTH || inputs.gaps.contains(&cycle) {
             inputs.record(place.tree, "");
             return Err(cycle);

@@ -70,11 +70,10 @@ impl NotDeployed {
         Vec::from_iter(self.files.iter().chain(&self.folders).map(String::as_str)).join(" ")
     }
 
-    /// The two keys of countersign.toml.
+    /// The key `not-deployed` of countersign.toml.
     pub(crate) fn toml_lines(&self) -> Vec<String> {
         let mut lines = vec![
-            "sign-sources = true           # every changed file needs an approved plan, except these:"
-                .to_owned(),
+            "# Every changed file needs an approved plan, except these:".to_owned(),
             "not-deployed = [              # as in .gitignore, from the root of the repository"
                 .to_owned(),
         ];

@@ -1,0 +1,46 @@
+//! The record of why a change will not apply.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Something that a change newly breaks.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct ApplyError {
+    /// What refuses the change.
+    pub cause: ApplyErrorCause,
+    /// The edited file that causes it, from the root of the repository; empty if not known.
+    pub file: String,
+    /// The line in that file, from 1; 0 if not known.
+    pub line: u32,
+    /// The object or application, such as `Deployment shop/web`; empty for the whole target.
+    pub subject: String,
+    /// The id of that object's change; empty if the plan has none.
+    pub change: String,
+    /// What is wrong. Untrusted text.
+    pub message: String,
+}
+
+/// What refuses a change.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum ApplyErrorCause {
+    /// The manifests cannot be built any more.
+    Build,
+    /// The schema of a chart refuses its values.
+    Values,
+    /// The API server refuses an object, or a file in the object does not parse.
+    Object,
+}
+
+impl ApplyError {
+    /// `file:line`, or as much of that as is known.
+    pub fn place(&self) -> String {
+        match self.line {
+            0 => self.file.clone(),
+            line => format!("{}:{line}", self.file),
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Finds what a change newly breaks, so that it will not apply: a build, the values of a chart, or an
+//! object. The plan records the findings, and the built-in policy `will_not_apply` judges them.
+
+mod definitions;
+mod objects;
+mod git_files;
+mod sources;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock};
+
+use countersign_manifest::document::effect::{ApplyError, ApplyErrorCause, Effect};
+use countersign_manifest::document::operation::Consent;
+use countersign_project::custody::masked::Masker;
+use countersign_project::git::Difference;
+use countersign_project::workflow_error::WorkflowError;
+use regex::Regex;
+
+pub use self::git_files::GitFiles;
+use self::sources::Sources;
+use crate::{Manifests, RenderError};
+
+/// One is enough for the verdict, and nobody reads more than these.
+const MAX_ERRORS: usize = 100;
+/// Programs may print whole objects.
+const MAX_MESSAGE_CHARS: usize = 500;
+
+/// Kustomize prints memory addresses, which would give the same plan another digest each time.
+static ADDRESS: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new("0x[0-9a-f]{8,}").ok());
+
+/// What the two builds of a target know beyond their objects.
+#[derive(Clone, Debug, Default)]
+pub struct BuildReport {
+    /// What fails only after the change, and is the fault of the files.
+    pub(crate) faults: Vec<BuildFault>,
+    /// Whether a part that the change affects was not built.
+    pub(crate) has_gaps: bool,
+    /// The texts of the custom resource definitions that the new side deploys.
+    pub(crate) definitions: Vec<String>,
+    /// The built files whose controller deletes an object that it cannot update, and creates it again.
+    pub(crate) forced: BTreeSet<String>,
+    /// The values of the built Secrets, which no message may have.
+    pub(crate) secret_values: BTreeSet<String>,
+}
+
+/// Why an application, an overlay or a chart will not be deployed.
+#[derive(Clone, Debug)]
+pub(crate) struct BuildFault {
+    pub(crate) cause: ApplyErrorCause,
+    /// Empty for an overlay or a chart that is the whole target.
+    pub(crate) application: String,
+    /// Untrusted text.
+    pub(crate) message: String,
+}
+
+/// Where the objects of a plan come from. The default is for objects that are not in Git.
+#[derive(Clone, Debug, Default)]
+pub struct Origin {
+    /// The repository after the change.
+    pub repository: Option<Arc<GitFiles>>,
+    /// The changed files that the target reads.
+    pub sources: Vec<Difference>,
+    /// What the builds found; empty if nothing is built.
+    pub report: Arc<BuildReport>,
+}
+
+impl BuildReport {
+    /// For a target that is built as a whole. `messages` tell of what was wrong before any program ran.
+    pub(crate) fn of_folder(
+        old: &Result<Manifests, RenderError>,
+        new: &Result<Manifests, RenderError>,
+        mut messages: Vec<String>,
+    ) -> Self {
+        if let (Ok(old), Err(error)) = (old, new) {
+            let message = error.to_string();
+            // `required` in a new chart asks for values that only its users have.
+            let lacks_values = old.files.is_empty() && message.contains("execution error at");
+            if error.is_refusal() && !lacks_values {
+                messages.push(message);
+            }
+        }
+        let faults = messages.into_iter().map(|message| BuildFault {
+            cause: ApplyErrorCause::Build,
+            application: String::new(),
+            message,
+        });
+        Self { faults: faults.collect(), ..Self::default() }
+    }
+
+    /// Takes from the two builds what the checks of objects need.
+    #[must_use]
+    pub fn with_builds(mut self, before: Manifests, after: Manifests) -> Self {
+        let texts = after.files.into_values();
+        self.definitions = texts.filter(|text| text.contains("openAPIV3Schema")).collect();
+        self.secret_values = &before.hidden_values | &after.hidden_values;
+        self
+    }
+
+    /// Whether the change makes a build fail.
+    pub fn has_broken_build(&self) -> bool {
+        self.faults.iter().any(|fault| fault.cause == ApplyErrorCause::Build)
+    }
+}
+
+/// Why the effect of a plan will not apply; a broken build comes first. With consent to replacements,
+/// an immutable field may change.
+///
+/// # Errors
+/// Git or the catalog of schemas cannot be read.
+pub fn find(
+    effect: &Effect,
+    origin: &Origin,
+    replace: Consent,
+) -> Result<Vec<ApplyError>, WorkflowError> {
+    // Other targets validate what they are sent.
+    if !effect.target.is_text() || effect.target.is_rules() {
+        return Ok(Vec::new());
+    }
+    let sources = Sources::read(origin)?;
+    let mut errors = Vec::new();
+    for BuildFault { cause, application, message } in &origin.report.faults {
+        let (file, line) = sources.locate_message(message)?.unwrap_or_default();
+        let (subject, message) = (application.clone(), message.clone());
+        errors.push(ApplyError {
+            cause: *cause,
+            change: String::new(),
+            subject,
+            file,
+            line,
+            message,
+        });
+    }
+    errors.extend(objects::find(effect, origin, &sources, replace)?);
+    errors.sort();
+    errors.dedup();
+    errors.truncate(MAX_ERRORS);
+
+    let masker = Masker::with_secrets(origin.report.secret_values.iter().map(String::as_bytes));
+    for error in &mut errors {
+        error.message = tidy(masker.mask_message(&error.message).as_str());
+    }
+    Ok(errors)
+}
+
+/// Makes one short line of a message that is the same in every run.
+fn tidy(message: &str) -> String {
+    let mut line = Vec::from_iter(message.split_whitespace()).join(" ");
+    if let Some(address) = ADDRESS.as_ref() {
+        line = address.replace_all(&line, "0x").into_owned();
+    }
+    if let Some((end, _)) = line.char_indices().nth(MAX_MESSAGE_CHARS) {
+        line.replace_range(end.., "...");
+    }
+    line
+}

@@ -1,0 +1,205 @@
+//! Examines the objects of a plan, and those in edited files that no build shows.
+
+use std::collections::BTreeSet;
+
+use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{ApplyError, ApplyErrorCause, Change, Effect};
+use countersign_manifest::document::json::text;
+use countersign_manifest::document::operation::Consent;
+use countersign_manifest::hook;
+use countersign_plan::built::records::Record;
+use countersign_project::workflow_error::WorkflowError;
+use serde_json::Value;
+
+use super::Origin;
+use super::definitions::Definitions;
+use super::sources::{Place, SourceFile, Sources};
+use crate::gitops::{forces_replacement, path_of};
+use crate::schema::{self, Form, Mismatch};
+
+/// Examines the objects of one plan.
+struct Examiner<'p> {
+    effect: &'p Effect,
+    origin: &'p Origin,
+    sources: &'p Sources<'p>,
+    definitions: Definitions<'p>,
+    /// The edited files that are patches; `None` if every object of the plan is final.
+    patch_files: Option<BTreeSet<String>>,
+    errors: Vec<ApplyError>,
+    /// What was found in the plan, so that its source is not reported again.
+    seen: BTreeSet<(String, String)>,
+}
+
+pub(super) fn find(
+    effect: &Effect,
+    origin: &Origin,
+    sources: &Sources<'_>,
+    replace: Consent,
+) -> Result<Vec<ApplyError>, WorkflowError> {
+    let lacks_objects = origin.report.has_gaps || effect.target.source_scope().is_some();
+    let patch_files = if lacks_objects {
+        Some(sources.patch_files()?.unwrap_or_default())
+    } else if effect.target.unrendered_folder().is_some() {
+        sources.patch_files()?
+    } else {
+        None
+    };
+    let mut examiner = Examiner {
+        effect,
+        origin,
+        sources,
+        definitions: Definitions::new(effect, origin),
+        patch_files,
+        errors: Vec::new(),
+        seen: BTreeSet::new(),
+    };
+    for change in effect.changes.iter().filter(|change| writes_object(change)) {
+        examiner.examine_change(change, replace)?;
+    }
+    for file in &sources.files {
+        // A plan has no values of Secrets, so those are always examined in their sources.
+        if lacks_objects || file.mentions("stringData") {
+            examiner.examine_file(file, lacks_objects)?;
+        }
+    }
+    Ok(examiner.errors)
+}
+
+fn writes_object(change: &Change) -> bool {
+    !change.actions.is_empty()
+        && !change.after.is_null()
+        && change.id.group != edited_file::GROUP
+        && Record::of(&change.id).is_none()
+}
+
+impl Examiner<'_> {
+    fn examine_change(&mut self, change: &Change, replace: Consent) -> Result<(), WorkflowError> {
+        let object = &*change.after;
+        let form = match &self.patch_files {
+            None => Form::Final,
+            Some(patches) if patches.is_empty() => Form::Base,
+            Some(_) => {
+                let documents = self.sources.documents_of(object);
+                let is_patch = documents.iter().any(|(file, _)| self.form_of(file) == Form::Patch);
+                if is_patch { Form::Patch } else { Form::Base }
+            }
+        };
+        let mut refusals = self.refusals(&change.before, object, form)?;
+        if replace == Consent::Refused && form != Form::Patch && !self.is_recreated(object) {
+            refusals.extend(change.replace_paths.iter().map(immutable_field));
+        }
+        for refusal in refusals {
+            let place = self.sources.locate_field(object, &refusal.pointer);
+            self.errors.push(error(object, change.id.to_string(), &refusal, place));
+            self.seen.insert(refusal.stable_key());
+        }
+        Ok(())
+    }
+
+    fn examine_file(&mut self, file: &SourceFile, all_kinds: bool) -> Result<(), WorkflowError> {
+        let (old_documents, form) = (file.old_documents(), self.form_of(file));
+        for document in file.documents() {
+            let object = &document.value;
+            let mut olds = old_documents.iter().map(|old| &old.value);
+            let before = olds.find(|old| is_same_object(old, object)).unwrap_or(&Value::Null);
+            let refusals = if before == object || !is_for_a_cluster(object) {
+                continue;
+            } else if text(object, "/kind") == "Secret" {
+                // The other messages quote values.
+                schema::syntax_errors(before, object)
+            } else if !all_kinds {
+                continue;
+            } else if object.get("apiVersion").is_some() {
+                self.refusals(before, object, form)?
+            } else if form == Form::Base && !self.effect.target.is_edits() {
+                let had_one = before.is_null() || before.get("apiVersion").is_some();
+                Vec::from_iter(had_one.then(missing_api_version))
+            } else {
+                continue;
+            };
+            for refusal in refusals.iter().filter(|new| !self.seen.contains(&new.stable_key())) {
+                let place = file.place_of(document, &refusal.pointer);
+                self.errors.push(error(object, String::new(), refusal, Some(place)));
+            }
+        }
+        Ok(())
+    }
+
+    fn refusals(
+        &mut self,
+        before: &Value,
+        after: &Value,
+        form: Form,
+    ) -> Result<Vec<Mismatch>, WorkflowError> {
+        let definitions = self.definitions.of(after)?;
+        // In a file that no target reads, a kind without a schema may be the settings of any tool.
+        let is_unknown = definitions.is_empty() && !schema::is_known(after);
+        if !is_for_a_cluster(after) || (is_unknown && self.effect.target.is_edits()) {
+            return Ok(Vec::new());
+        }
+        Ok(schema::refusals(before, after, form, definitions))
+    }
+
+    fn form_of(&self, file: &SourceFile) -> Form {
+        let is_patch =
+            self.patch_files.as_ref().is_some_and(|patches| patches.contains(&file.path));
+        if is_patch { Form::Patch } else { Form::Base }
+    }
+
+    /// Whether the deployer deletes and creates the object, so that no field of it is immutable.
+    fn is_recreated(&self, object: &Value) -> bool {
+        hook::is_made_anew(object)
+            || forces_replacement(object)
+            || self.origin.report.forced.contains(&path_of(object))
+    }
+}
+
+/// Kustomize, its plugins and other tools keep their own settings in the shape of objects.
+fn is_for_a_cluster(document: &Value) -> bool {
+    let api_version = text(document, "/apiVersion");
+    let annotations = document.pointer("/metadata/annotations").unwrap_or(&Value::Null);
+    let is_local = ["config.kubernetes.io/local-config", "config.kubernetes.io/function"]
+        .iter()
+        .any(|name| annotations.get(name).is_some());
+    !text(document, "/kind").is_empty()
+        && !text(document, "/metadata/name").is_empty()
+        && api_version != "builtin"
+        && !api_version.contains(".config.k8s.io/")
+        && !is_local
+}
+
+fn is_same_object(old: &Value, new: &Value) -> bool {
+    let identity = ["/kind", "/metadata/namespace", "/metadata/name"];
+    identity.iter().all(|field| text(old, field) == text(new, field))
+}
+
+fn immutable_field(pointer: &Pointer) -> Mismatch {
+    Mismatch {
+        pointer: pointer.clone(),
+        message: "is immutable, so the API server refuses the update".to_owned(),
+        hint: "give the object a new name, or have it deleted and created again".to_owned(),
+        is_omission: false,
+    }
+}
+
+fn missing_api_version() -> Mismatch {
+    Mismatch {
+        pointer: Pointer::default().join("apiVersion"),
+        message: "missing required field".to_owned(),
+        hint: "every object has one".to_owned(),
+        is_omission: true,
+    }
+}
+
+fn error(object: &Value, change: String, refusal: &Mismatch, place: Option<Place>) -> ApplyError {
+    let (kind, name) = (text(object, "/kind"), text(object, "/metadata/name"));
+    let subject = match text(object, "/metadata/namespace") {
+        "" => format!("{kind} {name}"),
+        namespace => format!("{kind} {namespace}/{name}"),
+    };
+    let (file, line) = place.unwrap_or_default();
+    let Mismatch { pointer, message, hint, .. } = refusal;
+    let message = format!("{pointer}: {message} ({hint})");
+    ApplyError { cause: ApplyErrorCause::Object, change, subject, file, line, message }
+}

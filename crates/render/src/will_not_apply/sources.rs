@@ -1,0 +1,206 @@
+//! The files that people edited. Errors are found in built objects and in the messages of programs,
+//! and this finds the line that caused each.
+
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+
+use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::json::{text, to_text};
+use countersign_manifest::kustomization::{patches, resolve, split};
+use countersign_manifest::read::{self, Document};
+use countersign_manifest::{Limits, object};
+use countersign_project::workflow_error::WorkflowError;
+use serde_json::Value;
+
+use super::{GitFiles, Origin};
+
+/// A path from the root of the repository, and a line from 1.
+pub(super) type Place = (String, u32);
+
+/// The edited files of one target that still exist.
+pub(super) struct Sources<'o> {
+    pub(super) files: Vec<SourceFile>,
+    repository: Option<&'o GitFiles>,
+}
+
+/// One edited file.
+pub(super) struct SourceFile {
+    pub(super) path: String,
+    before: String,
+    after: String,
+    documents: OnceCell<Vec<Document>>,
+}
+
+impl SourceFile {
+    /// The documents after the edit; none if the file is no manifest.
+    pub(super) fn documents(&self) -> &[Document] {
+        self.documents.get_or_init(|| self.parse(&self.after))
+    }
+
+    pub(super) fn old_documents(&self) -> Vec<Document> {
+        self.parse(&self.before)
+    }
+
+    /// Whether its new text has a word.
+    pub(super) fn mentions(&self, word: &str) -> bool {
+        self.after.contains(word)
+    }
+
+    /// The line of a field, or of the nearest one above it that the document has.
+    pub(super) fn place_of(&self, document: &Document, pointer: &Pointer) -> Place {
+        let offset = document.node.name_at(pointer);
+        (self.path.clone(), countersign_manifest::text::position(&self.after, offset).0)
+    }
+
+    fn parse(&self, content: &str) -> Vec<Document> {
+        if !object::is_manifest_name(split(&self.path).1) {
+            return Vec::new();
+        }
+        read::documents(content, &Limits::default()).unwrap_or_default()
+    }
+
+    /// The first new line that has a word. Any line has the empty word.
+    fn added_line_with(&self, word: &str) -> Option<Place> {
+        let old: BTreeSet<&str> = self.before.lines().collect();
+        let line = find_line(&self.after, |line| line.contains(word) && !old.contains(line))?;
+        Some((self.path.clone(), line))
+    }
+}
+
+impl<'o> Sources<'o> {
+    pub(super) fn read(origin: &'o Origin) -> Result<Self, WorkflowError> {
+        let Some(repository) = origin.repository.as_deref() else {
+            return Ok(Self { files: Vec::new(), repository: None });
+        };
+        let mut edited = origin.sources.clone();
+        edited.retain(|source| source.after.is_some() && is_text_name(&source.path));
+        let old = repository.texts(edited.iter().map(|source| source.before.as_ref()))?;
+        let new = repository.texts(edited.iter().map(|source| source.after.as_ref()))?;
+        let files = edited.into_iter().zip(old).zip(new).map(|((source, before), after)| {
+            SourceFile { path: source.path, before, after, documents: OnceCell::new() }
+        });
+        Ok(Self { files: files.collect(), repository: Some(repository) })
+    }
+
+    /// The paths that the kustomizations above the edited files list as patches; `None` if there is
+    /// no such kustomization.
+    pub(super) fn patch_files(&self) -> Result<Option<BTreeSet<String>>, WorkflowError> {
+        let Some(repository) = self.repository else { return Ok(None) };
+        let paths: Vec<&str> = self.files.iter().map(|file| file.path.as_str()).collect();
+        let above = repository.kustomizations_above(&paths)?;
+        let listed = above.iter().flat_map(|kustomization| {
+            let folder = split(&kustomization.path).0;
+            patches(&kustomization.value).filter_map(move |entry| resolve(folder, entry))
+        });
+        Ok((!above.is_empty()).then(|| listed.collect()))
+    }
+
+    /// The edited documents that may be the source of an object, the likeliest first. A build may add
+    /// a prefix or a suffix to the name.
+    pub(super) fn documents_of(&self, object: &Value) -> Vec<(&SourceFile, &Document)> {
+        let (kind, name) = (text(object, "/kind"), text(object, "/metadata/name"));
+        let files = self.files.iter().filter(|file| file.mentions(kind));
+        let mut found: Vec<_> = files
+            .flat_map(|file| file.documents().iter().map(move |document| (file, document)))
+            .filter(|(_, document)| {
+                let written = text(&document.value, "/metadata/name");
+                text(&document.value, "/kind") == kind
+                    && !written.is_empty()
+                    && name.contains(written)
+            })
+            .collect();
+        found.sort_by_key(|(_, document)| text(&document.value, "/metadata/name") != name);
+        found
+    }
+
+    /// The line that gives a built object this field.
+    pub(super) fn locate_field(&self, object: &Value, pointer: &Pointer) -> Option<Place> {
+        let value = object.pointer(pointer.as_str());
+        let documents = self.documents_of(object);
+        let writer = documents.iter().find(|(_, document)| {
+            value.is_some() && document.value.pointer(pointer.as_str()) == value
+        });
+        if let Some((file, document)) = writer {
+            return Some(file.place_of(document, pointer));
+        }
+        // The field comes from a patch, a template or values, or it is missing.
+        let scalar = value.filter(|value| !value.is_object() && !value.is_array()).map(to_text);
+        let name = pointer.segments().filter(|segment| segment.parse::<usize>().is_err()).last();
+        let words = scalar.into_iter().filter(|scalar| scalar.len() > 1).chain(name);
+        let by_word = words.filter_map(|word| self.added_line_with(&word)).next();
+        let by_object = documents.first().map(|(file, document)| file.place_of(document, pointer));
+        if value.is_some() { by_word.or(by_object) } else { by_object.or(by_word) }
+            .or_else(|| self.only_edit())
+    }
+
+    /// The line that the message of a failed build is about.
+    pub(super) fn locate_message(&self, message: &str) -> Result<Option<Place>, WorkflowError> {
+        if let Some((missing, _)) = message.split_once(" does not exist") {
+            return self.locate_reference(missing);
+        }
+        if let Some(file) = self.file_named_in(message) {
+            let after_name = format!("{}:", split(&file.path).1);
+            let line =
+                number_after(message, &after_name).or_else(|| number_after(message, "line "));
+            let by_number = line.map(|line| (file.path.clone(), line));
+            return Ok(by_number.or_else(|| file.added_line_with("")));
+        }
+        // Programs quote what they stumble over, mostly at the end.
+        let quoted = message.split(['\'', '"', '`']).skip(1).step_by(2);
+        let words: Vec<&str> =
+            quoted.map(|word| split(word).1).filter(|word| word.len() > 2).collect();
+        let by_word = words.into_iter().rev().find_map(|word| self.added_line_with(word));
+        Ok(by_word.or_else(|| self.only_edit()))
+    }
+
+    /// The line that names a path. If the path was deleted, that line was not edited.
+    fn locate_reference(&self, path: &str) -> Result<Option<Place>, WorkflowError> {
+        let name = split(path).1;
+        let edited = self.added_line_with(path);
+        let (None, Some(repository)) = (&edited, self.repository) else { return Ok(edited) };
+        let listed = repository.kustomizations_above(&[path])?.into_iter().find_map(|above| {
+            let line = find_line(&above.text, |line| line.contains(name) && !is_comment(line))?;
+            Some((above.path, line))
+        });
+        Ok(self.added_line_with(name).or(listed))
+    }
+
+    /// Programs name a file by the end of its path, so the longest end that is found decides.
+    fn file_named_in(&self, message: &str) -> Option<&SourceFile> {
+        let named = self.files.iter().filter_map(|file| {
+            let ends = file.path.match_indices('/').filter_map(|(at, _)| file.path.get(at + 1..));
+            let end =
+                [file.path.as_str()].into_iter().chain(ends).find(|end| message.contains(end))?;
+            Some((end.len(), file))
+        });
+        named.max_by_key(|(length, _)| *length).map(|(_, file)| file)
+    }
+
+    fn added_line_with(&self, word: &str) -> Option<Place> {
+        self.files.iter().find_map(|file| file.added_line_with(word))
+    }
+
+    fn only_edit(&self) -> Option<Place> {
+        let [only] = self.files.as_slice() else { return None };
+        only.added_line_with("").or_else(|| Some((only.path.clone(), 0)))
+    }
+}
+
+/// Archives and images are large, and have no lines.
+fn is_text_name(path: &str) -> bool {
+    let name = split(path).1;
+    object::is_manifest_name(name) || object::is_kustomization_name(name) || name.ends_with(".tpl")
+}
+
+fn is_comment(line: &str) -> bool {
+    line.trim_start().starts_with('#')
+}
+
+fn find_line(content: &str, is_it: impl Fn(&str) -> bool) -> Option<u32> {
+    content.lines().zip(1..).find(|(line, _)| is_it(line)).map(|(_, number)| number)
+}
+
+fn number_after(message: &str, start: &str) -> Option<u32> {
+    let (_, rest) = message.split_once(start)?;
+    rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+}
