@@ -9,8 +9,9 @@ use clap::{Args, ValueEnum};
 use countersign_assist::hook::{self, Decision, WorkingFolder};
 use countersign_commands::session::masker;
 use countersign_core::document::exit_code::Code;
+use countersign_project::custody::masked::Masked;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_snippets::command::leaves_targets_alone;
+use countersign_snippets::command::{leaves_targets_alone, may_sign};
 use countersign_terminal::session::Session;
 use serde_json::{Value, json};
 
@@ -19,6 +20,9 @@ const AGENT_TIMEOUT_SECONDS: u64 = 120;
 /// How long an interrupted plan may take to clean up.
 const CLEANUP: Duration = Duration::from_secs(5);
 const MAX_EVENT_BYTES: u64 = 16 << 20;
+const ONLY_A_PERSON_SIGNS: &str = "Countersign did not run this command: it would sign with the \
+    user's key, and only a person approves or rejects. Tell the user what the plan does, so that they \
+    can decide in their own terminal.\n";
 
 /// Stop a coding agent's kubectl, helm and tofu commands, and plan them instead
 ///
@@ -88,6 +92,9 @@ fn decide(args: &HookArgs, session: &mut Session<'_, '_>) -> Result<Decision, Wo
         (session.context(), args.allow_context.clone(), mpsc::channel());
     std::thread::spawn(move || {
         let decide = || {
+            if may_sign(&command) {
+                return Ok(Decision::Deny(Masked::from_static(ONLY_A_PERSON_SIGNS)));
+            }
             if leaves_targets_alone(&command) {
                 return Ok(Decision::Pass);
             }

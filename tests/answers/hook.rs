@@ -52,6 +52,35 @@ fn each_agent_is_denied_in_its_own_protocol_and_gets_the_plan() {
 }
 
 #[test]
+fn an_agent_cannot_sign_as_its_user() {
+    // Also outside a project, since a command can name one.
+    let shop = Shop::bare();
+    for signs in [
+        "countersign approve plans/one --digest 00",
+        "cd shop && /usr/local/bin/countersign -C . -q reject plans/one",
+        "countersign standing sign images",
+        "yes | env SSH_AUTH_SOCK=/tmp/agent timeout 9 countersign approve --request 1",
+        "bash -c 'countersign \"approve\" plans/one'",
+        "some-wrapper --flag -- countersign approve",
+        "echo $(countersign approve plans/one)",
+        "ssh-keygen -Y sign -n file -f ~/.ssh/id_ed25519 statement",
+        "countersign approve plans/one; (",
+    ] {
+        assert!(denial(&shop, signs, &[]).unwrap().contains("only a person"), "{signs}");
+    }
+    for passes in [
+        "countersign approve --help",
+        "countersign review plans/approve-orders",
+        "countersign standing list",
+        "echo run countersign approve now",
+        "git commit -m 'Say countersign approve in the docs'",
+        "ssh-keygen -Y verify -f signers -I alice -n file -s statement.sig",
+    ] {
+        assert_eq!(denial(&shop, passes, &[]), None, "{passes}");
+    }
+}
+
+#[test]
 fn kubectl_is_known_by_its_other_names() {
     let shop = project("folder");
     for name in ["oc", "kubectl.exe", "minikube kubectl --", "minikube kubectl -p dev --"] {

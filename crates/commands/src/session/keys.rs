@@ -80,7 +80,7 @@ fn key_locations(session: &mut Session<'_>) -> (Option<PathBuf>, Option<PathBuf>
 }
 
 /// Finds enrolled people whose unencrypted private key this user can read, with the key's path.
-pub(crate) fn find_exposed(trusted: &Trusted, session: &Session<'_>) -> BTreeMap<Label, PathBuf> {
+pub fn find_exposed(trusted: &Trusted, session: &Session<'_>) -> BTreeMap<Label, PathBuf> {
     let home = session.variable("HOME").map(|home| Path::new(&home).join(".ssh"));
     let person = |(key, path): (PublicKey, PathBuf)| {
         let found = trusted.root.principal_of(&key).filter(|found| !found.is_machine())?;

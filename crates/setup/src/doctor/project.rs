@@ -105,6 +105,14 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         "trust.json has none of your keys, so you cannot approve",
         fix,
     );
+    for (person, key) in keys::find_exposed(trusted, session) {
+        let key = key.display();
+        findings.add(
+            State::Advice,
+            format!("{key} has no passphrase, so any program or agent of this account can approve as {person}"),
+            format!("run `ssh-keygen -p -f {key}`, or enrol a key that needs a touch"),
+        );
+    }
 
     let mut seen = Vec::new();
     for (environment, inner) in &config.environments {

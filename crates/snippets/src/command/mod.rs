@@ -13,6 +13,7 @@ mod launchers;
 mod object_change;
 mod programs;
 mod sed;
+mod signing;
 mod tofu;
 mod yq;
 
@@ -26,6 +27,7 @@ pub use self::kubectl::{Kubectl, KubectlRequest, ManifestInput, ManifestVerb, Se
 pub use self::kustomize::KustomizeEdit;
 pub use self::object_change::ObjectChange;
 pub use self::sed::SedEdit;
+pub use self::signing::may_sign;
 pub use self::tofu::ModuleCommand;
 pub use self::yq::YqExpression;
 use crate::shell::{self, Command, Pipeline, Stdin, Variables, Word};
@@ -52,6 +54,8 @@ pub struct Invocation {
     pub reason_to_ignore: Option<&'static str>,
     /// What it writes to, if that may be a target.
     pub destination: Option<Destination>,
+    /// Whether it signs with a person's key.
+    pub signs: bool,
 }
 
 /// What a command does.
@@ -305,6 +309,7 @@ impl ScriptReader {
                 effect: Effect::Changes(vec![Change::Sed(edit)]),
                 reason_to_ignore: None,
                 destination: None,
+                signs: false,
             });
         }
         let mut piped = None;
@@ -352,6 +357,7 @@ impl ScriptReader {
                     effect: programs::write_output(file, *appends, None, &state),
                     reason_to_ignore: None,
                     destination: None,
+                    signs: false,
                 });
             }
             self.state = state;
@@ -436,6 +442,7 @@ impl ScriptReader {
             effect: found.effect,
             reason_to_ignore: reason_to_ignore.filter(|_| command.stdout.is_none()),
             destination: found.destination,
+            signs: signing::signs(name, &command.words),
         });
         found.output
     }
