@@ -368,6 +368,8 @@ fn exit_code(diff: &Diff, thresholds: &[Threshold], session: &mut Session<'_, '_
         "a changed root module has no review"
     } else if !diff.not_understood().is_empty() {
         "a changed file was not understood"
+    } else if !diff.not_examined.is_empty() {
+        "the plan has actions or deferred changes, which were not examined"
     } else if diff.has_unknown_effect() {
         "a part of the change could not be built"
     } else {

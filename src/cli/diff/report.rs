@@ -145,6 +145,7 @@ impl Report<'_> {
                 list(&self.diff.not_understood()),
                 "No target reads these files, but they may be deployed. If another tool renders them, review its output: `countersign diff OLD NEW`",
             ),
+            ("Actions and deferred changes, not examined", list(&self.diff.not_examined), ""),
             ("Not deployed", list(&self.diff.paths_in(ReadState::NotDeployed)), ""),
         ];
         for (lead, details, advice) in
@@ -175,6 +176,7 @@ impl Report<'_> {
             "errors": failures,
             "notBuilt": notes,
             "notDownloaded": diff.missing_downloads,
+            "notExamined": diff.not_examined,
             "modulesNotRun": diff.modules,
             "notLookedAt": not_looked_at,
             "paths": diff.paths,

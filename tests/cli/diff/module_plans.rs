@@ -50,3 +50,95 @@ fn plan_says_what_to_use() {
     let run = shop.run(&["plan", "-f", "../plan.json"]).exits(1).says(&["countersign diff"]);
     assert!(!run.stderr.contains("hunter2"), "{}", run.stderr);
 }
+
+fn change(kind: &str, action: &str, before: Value, after: Value) -> Value {
+    json!({
+        "address": format!("{kind}.main"), "mode": "managed", "type": kind, "name": "main",
+        "provider_name": "registry.terraform.io/hashicorp/aws",
+        "change": {"actions": [action], "before": before, "after": after, "after_unknown": {}},
+    })
+}
+
+fn plan_of(changes: &[Value]) -> Value {
+    json!({"format_version": "1.2", "terraform_version": "1.9.0", "planned_values": {}, "resource_changes": changes})
+}
+
+fn new_topic() -> Value {
+    plan_of(&[change("aws_sns_topic", "create", json!(null), json!({"name": "news"}))])
+}
+
+#[test]
+fn a_value_inside_a_sensitive_document_is_masked_wherever_it_is_repeated() {
+    let values = json!({
+        "name": "csi", "values": ["vcenter:\n  login: Maple7-Stone-88\n"],
+        "metadata": [{"values": r#"{"vcenter":{"login":"Maple7-Stone-88"}}"#}],
+    });
+    let mut release = change("helm_release", "delete", values, json!(null));
+    release["change"]["before_sensitive"] = json!({"values": [true]});
+    for format in ["text", "markdown", "json", "html"] {
+        let plan = plan_of(std::slice::from_ref(&release)).to_string();
+        let run = Shop::bare().fed(&["diff", "-", "--full", "-o", format], plan.as_bytes());
+        let run = run.exits(0).prints("helm_release");
+        assert!(!run.stdout.contains("Maple7"), "{}", run.stdout);
+    }
+}
+
+#[test]
+fn a_refresh_only_plan_shows_its_drift() {
+    let mut plan = plan_of(&[]);
+    let (before, after) = (json!({"name": "news"}), json!({"name": "rumours"}));
+    plan["resource_drift"] = json!([change("aws_sns_topic", "update", before, after)]);
+    let run = Shop::bare().fed(&["diff", "-"], plan.to_string().as_bytes()).exits(0);
+    assert_prints(&run, &["aws_sns_topic.main", "rumours"]);
+}
+
+#[test]
+fn the_commands_of_provisioners_are_quoted() {
+    let mut plan = new_topic();
+    let provisioner = json!({"type": "local-exec", "expressions": {"command": {"constant_value": "make announce"}}});
+    let resource = json!({"address": "aws_sns_topic.main", "provisioners": [provisioner]});
+    plan["configuration"] = json!({"root_module": {"resources": [resource]}});
+    let run = Shop::bare().fed(&["diff", "-"], plan.to_string().as_bytes()).exits(0);
+    assert_prints(&run, &["make announce"]);
+}
+
+#[test]
+fn actions_and_deferred_changes_are_named_and_fail_every_threshold() {
+    let later = change("aws_sqs_queue", "create", json!(null), json!({}));
+    for (member, part, name) in [
+        ("action_invocations", json!({"address": "action.aws_lambda_invoke.warm"}), "invoke.warm"),
+        ("deferred_changes", json!({"resource_change": later}), "aws_sqs_queue.main (deferred)"),
+    ] {
+        let mut plan = new_topic();
+        plan[member] = json!([part]);
+        let arguments = ["diff", "-", "--fail-on", "data-loss"];
+        let run = Shop::bare().fed(&arguments, plan.to_string().as_bytes()).exits(1);
+        assert_prints(&run, &["aws_sns_topic.main", name]);
+    }
+}
+
+#[test]
+fn every_plan_of_a_stream_is_reviewed_and_none_is_lost() {
+    let (shop, topic, database) = (Shop::bare(), new_topic(), replaced_database());
+    // The program prints this member first.
+    let line = |plan: &Value| plan.to_string().replacen('{', r#"{"format_version":"1.2","#, 1);
+    let (first, second) = (line(&topic), line(&database));
+    let log = "09:32:46.963 INFO   Processing 2 units";
+    for input in [
+        format!("{topic:#}{database:#}"),
+        format!("{log}\n09:32:47.088 STDOUT [a] tofu: {first}\n{second}\n"),
+        format!(
+            "[command]/bin/terraform-bin show -json\n{first}\n::debug::stdout: {first}\n{second}"
+        ),
+    ] {
+        let run = shop.fed(&["diff", "-", "-o", "json"], input.as_bytes()).exits(0);
+        assert_eq!(run.json()["reviews"].as_array().unwrap().len(), 2, "{input}");
+    }
+    for input in [
+        format!("{first}\n09:32:47.088 ERROR  [b] tofu invocation failed\n"),
+        format!("{log}\n{first}\n{}", &second[..200]),
+        format!("{log}\n{first}\n{database:#}"),
+    ] {
+        assert_eq!(shop.fed(&["diff", "-"], input.as_bytes()).exits(1).stdout, "", "{input}");
+    }
+}

@@ -67,6 +67,8 @@ pub struct Diff {
     pub of_not_understood: Option<Draft>,
     /// Names the entry points that change although no target declares them. Untrusted text.
     pub new_entry_points: Option<String>,
+    /// The actions and deferred changes of a Terraform plan, by address. Untrusted text.
+    pub not_examined: BTreeSet<String>,
     /// Why parts of the change have no review, although they need one.
     pub failures: Vec<WorkflowError>,
     /// What programs and servers said about applications that cannot be built. Untrusted text.
@@ -142,7 +144,10 @@ impl Draft {
 impl Diff {
     /// Whether the change touches no target.
     pub fn is_empty(&self) -> bool {
-        self.drafts.is_empty() && self.modules.is_empty() && self.failures.is_empty()
+        self.drafts.is_empty()
+            && self.modules.is_empty()
+            && self.not_examined.is_empty()
+            && self.failures.is_empty()
     }
 
     /// The changed paths in one state.

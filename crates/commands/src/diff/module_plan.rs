@@ -46,10 +46,11 @@ pub fn module_plan_format(bytes: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Reviews the output of `terraform show -json` or `tofu show -json`. `-` is standard input.
+/// Reviews the output of `terraform show -json` or `tofu show -json`, which may have several plans.
+/// `-` is standard input.
 ///
 /// # Errors
-/// The input is something else, or the plan has failed.
+/// The input is something else, or a plan has failed.
 pub fn review_module_plan(
     typed: &Path,
     rules: &Rules,
@@ -57,54 +58,106 @@ pub fn review_module_plan(
 ) -> Result<Diff, WorkflowError> {
     let name = name_of(typed);
     let bytes = read_input(typed, rules.config().limits.max_tree_bytes, session)?;
-    let json = parse(&bytes, &name)?;
-    if json.get("errored") == Some(&Value::Bool(true)) {
-        return Err(WorkflowError::new(Code::Error, format!("{name} is a plan that has failed"))
-            .because("it lacks the changes after the error")
-            .hint("fix what `terraform plan` reports, then plan again"));
+    let documents = parse(&bytes, &name)?;
+    let is_only = documents.len() == 1;
+    let (mut diff, mut plans) = (Diff::default(), Vec::new());
+    for (number, json) in (1..).zip(documents) {
+        if json.get("errored") == Some(&Value::Bool(true)) {
+            let message = format!("{name} is a plan that has failed");
+            return Err(WorkflowError::new(Code::Error, message)
+                .because("it lacks the changes after the error")
+                .hint("fix what `terraform plan` reports, then plan again"));
+        }
+        let is_incomplete = json.get("complete") == Some(&Value::Bool(false));
+        let module = if is_only { "module".to_owned() } else { format!("module-{number}") };
+        let mut planned = make_plan(json, &module, typed, rules, &mut diff)?;
+        if is_incomplete {
+            let note = "The plan is incomplete, as with `-target`: more may change later.";
+            planned.notes.push(note.to_owned());
+        }
+        if !planned.plan.is_empty() {
+            plans.push(planned);
+        }
     }
-    let mut planned = Unjudged::new(make_plan(&json, typed, rules)?);
-    if json.get("complete") == Some(&Value::Bool(false)) {
-        planned
-            .notes
-            .push("The plan is incomplete, as with `-target`: more may change later.".to_owned());
-    }
-    let mut diff = Diff::default();
-    if !planned.plan.is_empty() {
-        diff.judge(vec![planned], DraftOf::Input, rules, session)?;
-    }
+    diff.judge(plans, DraftOf::Input, rules, session)?;
     Ok(diff)
 }
 
-fn parse(bytes: &[u8], name: &str) -> Result<Value, WorkflowError> {
+/// The plans in a text that has one on each line, between the log lines of Terragrunt or of the wrapper
+/// that setup-terraform installs.
+fn plans_among_log_lines(text: &str, name: &str) -> Result<Vec<Value>, WorkflowError> {
+    let mut plans = Vec::new();
+    for (number, line) in (1..).zip(text.lines()) {
+        let error = |what: &str| {
+            WorkflowError::new(Code::Error, format!("{name} is incomplete"))
+                .because(format!("line {number} {what}"))
+        };
+        // Terragrunt puts the time and the level first.
+        let level = line.split_whitespace().nth(1).unwrap_or_default();
+        if line.starts_with("::error::") || level == "ERROR" {
+            return Err(error("reports an error, so a plan may be missing")
+                .hint("fix that error, then plan again"));
+        }
+        // The wrapper repeats the output in commands for the runner.
+        if line.starts_with("::") {
+            continue;
+        }
+        let Some(json) = line.find("{\"format_version\"").and_then(|start| line.get(start..))
+        else {
+            continue;
+        };
+        if module_plan_format(json.as_bytes()) != Some(JSON_PLAN) {
+            return Err(error("is not the whole JSON of a plan").hint(HOW_TO_SHOW));
+        }
+        plans.push(serde_json::from_str(json).map_err(|problem| error(&problem.to_string()))?);
+    }
+    Ok(plans)
+}
+
+fn parse(bytes: &[u8], name: &str) -> Result<Vec<Value>, WorkflowError> {
     let error = |what: &str| WorkflowError::new(Code::Error, format!("{name} is {what}"));
     // PowerShell redirects output as UTF-16.
     let decoded = countersign_manifest::text::decode(bytes).ok();
-    let bytes = decoded.as_ref().map_or(bytes, |text| text.content().as_bytes());
-    match module_plan_format(bytes) {
-        Some(JSON_PLAN) => serde_json::from_slice(bytes)
-            .map_err(|problem| error("not one JSON document").because(problem.to_string())),
-        Some(other) => {
-            Err(error(&format!("{other}, and not the JSON of a plan")).hint(HOW_TO_SHOW))
-        }
-        None if bytes.trim_ascii().is_empty() => Err(error("empty").hint(HOW_TO_SHOW)),
-        None => {
-            let broken = serde_json::from_slice::<IgnoredAny>(bytes).err();
-            let broken = broken.filter(|_| bytes.trim_ascii().starts_with(b"{"));
-            Err(error(&format!("not the JSON of {JSON_PLAN}"))
-                .because_all(broken.map(|problem| problem.to_string()))
-                .hint("manifests need both sides: `countersign diff OLD NEW`, or `countersign diff` alone for your uncommitted edits")
-                .hint(format!("for a root module: {HOW_TO_SHOW}")))
-        }
+    let text = decoded.as_ref().map(|text| text.content());
+    let bytes = text.map_or(bytes, str::as_bytes);
+    if let Some(other) = module_plan_format(bytes).filter(|format| *format != JSON_PLAN) {
+        return Err(error(&format!("{other}, and not the JSON of a plan")).hint(HOW_TO_SHOW));
     }
+    if bytes.trim_ascii().is_empty() {
+        return Err(error("empty").hint(HOW_TO_SHOW));
+    }
+    let stream: Result<Vec<Value>, _> =
+        serde_json::Deserializer::from_slice(bytes).into_iter().collect();
+    let is_plan = |json: &Value| {
+        ["planned_values", "resource_changes"].iter().any(|key| json.get(key).is_some())
+    };
+    let problem = match stream {
+        Ok(documents) if documents.iter().all(is_plan) => return Ok(documents),
+        Ok(_) => None,
+        Err(problem) => Some(problem.to_string()),
+    };
+    let plans = plans_among_log_lines(text.unwrap_or_default(), name)?;
+    // A plan over several lines would be lost among the log lines.
+    let expected = text.unwrap_or_default().lines().filter(|line| !line.starts_with("::"));
+    let expected = expected.filter(|line| line.contains("\"format_version\"")).count();
+    if !plans.is_empty() && plans.len() == expected {
+        return Ok(plans);
+    }
+    Err(error(&format!("not the JSON of {JSON_PLAN}"))
+        .because_all(problem.filter(|_| bytes.trim_ascii().starts_with(b"{")))
+        .hint("manifests need both sides: `countersign diff OLD NEW`, or `countersign diff` alone for your uncommitted edits")
+        .hint(format!("for a root module: {HOW_TO_SHOW}")))
 }
 
+/// Adds what the plan cannot show to `diff`.
 #[cfg(feature = "opentofu")]
 fn make_plan(
-    json: &Value,
+    json: Value,
+    module: &str,
     typed: &Path,
     rules: &Rules,
-) -> Result<countersign_plan::Plan, WorkflowError> {
+    diff: &mut Diff,
+) -> Result<Unjudged, WorkflowError> {
     use countersign_gate::observe::TargetError as _;
     use countersign_manifest::document::operation::{Action, ModuleBody, Operation};
     use countersign_project::config::OpentofuTarget;
@@ -112,7 +165,7 @@ fn make_plan(
     use countersign_project::custody::random;
     use countersign_project::custody::vault::Vault;
 
-    let module = super::rules::label("module")?;
+    let module = super::rules::label(module)?;
     let names = rules.metadata(&rules.environment_of_input()?, &module)?;
     // The masks only have to tell equal values from different ones within this review.
     let key = MaskingKey::temporary(&*random::bytes::<32>().map_err(WorkflowError::general)?);
@@ -120,7 +173,7 @@ fn make_plan(
     let mask = (key.id().map_err(WorkflowError::general)?, mask.map_err(WorkflowError::general)?);
     let vault = std::sync::Arc::new(Vault::for_masking(Some(mask)));
 
-    let is_from_tofu = countersign_target::values::items(json, "resource_changes").any(|change| {
+    let is_from_tofu = countersign_target::values::items(&json, "resource_changes").any(|change| {
         countersign_target::values::str_field(change, "provider_name").contains("opentofu")
     });
     let file = typed.file_name().and_then(|name| name.to_str()).filter(|name| *name != "-");
@@ -134,7 +187,7 @@ fn make_plan(
     let operation = Operation::new(module, Action::Module(ModuleBody::default()));
     let proposal = rules.trusted.bundle.with_risk_rules(names.proposal(vec![operation]));
     let includes_json = rules.needs_terraform_plan();
-    let observed = countersign_opentofu::preview::observe_show_json(
+    let shown = countersign_opentofu::preview::observe_show_json(
         proposal,
         json,
         &target,
@@ -142,10 +195,25 @@ fn make_plan(
         includes_json,
     )
     .map_err(|error| WorkflowError::from_error(Code::Error, &error).hint(error.hint()))?;
-    countersign_plan::Plan::make(observed).map_err(WorkflowError::general)
+    let deferred = shown.deferred.iter().map(|address| format!("{address} (deferred)"));
+    diff.not_examined.extend(shown.actions.into_iter().chain(deferred));
+    let plan = countersign_plan::Plan::make(shown.observed).map_err(WorkflowError::general)?;
+    let mut planned = Unjudged::new(plan);
+    if !shown.drifted.is_empty() {
+        let addresses = shown.drifted.iter().map(countersign_review::Untrusted::value);
+        let addresses: Vec<String> = addresses.map(|address| address.to_string()).collect();
+        planned.notes.push(format!("Changed outside of this module: {}.", addresses.join(", ")));
+    }
+    Ok(planned)
 }
 
 #[cfg(not(feature = "opentofu"))]
-fn make_plan(_: &Value, _: &Path, _: &Rules) -> Result<countersign_plan::Plan, WorkflowError> {
+fn make_plan(
+    _: Value,
+    _: &str,
+    _: &Path,
+    _: &Rules,
+    _: &mut Diff,
+) -> Result<Unjudged, WorkflowError> {
     Err(WorkflowError::missing_feature("opentofu"))
 }

@@ -9,7 +9,7 @@ use super::{attribute, label};
 
 /// The attributes that say what a provisioner or an external data source does. The others may hold
 /// credentials.
-const QUOTED_ATTRIBUTES: [&str; 10] = [
+pub const QUOTED_ATTRIBUTES: [&str; 10] = [
     "when",
     "interpreter",
     "working_dir",

@@ -20,7 +20,7 @@ use hcl_edit::expr::Expression;
 use hcl_edit::structure::{Block, Body};
 
 pub use backend::DeclaredBackend;
-pub use commands::commands;
+pub use commands::{QUOTED_ATTRIBUTES, commands};
 pub use load::{TERRAGRUNT_FILE, is_automatic_variable_file, is_configuration};
 pub use lock_file::{LockedProvider, locked_providers};
 pub use parse::{Literal, literals, values, without_attribute};

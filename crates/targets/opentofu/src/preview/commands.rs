@@ -19,9 +19,10 @@ use super::prepare::Initialized;
 /// The size limit for a file of code.
 const MAX_CODE_BYTES: u64 = 16 << 20;
 
-/// The commands by address, without instance keys and without secrets.
+/// Those of `commands` that the planned changes run, by address, without instance keys and without
+/// secrets.
 pub(super) fn quote(
-    initialized: &Initialized,
+    commands: Vec<(String, String)>,
     planned: &[PlannedChange],
     mask: &ModuleMasker,
 ) -> Result<BTreeMap<String, Vec<String>>, ObserveError> {
@@ -32,7 +33,7 @@ pub(super) fn quote(
     let running = running.filter_map(|change| address_of(&change.resource));
     let running: BTreeSet<String> = running.map(|address| strip_instance_keys(&address)).collect();
     let (mut found, id) = (BTreeMap::<_, Vec<_>>::new(), vault::module_id());
-    for (address, command) in all_commands(initialized)? {
+    for (address, command) in commands {
         if running.contains(&address) {
             let place =
                 ValueLocation { at: Pointer::default().join("runs"), ..ValueLocation::root(&id) };
@@ -43,7 +44,8 @@ pub(super) fn quote(
     Ok(found)
 }
 
-fn all_commands(initialized: &Initialized) -> Result<Vec<(String, String)>, ObserveError> {
+/// Every command in the code, with its address.
+pub(super) fn in_code(initialized: &Initialized) -> Result<Vec<(String, String)>, ObserveError> {
     let Initialized { work_dir, modules: installed, .. } = initialized;
     let (tree, mut found) = (work_dir.tree(), Vec::new());
     for module in &installed.modules {

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use countersign_target::values::{entries, items, str_field};
+use countersign_render::modules::code::QUOTED_ATTRIBUTES;
+use countersign_target::values::{entries, items, member, str_field};
 use serde_json::Value;
 
 /// The relevant parts of a module's configuration.
@@ -17,6 +18,8 @@ pub(super) struct Configuration {
     pub(super) variables: BTreeSet<String>,
     /// Addresses of resources with provisioners.
     pub(super) commands: BTreeSet<String>,
+    /// What each of those provisioners does, with its address, as far as the JSON says.
+    pub(super) provisioners: Vec<(String, String)>,
     /// Addresses of data sources that run a program.
     pub(super) external: BTreeSet<String>,
 }
@@ -44,8 +47,9 @@ impl Configuration {
         for resource in items(module, "resources") {
             let text = |name: &str| str_field(resource, name);
             let address = format!("{prefix}{}", text("address"));
-            if items(resource, "provisioners").next().is_some() {
+            for provisioner in items(resource, "provisioners") {
                 self.commands.insert(address.clone());
+                self.provisioners.push((address.clone(), describe_provisioner(provisioner)));
             }
             if text("mode") == "data" && text("type") == "external" {
                 self.external.insert(address);
@@ -57,6 +61,26 @@ impl Configuration {
             }
         }
     }
+}
+
+/// The JSON has the value of a constant. Of any other expression, it has only what that refers to.
+fn describe_provisioner(provisioner: &Value) -> String {
+    let mut attributes = Vec::new();
+    for name in QUOTED_ATTRIBUTES {
+        let Some(expression) = member(provisioner, "expressions").get(name) else { continue };
+        attributes.push(match expression.get("constant_value") {
+            Some(constant) => format!("{name} = {constant}"),
+            None => {
+                let references: Vec<&str> =
+                    items(expression, "references").filter_map(Value::as_str).collect();
+                format!(
+                    "{name} = (not in the JSON; read the code. It uses [{}])",
+                    references.join(", ")
+                )
+            }
+        });
+    }
+    format!("{}: {}", str_field(provisioner, "type"), attributes.join(", "))
 }
 
 /// Visits every constant in the configuration, with the name it is assigned to.

@@ -82,7 +82,7 @@ impl ModuleObserver<'_> {
             variables,
             planned: projection.planned.clone(),
             commands: configuration.commands.clone(),
-            runs: commands::quote(initialized, &projection.planned, mask)?,
+            runs: commands::quote(commands::in_code(initialized)?, &projection.planned, mask)?,
             ignored: target.ignore.clone(),
             dependents: projection.dependents.clone(),
             holds: self.stateful_types(&projection, initialized, &lock)?,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_manifest::{Limits, read};
 use countersign_project::custody::known::KnownSecrets;
 use countersign_project::custody::vault::{self, PlanMasker, Vault, VaultError};
 use countersign_project::secrets::values::is_distinctive;
@@ -43,9 +44,26 @@ impl<'m> SecretCollector<'m> {
         collect_marked_paths(mark, &Pointer::default(), &mut marked);
         for value in marked.iter().filter_map(|at| value.pointer(at.as_str())) {
             Field::ROOT.for_each_scalar(value, &mut |_, value| {
-                let text = value.as_str().map(str::trim).filter(|text| is_distinctive(text));
-                self.texts.extend(text.map(str::to_owned));
+                if let Some(text) = value.as_str() {
+                    self.add_sensitive_text(text);
+                }
             });
+        }
+    }
+
+    /// Adds a sensitive string, and the strings inside it if it is YAML or JSON. A provider may repeat
+    /// that document in another spelling and without a mark, as `helm_release` does with its values.
+    fn add_sensitive_text(&mut self, text: &str) {
+        if is_distinctive(text.trim()) {
+            self.texts.insert(text.trim().to_owned());
+        }
+        for document in read::documents(text, &Limits::default()).unwrap_or_default() {
+            if document.value.is_object() || document.value.is_array() {
+                Field::ROOT.for_each_scalar(&document.value, &mut |_, inner| {
+                    let inner = inner.as_str().map(str::trim).filter(|text| is_distinctive(text));
+                    self.texts.extend(inner.map(str::to_owned));
+                });
+            }
         }
     }
 

@@ -41,7 +41,7 @@ mod tree_copy;
 pub use error::{ModuleRefusal, ObserveError};
 pub use inspect::{ModuleSurvey, StateSummary, inspect_state, survey};
 pub use saved::{SavedPlanError, StateLocation};
-pub use show_json::observe_show_json;
+pub use show_json::{ShownJson, observe_show_json};
 pub use target::{ModuleTarget, PreparedModule};
 
 pub(crate) use projection::{objects_from_plan, objects_from_state};
