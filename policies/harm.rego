@@ -146,7 +146,7 @@ unused_bindings contains change.id if {
 	}
 }
 
-subjects(binding) := [subject | is_object(binding); some subject in object.get(binding, "subjects", [])]
+subjects(binding) := [subject | is_object(binding); is_array(binding.subjects); some subject in binding.subjects]
 
 loses_nothing(change, subject) if {
 	is_object(subject)
@@ -181,7 +181,9 @@ is_harmless(change) if {
 
 images(workload) := {container.image |
 	some list in ["containers", "initContainers"]
-	some container in workload.spec.template.spec[list]
+	containers := workload.spec.template.spec[list]
+	is_array(containers)
+	some container in containers
 }
 
 around_containers(workload) := [object.remove(workload.spec, ["template"]), rest] if {

@@ -224,7 +224,7 @@ fn the_api_server_refuses_exactly_the_edits_that_will_not_apply() {
         live["status"]["conditions"].to_string().contains("InitialNamesAccepted")
     });
     let coupon = json!({"apiVersion": format!("{group}/v1"), "kind": "Coupon", "spec": {
-        "percent": 5, "mode": "once", "code": "sale", "limit": 3, "extra": {"any": 1}, "shops": [{"name": "eu"}],
+        "percent": 5, "mode": "once", "code": "sale", "limit": 3, "extra": {"any": 1, "more": 2}, "shops": [{"name": "eu"}],
     }});
 
     let mut edits = Vec::new();
@@ -250,5 +250,5 @@ fn the_api_server_refuses_exactly_the_edits_that_will_not_apply() {
         edits.len(),
         disagreements.join("\n")
     );
-    assert!(refused > 300 && edits.len() - refused > 100, "{refused} of {}", edits.len());
+    assert!(refused > 300 && edits.len() - refused > 80, "{refused} of {}", edits.len());
 }

@@ -115,6 +115,9 @@ fn adapt(schema: &mut Value, unknown: Unknown) {
     {
         schema.entry("additionalProperties").or_insert(false.into());
     }
+    if schema.get("x-kubernetes-int-or-string") == Some(&Value::Bool(true)) {
+        schema.insert("type".to_owned(), json!(["integer", "string"]));
+    }
     if schema.get("x-kubernetes-embedded-resource") == Some(&Value::Bool(true)) {
         allow_members(schema, &["apiVersion", "kind", "metadata"]);
     }

@@ -14,6 +14,12 @@ pub(super) fn check_pod(check: &mut Check<'_>, spec: &str) {
     check_labels(check, &format!("{spec}/nodeSelector"));
     let volumes = check.items(&format!("{spec}/volumes"));
     let mut containers = check.items(&format!("{spec}/containers"));
+    // The schema asks for the list, but not for its items or for the map around it.
+    if check.value(spec).is_null()
+        || (containers.is_empty() && check.value(&format!("{spec}/containers")).is_array())
+    {
+        check.lacks(spec, "a pod needs a container", "add one to `containers`");
+    }
     containers.extend(check.items(&format!("{spec}/initContainers")));
     for items in [&volumes, &containers] {
         check.unique(items, "name");
@@ -94,6 +100,7 @@ fn check_probe(check: &mut Check<'_>, container: &str, probe: &str) {
         check.port(&format!("{container}/{probe}/{handler}/port"));
     }
     let threshold = format!("{container}/{probe}/successThreshold");
+    check.at_least(&threshold, 0);
     if probe != "readinessProbe" && number(check.object, &threshold) > Some(1) {
         check.refuse(&threshold, format!("must be 1 in a `{probe}`"), "leave it out");
     }

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::json::{list, members, number, text, to_text};
+use countersign_manifest::names::is_subdomain;
 use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::Value;
 
@@ -43,7 +44,9 @@ pub(super) fn violations(object: &Value) -> Vec<Mismatch> {
         "CronJob" => workloads::check_cron_job(&mut check),
         "HorizontalPodAutoscaler" => workloads::check_autoscaler(&mut check),
         "Service" => services::check_service(&mut check),
-        "Ingress" => services::check_ingress(&mut check),
+        "Ingress" if check.text("/apiVersion") == "networking.k8s.io/v1" => {
+            services::check_ingress(&mut check)
+        }
         "ConfigMap" | "Secret" => check_data_keys(&mut check),
         "PersistentVolumeClaim" => check_claim(&mut check),
         "RoleBinding" | "ClusterRoleBinding" => check_binding(&mut check),
@@ -94,7 +97,12 @@ fn check_binding(check: &mut Check<'_>) {
     for subject in check.items("/subjects") {
         let kind = format!("{subject}/kind");
         check.one_of(&kind, &["ServiceAccount", "User", "Group"]);
-        if is_cluster_wide && check.text(&kind) == "ServiceAccount" {
+        if check.text(&kind) != "ServiceAccount" {
+            continue;
+        }
+        let rule = "write the name of the account alone, in lower case";
+        check.syntax(&format!("{subject}/name"), is_subdomain, rule);
+        if is_cluster_wide {
             check.require(&format!("{subject}/namespace"));
         }
     }

@@ -51,6 +51,9 @@ pub(super) fn check_service(check: &mut Check<'_>) {
 }
 
 pub(super) fn check_ingress(check: &mut Check<'_>) {
+    if check.items("/spec/rules").is_empty() && check.value("/spec/defaultBackend").is_null() {
+        check.lacks("/spec/rules", "an Ingress needs a rule", "add one, or a `defaultBackend`");
+    }
     for rule in check.items("/spec/rules") {
         let is_host = |host: &str| is_subdomain(host.strip_prefix("*.").unwrap_or(host));
         check.syntax(
@@ -59,12 +62,29 @@ pub(super) fn check_ingress(check: &mut Check<'_>) {
             "write a host name in lower case, without a port",
         );
         for route in check.items(&format!("{rule}/http/paths")) {
-            let is_absolute = |path: &str| path.starts_with('/');
-            check.syntax(&format!("{route}/path"), is_absolute, "begin the path with `/`");
-            let service = format!("{route}/backend/service");
-            if check.value(&service).is_object() {
-                check.require(&format!("{service}/port"));
-            }
+            check_route(check, &route);
         }
+    }
+}
+
+fn check_route(check: &mut Check<'_>, route: &str) {
+    let path = format!("{route}/path");
+    if matches!(check.text(&format!("{route}/pathType")), "Prefix" | "Exact") {
+        check.require(&path);
+    }
+    check.syntax(&path, |path| path.starts_with('/'), "begin the path with `/`");
+    if !check.value(&format!("{route}/backend/resource")).is_null() {
+        return;
+    }
+    let service = format!("{route}/backend/service");
+    if check.value(&service).is_null() {
+        check.require(&service);
+        return;
+    }
+    check_label_name(check, &format!("{service}/name"));
+    if check.text(&format!("{service}/port/name")).is_empty() {
+        let number = format!("{service}/port/number");
+        check.require(&number);
+        check.port(&number);
     }
 }

@@ -53,7 +53,14 @@ pub(super) fn check_cron_job(check: &mut Check<'_>) {
 
 pub(super) fn check_autoscaler(check: &mut Check<'_>) {
     let least = number(check.object, "/spec/minReplicas").unwrap_or(1);
+    // A feature gate allows zero.
+    check.at_least("/spec/minReplicas", 0);
     check.at_least("/spec/maxReplicas", least.max(1));
+    if matches!(check.text("/spec/scaleTargetRef/kind"), "Deployment" | "StatefulSet") {
+        let version = "/spec/scaleTargetRef/apiVersion";
+        check.require(version);
+        check.syntax(version, |version| version.contains('/'), "write `apps/v1`");
+    }
 }
 
 fn check_template(check: &mut Check<'_>, template: &str) {
