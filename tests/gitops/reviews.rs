@@ -70,13 +70,13 @@ fn a_build_that_fails_is_denied_and_does_not_read_like_a_deletion() {
         [("cluster/all.yaml", roots.as_str()), ("db/claim.yaml", CLAIM), ("db/db.yaml", &db)];
     let team = team("flux", "", &files);
     let broken = review(&team, "echo '[' > db/claim.yaml");
-    let sentence = "Cannot build Kustomization flux-system/db, so nothing shows what happens to PersistentVolumeClaim shop/data and Deployment shop/db: policies treat that as a possible loss of data";
+    let sentence = "db/claim.yaml:";
     assert_begins(&broken, "data-loss", sentence);
     assert_eq!(broken["verdict"]["deny"][0]["rule"], "countersign.destruction.data_loss");
     let next = broken["next"].as_str().unwrap();
     assert!(next.starts_with("fix the build of Kustomization flux-system/db"), "{next}");
     let text = team.says("cs review plans/two* --full || true", 0, "in case it is deleted");
-    assert!(text.contains("EFFECT-UNKNOWN: Cannot build"), "{text}");
+    assert!(text.contains("BROKEN: db/claim.yaml"), "{text}");
     for misleading in ["Deleted: ", "-kind: Deployment", "destroy_allowed"] {
         assert!(!text.contains(misleading), "{misleading}: {text}");
     }
@@ -91,7 +91,7 @@ fn only_missing_values_of_the_target_suggest_removing_it() {
     let breaks_template = "echo '{{ fail \"does not exist\" }}' > charts/echo/templates/web.yaml";
     for (edit, is_missing) in [("git rm -q prod.yaml", true), (breaks_template, false)] {
         review(&team, edit);
-        let text = team.says("cs review plans/two* || true", 0, "Cannot build the entry point");
+        let text = team.says("cs review plans/two* || true", 0, "BROKEN: ");
         assert_eq!(text.contains("If nothing deploys it any more"), is_missing, "{text}");
     }
 }

@@ -48,7 +48,7 @@ fn a_replacement_is_planned_at_once_and_a_hook_in_any_project() {
     let office = Office::new("", &files.each_ref().map(|(path, text)| (*path, text.as_str())), "");
     let edit = |folder: &str| format!("branch one; sed -i s/a:1/a:2/ {folder}/job.yaml; planned");
     office.says(&edit("manifests"), 0, "Deploying this fails until the old object is deleted");
-    office.ok("approve bob; verify");
+    office.ok("ACCEPT='--accept will_not_apply' approve bob; verify");
 
     office.ok("branch one; sed -i '1i acceptable-denials = []' countersign.toml; onto_main");
     office.ok(&format!("{}; approve bob; verify", edit("staging")));

@@ -135,7 +135,7 @@ impl<'o> Sources<'o> {
 
     /// The line that the message of a failed build is about.
     pub(super) fn locate_message(&self, message: &str) -> Result<Option<Place>, WorkflowError> {
-        if let Some((missing, _)) = message.split_once(" does not exist") {
+        if let Some(missing) = message.strip_suffix(" does not exist") {
             return self.locate_reference(missing);
         }
         if let Some(file) = self.file_named_in(message) {
