@@ -26,3 +26,4 @@ pub mod worker;
 mod worker_limits;
 
 pub use engine::{ENGINE_NAME, ENGINE_VERSION};
+pub use lint::expected_input;

@@ -5,6 +5,7 @@ mod builtins;
 mod calls;
 mod data_conflicts;
 mod entrypoints;
+mod expected_input;
 mod imports;
 mod recursion;
 mod symbols;
@@ -25,6 +26,7 @@ use super::engine;
 use super::protocol::RuleSet;
 
 pub(super) use entrypoints::{Entrypoint, EntrypointKind, TestCase};
+pub use expected_input::expected_input;
 
 /// Root package of the built-in bundle.
 pub(super) const BUILTIN_PACKAGE: &str = "countersign";
@@ -73,7 +75,13 @@ pub(super) fn check(
     let index = symbols::SymbolTable::build(set, &parsed, data, &mut problems);
     let mut misspellings = misspellings::check_settings(&set.data);
     let mut imports = imports::ImportUses::default();
-    let uses = resolve::check_rules(&index, &mut problems, &mut misspellings, &mut imports);
+    let uses = resolve::check_rules(
+        &index,
+        &mut problems,
+        &mut misspellings,
+        &mut imports,
+        &mut Default::default(),
+    );
     misspellings.sort();
     misspellings.dedup();
     let catalogue =

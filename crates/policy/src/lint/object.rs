@@ -73,6 +73,13 @@ pub(super) fn diagnose_path(place: &[Option<String>]) -> Option<(String, String)
     }
 }
 
+/// Whether `terraform show -json` prints this member, and no object has it. `resource` and the like
+/// belong to Terraform's source code.
+pub(super) fn is_terraform_plan_member(name: &str) -> bool {
+    FOREIGN_MEMBERS.contains(&(name, TERRAFORM))
+        && !matches!(name, "locals" | "resource" | "terraform")
+}
+
 /// Whether a kind can have this name: it begins with a capital letter.
 pub(super) fn is_kind(name: &str) -> bool {
     !name.starts_with(|c: char| c.is_ascii_lowercase())

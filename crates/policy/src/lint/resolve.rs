@@ -8,6 +8,7 @@ use regorus::unstable::{AssignOp, Expr, Literal, Query, Ref, Rule, RuleBody, Rul
 
 use super::super::data::closest_name;
 use super::entrypoints::{is_partial_rule, is_selected};
+use super::expected_input::ReadMembers;
 use super::imports::ImportUses;
 use super::input_paths::InputSchema;
 use super::object;
@@ -24,6 +25,7 @@ pub(super) fn check_rules(
     problems: &mut Vec<Problem>,
     misspellings: &mut Vec<Problem>,
     imports: &mut ImportUses,
+    members: &mut ReadMembers,
 ) -> RuleDependencies {
     let mut uses = RuleDependencies::new();
     let mut definitions = Vec::new();
@@ -40,6 +42,7 @@ pub(super) fn check_rules(
                 shape: &shape,
                 problems,
                 misspellings,
+                members,
                 imports: arity(rule).is_some().then_some(&mut *imports),
                 reads,
                 scopes,
@@ -84,6 +87,7 @@ pub(super) struct RuleVisitor<'a, 'p> {
     pub(super) shape: &'a InputSchema,
     pub(super) problems: &'p mut Vec<Problem>,
     pub(super) misspellings: &'p mut Vec<Problem>,
+    pub(super) members: &'p mut ReadMembers,
     /// `None` unless the rule is a function.
     imports: Option<&'p mut ImportUses>,
     pub(super) reads: &'p mut BTreeSet<Path>,
@@ -295,6 +299,7 @@ impl RuleVisitor<'_, '_> {
         let plain = std::mem::take(&mut self.allow_constant);
         let compared = self.check_comparison(expr);
         self.check_spelling(expr);
+        self.note_read_member(expr);
         match expr {
             Expr::ArrayCompr { term, query, .. } | Expr::SetCompr { term, query, .. } => {
                 self.visit_query(query, &[term]);
