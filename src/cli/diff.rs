@@ -11,7 +11,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use countersign_change::request::ReadState;
-use countersign_commands::diff::{self, Checkout, Diff, Range, Rules, TreeComparer, judge_history};
+use countersign_commands::diff::{
+    self, Checkout, Diff, Range, Rules, TreeComparer, TypedCommand, judge_history,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Class;
@@ -50,6 +52,19 @@ pub(super) struct DiffArgs {
     /// Download remote charts and bases without asking
     #[arg(long)]
     download: bool,
+    /// Review what this shell command prints before and after the change, such as `helmfile
+    /// template`. It runs in a sandbox without network or credentials
+    #[arg(long, value_name = "COMMAND")]
+    render: Option<String>,
+    /// Download the dependencies of --render with this command first, in the sandbox with network
+    #[arg(long, value_name = "COMMAND", requires = "render")]
+    fetch: Option<String>,
+    /// A file or folder that --render reads; it sees no others (repeatable). Default: all files
+    #[arg(long = "input", value_name = "PATH", requires = "render")]
+    inputs: Vec<PathBuf>,
+    /// If this machine has no sandbox, run render commands anyway, without asking
+    #[arg(long)]
+    allow_unsandboxed: bool,
     /// Also evaluate the policies in this folder, which may be conftest's (repeatable)
     #[arg(long = "policy", value_name = "FOLDER")]
     policies: Vec<PathBuf>,
@@ -130,6 +145,13 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
     if let Some(folder) = &args.schemas {
         rules.use_schemas(session.path(folder));
     }
+    if args.allow_unsandboxed {
+        rules.allow_unsandboxed();
+    }
+    if let Some(render) = &args.render {
+        let command = TypedCommand { render, fetch: args.fetch.as_deref(), inputs: &args.inputs };
+        rules.use_command(command.to_target(&session.workflow())?)?;
+    }
     if let Some(count) = args.history {
         return run_history(args, count.get(), rules, session);
     }
@@ -137,6 +159,10 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
     if !args.paths.is_empty() && matches!(input, Input::Manifests { .. } | Input::ModulePlan(_)) {
         return Err(WorkflowError::new(Code::Usage, "paths after `--` need commits, not files")
             .hint("leave them out, or name a commit: `countersign diff HEAD -- PATH`"));
+    }
+    if args.render.is_some() && matches!(input, Input::Manifests { .. } | Input::ModulePlan(_)) {
+        return Err(WorkflowError::new(Code::Usage, "--render needs commits, not files")
+            .hint("name a commit or a range, or nothing for the uncommitted edits"));
     }
     let may_be_live = matches!(input, Input::Manifests { .. });
     let (subject, diff) = match input {
@@ -163,6 +189,12 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
         }
         Input::Current if args.paths.is_empty() => compare_current(&mut rules, session)?,
         Input::Current => compare_current_paths(&args.paths, &mut rules, session)?,
+    };
+    // The command may render only one of several environments.
+    let subject = if args.render.is_some() {
+        format!("{subject}, as the command renders it")
+    } else {
+        subject
     };
     let detail = if args.full { Detail::Full } else { Detail::Folded };
     Report { subject: &subject, diff: &diff, detail, rules: &rules, may_be_live }.print(session);
@@ -275,6 +307,7 @@ fn compare(
         true => None,
         false => Some(targets::discover_for_change(checkout, range, rules, session)?),
     };
+    rules.confirm_commands(checkout, Some(range), &mut session.workflow())?;
     loop {
         let mut workflow = session.workflow();
         let mut diff =
@@ -293,6 +326,14 @@ fn compare(
                 let workflow = session.workflow();
                 let comparer = TreeComparer::new(checkout.tree(), rules, &workflow)?;
                 diff.of_not_understood = comparer.review_not_understood(range, &diff, &workflow)?;
+            }
+            if !rules.has_typed_command() {
+                diff.suggested_options = diff::suggest_options(
+                    &diff.not_understood(),
+                    checkout,
+                    range,
+                    &session.workflow(),
+                )?;
             }
             return Ok(diff);
         }
@@ -315,6 +356,7 @@ fn run_history(
     if !rules.is_project() {
         targets::discover_at(&checkout, &tip, &mut rules, session)?;
     }
+    rules.confirm_commands(&checkout, None, &mut session.workflow())?;
     loop {
         let history = judge_history(&checkout, &tip, count, &rules, &mut session.workflow())?;
         if !is_download_wanted(&history.missing_downloads, session)? {

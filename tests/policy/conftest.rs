@@ -17,7 +17,7 @@ fn objects(name: &str, path: &Path, namespaces: &[&str]) -> BundleFolder {
     BundleFolder {
         name: name.to_owned(),
         folder: open_folder(path).unwrap(),
-        input: PolicyInput::Object,
+        input: Some(PolicyInput::Object),
         namespaces: namespaces.iter().map(|&name| name.to_owned()).collect(),
     }
 }

@@ -5,6 +5,7 @@ mod after_init;
 mod as_api_server;
 mod charts;
 mod clusters;
+mod commands;
 mod diff;
 mod gate;
 mod guards;

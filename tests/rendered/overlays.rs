@@ -146,3 +146,21 @@ fn secret_values_stay_out_of_the_plan() {
     shop.commit("Approved");
     shop.verify().assert_code(Code::Ok);
 }
+
+#[test]
+fn outside_git_plan_says_how_to_plan_an_overlay_and_that_works() {
+    let team = crate::requests::signed_sources::shop("");
+    team.write("../note.yaml", &crate::requests::team::config_map("note"));
+    let refusal = team.says(
+        "rm -rf .git; cs plan -f ../note.yaml --name note --target overlay",
+        1,
+        "overlay is built by Kustomize from the files in Git",
+    );
+    assert!(!refusal.contains("-f FILE"), "{refusal}");
+    team.says(
+        "git init -q && git add --all && git commit -qm Start
+        sed -i s/w1/w2/ overlay/kustomization.yaml; cs plan",
+        0,
+        "web:w2",
+    );
+}

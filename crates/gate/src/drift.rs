@@ -37,7 +37,7 @@ pub fn ensure_no_drift(
     live: &dyn Preview,
     resumes: bool,
 ) -> Result<Plan, Refusal> {
-    if plan.document().effect.target.source_scope().is_some() {
+    if plan.document().effect.target.is_applied_by_merge() {
         // It writes nothing. The check of its request compares it with the merge.
         return Ok(plan);
     }

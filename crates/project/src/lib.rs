@@ -5,6 +5,7 @@
 
 pub mod clock;
 pub mod subprocess;
+pub mod sandbox;
 #[cfg(feature = "requests")]
 pub mod runtime;
 pub mod files;

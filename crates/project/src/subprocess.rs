@@ -5,6 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind, Write as _};
 use std::os::fd::AsFd;
 use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
@@ -67,6 +68,14 @@ pub enum RunError {
     },
     /// The user interrupted it.
     Interrupted,
+}
+
+/// Looks up a program in the `PATH` of `environment`.
+pub fn find_in_path(name: &str, environment: &[(OsString, OsString)]) -> Option<PathBuf> {
+    let path = environment.iter().find(|(name, _)| name == "PATH");
+    let path = path.map_or(OsStr::new(""), |(_, value)| value);
+    let folders = std::env::split_paths(path).filter(|folder| folder.is_absolute());
+    folders.map(|folder| folder.join(name)).find(|file| file.is_file())
 }
 
 /// A command that gets only this environment and no input, and whose output is captured. In its

@@ -61,10 +61,19 @@ impl Trusted {
     /// # Errors
     /// [`TrustedError`].
     pub fn load(path: &Path) -> Result<Self, TrustedError> {
+        Self::load_with_policies(path, Vec::new())
+    }
+
+    /// Like [`Trusted::load`], with more policies that are evaluated after the project's.
+    ///
+    /// # Errors
+    /// [`TrustedError`].
+    pub fn load_with_policies(path: &Path, more: Vec<BundleFolder>) -> Result<Self, TrustedError> {
         let folder = files::open_folder(path)?;
         let config = read_config(&folder)?;
         let root = read_root(&folder)?;
-        let bundles = bundle_folders(&folder, &config)?;
+        let mut bundles = bundle_folders(&folder, &config)?;
+        bundles.extend(more);
         let bundle = load_policies(&config, &bundles).map_err(Box::new)?;
         let standing = StandingFolder::read_all(&folder);
         Ok(Self { folder: Arc::new(folder), config, root, bundle, standing })
@@ -107,16 +116,13 @@ pub fn load_policies(config: &Config, folders: &[BundleFolder]) -> Result<Bundle
 }
 
 /// Opens the folders of policies that the configuration of the project in `folder` names.
-///
-/// # Errors
-/// [`FileError`].
-pub fn bundle_folders(folder: &Folder, config: &Config) -> Result<Vec<BundleFolder>, FileError> {
+fn bundle_folders(folder: &Folder, config: &Config) -> Result<Vec<BundleFolder>, FileError> {
     let mut bundles = Vec::new();
     for PolicyFolder { path, input, namespaces } in &config.policy.bundles {
         bundles.push(BundleFolder {
             name: path.as_str().to_owned(),
             folder: folder.folder(path.as_str())?,
-            input: *input,
+            input: Some(*input),
             namespaces: namespaces.clone(),
         });
     }

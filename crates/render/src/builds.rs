@@ -7,10 +7,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::document::tracking::Release;
-use countersign_project::config::{Config, Gitops, Limits};
+use countersign_project::config::{Config, DirectoryTarget, Gitops, Limits};
 use countersign_project::files::Scratch;
 use countersign_project::git::{ObjectId, Repository};
 
+use crate::command::{CommandConsent, CommandTarget};
 use crate::folder::FolderTarget;
 use crate::gitops::{Depth, Destinations, Engine, EntryPoint, FolderSources, Setup, Survey};
 use crate::{Chart, Manifests, Reads, RenderError};
@@ -34,6 +35,7 @@ pub struct BuildSetup {
 /// Builds targets, each once for the same sources. Nothing is written until the first build.
 pub struct Builds {
     pub(super) setup: BuildSetup,
+    pub(super) command_consent: CommandConsent,
     /// Past commits may have other settings, and each needs an engine of its own.
     engines: Mutex<Vec<Arc<Engine>>>,
     /// Results by all that they depend on.
@@ -52,6 +54,8 @@ pub(super) enum Recipe {
     Applications(EntryPoint, Destinations),
     /// One kustomization or chart.
     Folder(FolderTarget),
+    /// What a command prints.
+    Command(CommandTarget),
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -62,7 +66,19 @@ impl Builds {
     /// Starts without any results.
     pub fn new(setup: BuildSetup) -> Self {
         let (engines, manifests, changed_paths, renderers, versions) = Default::default();
-        Self { setup, engines, manifests, changed_paths, renderers, versions }
+        let command_consent = CommandConsent::default();
+        Self { setup, command_consent, engines, manifests, changed_paths, renderers, versions }
+    }
+
+    /// Says whether the commands of targets may run. By default they do not.
+    #[must_use]
+    pub fn with_command_consent(self, command_consent: CommandConsent) -> Self {
+        Self { command_consent, ..self }
+    }
+
+    /// Whether targets with a command are left to the diffs that people sign.
+    pub fn skips_commands(&self) -> bool {
+        self.command_consent == CommandConsent::Skipped
     }
 
     /// The repository that is built from.
@@ -86,6 +102,7 @@ impl Builds {
             Recipe::Folder(folder) => {
                 self.build_folder(&engine, &folder, &engine.collect(&folder.job, tree)?)?
             }
+            Recipe::Command(command) => self.build_command(&engine, &command, tree)?,
             Recipe::Applications(entry, destinations) => {
                 let key = format!("{:p} {tree} {entry:?} {destinations:?}", Arc::as_ptr(&engine));
                 self.remember(key, || {
@@ -134,7 +151,7 @@ impl Builds {
         Ok(self.engine(config)?.collect(&folder.job, tree)?.exists())
     }
 
-    /// What a kustomization or chart reads at a commit or tree; `None` for an entry point, of which
+    /// What a kustomization, chart or command reads at a commit or tree; `None` for an entry point, of which
     /// only a build can tell.
     ///
     /// # Errors
@@ -146,8 +163,10 @@ impl Builds {
         target: &Label,
         tree: &ObjectId,
     ) -> Result<Option<Reads>, RenderError> {
-        let Recipe::Folder(folder) = self.recipe(config, environment, target)? else {
-            return Ok(None);
+        let folder = match self.recipe(config, environment, target)? {
+            Recipe::Folder(folder) => folder,
+            Recipe::Command(command) => return Ok(Some(command.reads)),
+            Recipe::Applications(..) => return Ok(None),
         };
         let sources = self.engine(config)?.collect(&folder.job, tree)?;
         let mut reads = sources.reads.clone();
@@ -201,6 +220,9 @@ impl Builds {
         {
             return Ok(Recipe::Applications(entry, Destinations::of(directory, config)));
         }
+        if let Some(command) = directory.and_then(DirectoryTarget::render_command) {
+            return Ok(Recipe::Command(CommandTarget::new(target, command, &self.setup.prefix)));
+        }
         FolderTarget::new(config, environment, target, &self.setup.prefix).map(Recipe::Folder)
     }
 
@@ -247,7 +269,7 @@ impl Builds {
     }
 
     /// The lock is not held during a build, so that two can run at once.
-    fn remember(
+    pub(super) fn remember(
         &self,
         key: String,
         build: impl FnOnce() -> Result<Manifests, RenderError>,

@@ -9,6 +9,7 @@ use countersign_project::config::Config;
 use countersign_project::git::ObjectId;
 
 use crate::builds::Recipe;
+use crate::command::CommandTarget;
 use crate::folder::FolderTarget;
 use crate::gitops::{Comparison, Destinations, Engine, EntryPoint, FolderSources};
 use crate::will_not_apply::BuildReport;
@@ -52,6 +53,45 @@ struct Change<'c> {
 }
 
 impl BuildDiff {
+    /// Builds the two sides of a target that is built as a whole, both at once. `known_faults` are
+    /// those of the new side that show without a build.
+    fn of_builds(
+        build_old: impl FnOnce() -> Result<Arc<Manifests>, RenderError> + Send,
+        build_new: impl FnOnce() -> Result<Arc<Manifests>, RenderError>,
+        reads: Reads,
+        known_faults: Vec<String>,
+    ) -> Result<Self, RenderError> {
+        let (old, new) = thread::scope(|scope| {
+            let old = scope.spawn(build_old);
+            let new = build_new();
+            (old.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), new)
+        });
+        let new = match new {
+            Err(error @ RenderError::Unsupported { .. }) => return Err(error),
+            new => separate_faults(new)?,
+        };
+        let old = match old {
+            // The plan of a release has the whole chart, so it does not need the old one.
+            Err(RenderError::Unsupported { .. }) => Ok(Manifests::default()),
+            old => separate_faults(old)?,
+        };
+        let reason = match (&old, &new) {
+            (_, Err(error)) if error.hint().is_empty() => Some(error.to_string()),
+            (_, Err(error)) => Some(format!("{error} ({})", error.hint())),
+            (Err(error), Ok(_)) => Some(format!("before this change, {error}")),
+            (Ok(_), Ok(_)) => None,
+        };
+        let (before_builds, after_builds) = (old.is_ok(), new.is_ok());
+        Ok(Self {
+            report: BuildReport::of_folder(&old, &new, known_faults),
+            before: old.unwrap_or_default(),
+            after: new.unwrap_or_default(),
+            reads,
+            failure: reason.map(|reason| BuildFailure { reason, before_builds, after_builds }),
+            notes: Vec::new(),
+        })
+    }
+
     /// Whether either side could read a path, which is given from the repository root.
     pub fn reads(&self, path: &str) -> bool {
         self.reads.reads(path)
@@ -95,6 +135,7 @@ impl Builds {
         let change = Change { before, after, paths: &paths };
         let diff = match recipe {
             Recipe::Folder(folder) => self.compare_folder(&engine, &folder, &change)?,
+            Recipe::Command(command) => self.compare_command(&engine, &command, &change)?,
             Recipe::Applications(entry, destinations) => {
                 self.announce(target);
                 compare_applications(&engine, &entry, &destinations, &change)?
@@ -104,6 +145,24 @@ impl Builds {
             self.record_renderer(config, environment, target);
         }
         Ok(diff)
+    }
+
+    fn compare_command(
+        &self,
+        engine: &Engine,
+        command: &CommandTarget,
+        change: &Change<'_>,
+    ) -> Result<Option<BuildDiff>, RenderError> {
+        if !change.touches(&command.reads) {
+            return Ok(None);
+        }
+        let diff = BuildDiff::of_builds(
+            || self.build_command(engine, command, change.before),
+            || self.build_command(engine, command, change.after),
+            command.reads.clone(),
+            Vec::new(),
+        )?;
+        Ok(Some(diff))
     }
 
     fn compare_folder(
@@ -119,49 +178,27 @@ impl Builds {
         if !change.touches(&reads) {
             return Ok(None);
         }
-        let (old, new) = thread::scope(|scope| {
-            let old = scope.spawn(|| self.build_folder(engine, folder, &old_sources));
-            let new = self.build_folder(engine, folder, &new_sources);
-            (old.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), new)
-        });
-        let new = match new {
-            Err(error @ RenderError::Unsupported { .. }) => return Err(error),
-            new => separate_faults(new)?,
-        };
-        let old = match old {
-            // The plan of a release has the whole chart, so it does not need the old one.
-            Err(RenderError::Unsupported { .. }) => Ok(Manifests::default()),
-            old => separate_faults(old)?,
-        };
-        let reason = match (&old, &new) {
-            (_, Err(error)) if error.hint().is_empty() => Some(error.to_string()),
-            (_, Err(error)) => Some(format!("{error} ({})", error.hint())),
-            (Err(error), Ok(_)) => Some(format!("before this change, {error}")),
-            (Ok(_), Ok(_)) => None,
-        };
-        if reason.is_some() {
-            // Nobody knows how far the program got, or what it looked for in vain.
-            reads.extend(old_sources.nearby().chain(new_sources.nearby()).cloned());
-        }
-        let report = BuildReport::of_folder(&old, &new, new_sources.new_faults(&old_sources));
-        let (before_builds, after_builds) = (old.is_ok(), new.is_ok());
-        let old = self.or_available_part(old.ok(), engine, folder, &old_sources)?;
-        let new = self.or_available_part(new.ok(), engine, folder, &new_sources)?;
-        let (before, after) = match (old, new) {
-            (Some(old), Some(new)) => (old, new),
-            (Some(old), None) if before_builds => (old, Manifests::default()),
-            (None, Some(new)) if after_builds => (Manifests::default(), new),
-            // Compared with nothing, all objects of a part would seem to come or go.
-            _ => Default::default(),
-        };
-        let mut diff = BuildDiff {
-            before,
-            after,
+        let mut diff = BuildDiff::of_builds(
+            || self.build_folder(engine, folder, &old_sources),
+            || self.build_folder(engine, folder, &new_sources),
             reads,
-            failure: reason.map(|reason| BuildFailure { reason, before_builds, after_builds }),
-            notes: Vec::new(),
-            report,
-        };
+            new_sources.new_faults(&old_sources),
+        )?;
+        if let Some(BuildFailure { before_builds, after_builds, .. }) = diff.failure {
+            // Nobody knows how far the program got, or what it looked for in vain.
+            diff.reads.extend(old_sources.nearby().chain(new_sources.nearby()).cloned());
+            let old = before_builds.then_some(diff.before);
+            let new = after_builds.then_some(diff.after);
+            let old = self.or_available_part(old, engine, folder, &old_sources)?;
+            let new = self.or_available_part(new, engine, folder, &new_sources)?;
+            (diff.before, diff.after) = match (old, new) {
+                (Some(old), Some(new)) => (old, new),
+                (Some(old), None) if before_builds => (old, Manifests::default()),
+                (None, Some(new)) if after_builds => (Manifests::default(), new),
+                // Compared with nothing, all objects of a part would seem to come or go.
+                _ => Default::default(),
+            };
+        }
         // The record stands in for objects that only a cluster gets. Beside a visible change it
         // would only make requests for the same chart conflict.
         if diff.failure.is_some() || diff.differences().any(|(path, ..)| path != BUILD_INPUTS_FILE)

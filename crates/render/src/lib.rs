@@ -11,6 +11,7 @@
 )]
 
 mod builds;
+pub mod command;
 mod diff;
 mod folder;
 mod given;

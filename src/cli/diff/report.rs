@@ -117,7 +117,8 @@ impl Report<'_> {
     }
 
     fn remarks(&self) -> Vec<Remark> {
-        let Diff { modules, failures, build_notes, missing_downloads, .. } = self.diff;
+        let Diff { modules, failures, build_notes, missing_downloads, suggested_options, .. } =
+            self.diff;
         let mut remarks = Vec::new();
         if let Some(details) = self.diff.new_entry_points.clone() {
             remarks.push(Remark { lead: "No target", details, advice: "" });
@@ -129,6 +130,12 @@ impl Report<'_> {
         for details in merge_notes(build_notes) {
             remarks.push(Remark { lead: "Not built", details, advice: "" });
         }
+        let not_understood_advice = if suggested_options.is_some() || self.rules.has_typed_command()
+        {
+            ""
+        } else {
+            "Nothing could read these files, but they may be deployed. If a command renders them, name it: `--render 'COMMAND'`"
+        };
         let lists = [
             (
                 "Not downloaded",
@@ -140,11 +147,8 @@ impl Report<'_> {
                 list(modules),
                 "To review one, run in its folder: `terraform plan -out tfplan && terraform show -json tfplan | countersign diff -`",
             ),
-            (
-                "Not understood",
-                list(&self.diff.not_understood()),
-                "No target reads these files, but they may be deployed. If another tool renders them, review its output: `countersign diff OLD NEW`",
-            ),
+            ("Not understood", list(&self.diff.not_understood()), not_understood_advice),
+            ("To review them, add", suggested_options.clone().unwrap_or_default(), ""),
             ("Actions and deferred changes, not examined", list(&self.diff.not_examined), ""),
             ("Not deployed", list(&self.diff.paths_in(ReadState::NotDeployed)), ""),
         ];
@@ -180,6 +184,7 @@ impl Report<'_> {
             "modulesNotRun": diff.modules,
             "notLookedAt": not_looked_at,
             "paths": diff.paths,
+            "suggestedOptions": diff.suggested_options,
         })
     }
 

@@ -108,7 +108,7 @@ pub(super) fn discover_for_change(
     let changed: Vec<String> =
         differences.iter().map(|difference| difference.path.clone()).collect();
     let Side { files, discovery, mut config } =
-        Side::discover(checkout, &range.after, &changed, session)?;
+        Side::discover(checkout, &range.after, &changed, rules, session)?;
 
     let deleted = differences.iter().filter(|difference| difference.after.is_none());
     let mut orphans: Vec<String> = deleted.map(|difference| difference.path.clone()).collect();
@@ -122,7 +122,7 @@ pub(super) fn discover_for_change(
     // If the change breaks an entry point, that was a target before it.
     orphans.extend(unbuilt.keys().cloned());
     if !orphans.is_empty() {
-        let before = Side::discover(checkout, &range.before, &changed, session)?;
+        let before = Side::discover(checkout, &range.before, &changed, rules, session)?;
         add_removed_targets(&mut config, before.config, &orphans);
     }
     drop_untouched_modules(&mut config, &changed);
@@ -162,7 +162,7 @@ pub(super) fn discover_at(
     rules: &mut Rules,
     session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
-    let Side { discovery, config, .. } = Side::discover(checkout, commit, &[], session)?;
+    let Side { discovery, config, .. } = Side::discover(checkout, commit, &[], rules, session)?;
     discovery.survey_error.map_or_else(|| rules.use_targets(config, session), Err)
 }
 
@@ -171,11 +171,16 @@ impl Side {
         checkout: &Checkout,
         tree: &ObjectId,
         changed: &[String],
+        rules: &Rules,
         session: &mut Session<'_, '_>,
     ) -> Result<Self, WorkflowError> {
         session.progress("looking for what is deployed");
         let files = RepositoryFiles::of_tree(checkout.tree().repository(), tree, "")?;
-        let mut survey = || survey_tree(checkout.tree(), tree, &mut session.workflow());
+        // With `--render`, only the root modules are of interest.
+        let mut survey = || match rules.has_typed_command() {
+            true => Ok(Default::default()),
+            false => survey_tree(checkout.tree(), tree, &mut session.workflow()),
+        };
         let discovery = Discovery::of_repository(&files, changed, &mut survey)?;
         let default =
             discovery.default_environment(&"prod".parse().map_err(WorkflowError::general)?);

@@ -65,6 +65,13 @@ fn a_folder_of_conftest_runs_as_it_is() {
     let run = shop.run(&["diff", "--policy", "../policy", "--fail-on", "deny"]).exits(10);
     assert_prints(&run, &["it needs a team"]);
 
+    // Words in comments and messages say nothing about the input.
+    let rule = "package main\n\n# Not for input.effect.\nwarn contains \"see resource_changes\" if input.kind\n";
+    shop.write("policy/words.rego", rule);
+    let run = shop.run(&["diff", "--policy", "../policy", "--fail-on", "deny"]).exits(10);
+    assert_prints(&run, &["it needs a team"]);
+    std::fs::remove_file(shop.path("policy/words.rego")).unwrap();
+
     let rule = "package main\n\ndeny contains \"no new bucket\" if input.resource_changes[_].type == \"aws_s3_bucket\"\n";
     shop.write("policy/buckets.rego", rule);
     shop.run(&["diff", "--policy", "../policy"]).exits(1).says(&["both objects and Terraform"]);

@@ -29,6 +29,9 @@ pub struct BuiltChange {
     pub notes: Vec<String>,
     /// What the change breaks.
     pub report: Arc<BuildReport>,
+    /// The changed inputs of a command that was skipped, as a plan of source text would have them.
+    /// The files are unknown then, and a plan counts if it has the diffs.
+    pub skipped_inputs: Option<TextChange>,
     /// The values of the built Secrets. A generator takes them from files that do not look secret.
     pub(super) secret_values: BTreeSet<String>,
 }
@@ -46,6 +49,7 @@ impl BuiltChange {
             files: changed_files(&diff, folder),
             sources: paths.filter(|path| diff.reads(path)).cloned().collect(),
             secret_values: if config.sign_sources { secret_values(&diff) } else { BTreeSet::new() },
+            skipped_inputs: None,
             reads: Some(diff.reads),
             notes: diff.notes,
             report: Arc::new(diff.report.with_builds(diff.before, diff.after)),
@@ -101,6 +105,9 @@ impl ChangeSet {
         config: &Config,
     ) -> Result<(), WorkflowError> {
         let target = config.target(&name.0, &name.1).map_err(WorkflowError::general)?;
+        if let Some(command) = target.render_command().filter(|_| builds.skips_commands()) {
+            return Ok(self.skip_command(name, command.paths(tree.prefix()), tree, config)?);
+        }
         let compared = builds.compare(config, &name.0, &name.1, &self.before, &self.after);
         let diff = match compared {
             Err(error) if error.is_busy() && self.leaves_alone(&name, tree, builds, config) => None,
@@ -138,6 +145,34 @@ impl ChangeSet {
         }
         self.built.insert(name, built);
         Ok(())
+    }
+
+    /// Records which inputs of a command change. The configuration lists them, so this takes no build.
+    fn skip_command(
+        &mut self,
+        name: TargetName,
+        inputs: Vec<String>,
+        tree: &WorkTree,
+        config: &Config,
+    ) -> Result<(), RequestError> {
+        let mut reads = Reads::default();
+        reads.extend(inputs);
+        let mut read: Vec<Difference> = self.source_differences(tree, config).cloned().collect();
+        read.retain(|difference| reads.reads(&difference.path));
+        let mut built = BuiltChange::default();
+        if !read.is_empty() {
+            let text = TextChange::new(tree, name.clone(), SourceScope::Unbuilt, &read, config)?;
+            built.sources = text.paths.clone();
+            built.reads = Some(reads);
+            built.skipped_inputs = Some(text);
+        }
+        self.built.insert(name, built);
+        Ok(())
+    }
+
+    /// The changed inputs of a target whose command was skipped.
+    pub fn skipped_inputs(&self, name: &TargetName) -> Option<&TextChange> {
+        self.built.get(name)?.skipped_inputs.as_ref()
     }
 
     /// Whether the change has only rules and plans, and a build without downloads shows

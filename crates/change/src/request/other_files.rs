@@ -111,7 +111,10 @@ impl ChangeSet {
 
     /// The built targets, modules and clusters that need a plan, which then binds what they read.
     fn targets_with_effect(&self, config: &Config) -> BTreeSet<TargetName> {
-        let built = self.built.iter().filter(|(_, built)| !built.files.is_empty());
+        let built = self
+            .built
+            .iter()
+            .filter(|(_, built)| !built.files.is_empty() || built.skipped_inputs.is_some());
         let mut names: BTreeSet<TargetName> = built.map(|(name, _)| name.clone()).collect();
         names.extend(self.all_texts().map(TextChange::name));
         for (environment, name, target) in config.all_targets() {

@@ -51,9 +51,14 @@ impl ChangeSet {
         let unknown_inputs = self.inputs_of_unknown_effects();
         let mut states = Vec::new();
         for (name, built) in &self.built {
+            let target = config.target(&name.0, &name.1);
+            let has_command = target.is_ok_and(|target| target.render_command().is_some());
             for path in &built.sources {
                 let state = if built.report.has_broken_build() {
                     ReadState::Broken
+                } else if has_command && self.is_unbuilt(name) {
+                    // Only the command could say what its inputs mean.
+                    ReadState::NotUnderstood
                 } else if self.is_unbuilt(name) || unknown_inputs.reads(path) {
                     ReadState::PartlyRead
                 } else {

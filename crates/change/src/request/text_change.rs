@@ -167,6 +167,20 @@ impl TextChange {
         })
     }
 
+    /// Whether a plan is of this source text, and each of its files is as it is here. The plan may
+    /// have objects too, which only a build could confirm.
+    pub fn has_files_of(&self, plan: &PlanDocument) -> bool {
+        let changes = plan.effect.changes.iter();
+        let mut files = changes.filter(|change| edited_file::path_of(&change.id).is_some());
+        self.is_subject_of(plan)
+            && files.all(|file| {
+                let own = self.changes.get(&file.id);
+                own.is_some_and(|(_, before, after)| {
+                    (before, after) == (&*file.before, &*file.after)
+                })
+            })
+    }
+
     /// An object of this change that none of the plans has in the same form.
     pub fn object_missing_from(&self, plans: &[&PlanDocument]) -> Option<&ResourceId> {
         let mut planned: BTreeMap<&ResourceId, Vec<(&Value, &Value)>> = BTreeMap::new();

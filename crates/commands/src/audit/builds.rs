@@ -73,6 +73,8 @@ impl Walk<'_> {
         if steps.len() > 1 && !examined.iter().any(Examined::passes) {
             return Ok(Built::Failed("no approved plan is among these commits".to_owned()));
         }
+        // A merge is judged as `ci merged` judged it.
+        builds::skip_commands(session);
         let built = builds::builds(config, session)
             .and_then(|builds| changes.build(self.tree, &builds, rules, &|_| true));
         match built {

@@ -66,7 +66,7 @@ pub fn check(
     inputs: CheckInputs<'_>,
     session: &mut Session<'_>,
 ) -> Result<PullRequestCheck, WorkflowError> {
-    let found = request::check(inputs, &mut Checkout { trusted: inputs.trusted, session })?;
+    let found = request::check(inputs, &mut Checkout::new(inputs, session))?;
     Ok(PullRequestCheck { found, plans_folder: plans_folder(session)? })
 }
 
@@ -76,7 +76,7 @@ pub fn examine_signed_again(
     inputs: CheckInputs<'_>,
     session: &mut Session<'_>,
 ) -> Result<Option<ExaminedPlan>, WorkflowError> {
-    request::examine_signed_again(name, inputs, &mut Checkout { trusted: inputs.trusted, session })
+    request::examine_signed_again(name, inputs, &mut Checkout::new(inputs, session))
 }
 
 fn plans_folder(session: &Session<'_>) -> Result<PathBuf, WorkflowError> {
@@ -88,6 +88,16 @@ fn plans_folder(session: &Session<'_>) -> Result<PathBuf, WorkflowError> {
 struct Checkout<'a, 's> {
     trusted: &'a Trusted,
     session: &'a mut Session<'s>,
+}
+
+impl<'a, 's> Checkout<'a, 's> {
+    fn new(inputs: CheckInputs<'a>, session: &'a mut Session<'s>) -> Self {
+        // After the merge, a job has the credentials that apply. No code of the repository runs in it.
+        if inputs.stage == Stage::Merged {
+            builds::skip_commands(session);
+        }
+        Self { trusted: inputs.trusted, session }
+    }
 }
 
 impl Surroundings for Checkout<'_, '_> {

@@ -2,6 +2,7 @@
 //! but they are drafts: nobody signs them, and they are not written.
 
 mod drafter;
+mod commands;
 mod given;
 mod history;
 mod image_tags;
@@ -23,6 +24,7 @@ use countersign_policy::verdict::Verdict;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{DraftOf, Page};
 
+pub use self::commands::{TypedCommand, suggest_options};
 pub use self::given::{compare_manifests, name_of};
 pub use self::history::{CommitVerdict, History, judge_history};
 pub use self::module_plan::{module_plan_format, review_module_plan};
@@ -75,6 +77,8 @@ pub struct Diff {
     pub build_notes: BTreeSet<String>,
     /// Where the charts and bases come from that were needed and not downloaded.
     pub missing_downloads: BTreeSet<String>,
+    /// The options that would render files which were not understood, quoted for a shell.
+    pub suggested_options: Option<String>,
 }
 
 impl Unjudged {

@@ -10,13 +10,15 @@ use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::{InitialRoot, TrustRoot};
 use countersign_core::trust::sign::Sign as _;
 use countersign_policy::input::PolicyInput;
-use countersign_project::config::{Config, DownloadConsent};
+use countersign_project::config::{Config, DirectoryTarget, DownloadConsent, Target};
 use countersign_project::custody::key_file::SecretKey;
 use countersign_project::custody::random;
 use countersign_project::files;
-use countersign_project::policy::folders::{BundleFolder, load_bundle};
-use countersign_project::trusted::{Trusted, bundle_folders, load_policies};
+use countersign_project::policy::folders::BundleFolder;
+use countersign_project::trusted::{Trusted, load_policies};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::command::CommandConsent;
+use countersign_render::discovery::names::unique_name;
 use countersign_review::html::PolicySources;
 
 use crate::Context;
@@ -26,6 +28,8 @@ use crate::review::view::rule_texts;
 const NOBODY: &str = "diff";
 /// The environment of what nothing assigns to another.
 const DEFAULT_ENVIRONMENT: &str = "prod";
+/// The name of the target that `--render` stands for.
+const RENDER_TARGET: &str = "render";
 
 /// Without a project, there are no rules to guard and no approvers to accept a denial.
 const NOBODY_SIGNS: &str = "approve-rule-changes = false\nacceptable-denials = []\n";
@@ -37,6 +41,11 @@ pub struct Rules {
     is_project: bool,
     /// The only environment to look at, if one was named.
     environment: Option<Label>,
+    /// The target of `--render`.
+    pub(super) typed_command: Option<DirectoryTarget>,
+    pub(super) command_consent: CommandConsent,
+    /// Whether `--allow-unsandboxed` was given.
+    pub(super) allows_unsandboxed: bool,
 }
 
 impl Rules {
@@ -51,20 +60,12 @@ impl Rules {
         context: &Context,
     ) -> Result<Self, WorkflowError> {
         let project = context.trusted_folder(false).ok();
+        let policies = policies.iter().map(|typed| policy_folder(typed, context));
+        let policies = policies.collect::<Result<Vec<_>, _>>()?;
         let mut trusted = match &project {
-            Some(folder) => Trusted::load(folder)?,
-            None => built_in_rules(context)?,
+            Some(folder) => Trusted::load_with_policies(folder, policies)?,
+            None => built_in_rules(&policies, context)?,
         };
-        if !policies.is_empty() {
-            let own = files::open_folder(project.as_ref().unwrap_or(&context.directory))?;
-            let mut folders = bundle_folders(&own, &trusted.config)?;
-            for typed in policies {
-                folders.push(policy_folder(typed, context)?);
-            }
-            trusted.bundle = load_policies(&trusted.config, &folders).map_err(|error| {
-                WorkflowError::general(error).hint("fix the folder of --policy")
-            })?;
-        }
         if project.is_none() {
             trusted.bundle.relax_size_limits();
         }
@@ -73,7 +74,14 @@ impl Rules {
         }
         read_clusters_as_folders(&mut trusted.config);
         trusted.config.gitops.consent = DownloadConsent::Withheld;
-        Ok(Self { trusted, is_project: project.is_some(), environment })
+        Ok(Self {
+            trusted,
+            is_project: project.is_some(),
+            environment,
+            typed_command: None,
+            command_consent: CommandConsent::Refused,
+            allows_unsandboxed: false,
+        })
     }
 
     /// Whether they are those of a project, which has its own targets.
@@ -97,9 +105,17 @@ impl Rules {
     /// It lacks the environment that was named.
     pub fn use_targets(
         &mut self,
-        discovered: Config,
+        mut discovered: Config,
         context: &Context,
     ) -> Result<(), WorkflowError> {
+        if let Some(command) = &self.typed_command {
+            // What looks like a chart or a manifest is only an input of the command.
+            for environment in discovered.environments.values_mut() {
+                environment.targets.retain(|_, target| target.as_module().is_some());
+            }
+            let environment = self.environment.clone().unwrap_or(label(DEFAULT_ENVIRONMENT)?);
+            add_command_target(&mut discovered, environment, command)?;
+        }
         let names: Vec<Label> = discovered.environments.keys().cloned().collect();
         if let Some(name) = self.environment.as_ref().filter(|name| !names.contains(name)) {
             let known = countersign_project::config::join_names(names.iter());
@@ -117,6 +133,30 @@ impl Rules {
     /// Validates custom kinds against the JSON Schemas in a directory.
     pub fn use_schemas(&mut self, directory: PathBuf) {
         self.trusted.config.policy.schemas = Some(directory);
+    }
+
+    /// Adds the target of `--render`. Without a project, it takes the place of the folders that are
+    /// discovered later.
+    ///
+    /// # Errors
+    /// It is not clear which environment of the project it belongs to.
+    pub fn use_command(&mut self, command: DirectoryTarget) -> Result<(), WorkflowError> {
+        if self.is_project {
+            let environment = self.environment_of_input()?;
+            add_command_target(&mut self.trusted.config, environment, &command)?;
+        }
+        self.typed_command = Some(command);
+        Ok(())
+    }
+
+    /// Whether `--render` was given.
+    pub fn has_typed_command(&self) -> bool {
+        self.typed_command.is_some()
+    }
+
+    /// Lets commands run without asking, if this machine has no sandbox.
+    pub fn allow_unsandboxed(&mut self) {
+        self.allows_unsandboxed = true;
     }
 
     /// Lets builds download. A project says from where; elsewhere its manifests do.
@@ -182,10 +222,25 @@ pub(super) fn label(text: &str) -> Result<Label, WorkflowError> {
     text.parse().map_err(WorkflowError::general)
 }
 
-fn built_in_rules(context: &Context) -> Result<Trusted, WorkflowError> {
+fn add_command_target(
+    config: &mut Config,
+    environment: Label,
+    command: &DirectoryTarget,
+) -> Result<(), WorkflowError> {
+    let targets = &mut config.environments.entry(environment).or_default().targets;
+    let name = unique_name(RENDER_TARGET, |name| targets.contains_key(name));
+    let name = name.ok_or_else(|| {
+        WorkflowError::new(Code::Error, "no name is left for the target of --render")
+    })?;
+    targets.insert(name, Target::Directory(command.clone()));
+    Ok(())
+}
+
+fn built_in_rules(policies: &[BundleFolder], context: &Context) -> Result<Trusted, WorkflowError> {
     let text = format!("name = \"{NOBODY}\"\nedition = 2\n{NOBODY_SIGNS}");
     let config = Config::parse(&text).map_err(WorkflowError::general)?;
-    let bundle = load_policies(&config, &[]).map_err(WorkflowError::general)?;
+    let bundle = load_policies(&config, policies)
+        .map_err(|error| WorkflowError::general(error).hint("fix the folder of --policy"))?;
     let root = root_of_nobody(&[], context)?;
     Ok(Trusted::in_memory(files::open_folder(&context.directory)?, config, root, bundle))
 }
@@ -195,44 +250,7 @@ fn policy_folder(typed: &Path, context: &Context) -> Result<BundleFolder, Workfl
         WorkflowError::from(error).hint("--policy names a folder of Rego files")
     })?;
     let name = typed.to_string_lossy().trim_end_matches('/').to_owned();
-    let mut bundle =
-        BundleFolder { input: PolicyInput::Object, ..BundleFolder::for_plans(name, folder) };
-    // The caller reports a folder that does not load.
-    if let Ok(loaded) = load_bundle(false, std::slice::from_ref(&bundle)) {
-        let rules = loaded.files().iter().filter(|file| file.path.ends_with(".rego"));
-        let rego: String = rules.map(|file| file.text.as_str()).collect();
-        bundle.input = input_of(&rego).ok_or_else(|| {
-            let message =
-                format!("the policies in {} are for both objects and Terraform plans", bundle.name);
-            WorkflowError::new(Code::Error, message)
-                .hint("give each kind a folder, and a --policy, of its own")
-        })?;
-    }
-    Ok(bundle)
-}
-
-/// What policies expect as `input`, by the members that they read. Those written for conftest take
-/// one object, or a plan of Terraform; `None` if some take each.
-fn input_of(rego: &str) -> Option<PolicyInput> {
-    let mentions = |words: &[&str]| words.iter().any(|word| rego.contains(word));
-    let of_plan = [
-        "input.effect",
-        "input.proposal",
-        ".effect.changes",
-        ".effect.impact",
-        "\"effect\", \"changes\"",
-        "data.countersign",
-    ];
-    if mentions(&of_plan) {
-        Some(PolicyInput::Plan)
-    } else if mentions(&["resource_changes", "planned_values"]) {
-        let reads_objects = mentions(&["input.kind", "input.metadata", "input.spec"]);
-        (!reads_objects).then_some(PolicyInput::TerraformPlan)
-    } else if mentions(&[".kind", ".metadata", ".spec"]) {
-        Some(PolicyInput::Object)
-    } else {
-        Some(PolicyInput::Plan)
-    }
+    Ok(BundleFolder { name, folder, input: None, namespaces: Vec::new() })
 }
 
 /// A trust root that only says which environments there are. Its private keys are thrown away, so

@@ -43,7 +43,8 @@ impl<'c> TreeComparer<'c> {
         rules: &'c Rules,
         session: &Session<'_>,
     ) -> Result<Self, WorkflowError> {
-        let builds = builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?;
+        let builds = builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?
+            .with_command_consent(rules.command_consent);
         Ok(Self { tree, rules, builds, untouched: BTreeMap::new() })
     }
 

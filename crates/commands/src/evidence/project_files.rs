@@ -250,6 +250,12 @@ impl<'c> ProjectFiles<'c> {
                     .chain(values.filter(|path| self.exists(path)))
                     .collect()
             }
+            Renderer::Command => {
+                let is_input = |path: &&String| {
+                    target.render_command().is_some_and(|command| command.reads(path))
+                };
+                self.paths().filter(is_input).cloned().collect()
+            }
             // Their applications can be anywhere.
             Renderer::Flux | Renderer::Argocd => self.paths().cloned().collect(),
         }

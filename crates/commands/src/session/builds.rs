@@ -1,12 +1,16 @@
 //! Gives a command its [`Builds`].
 
+use std::path::Path;
 use std::sync::Arc;
 
+use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::ApprovalId;
 use countersign_project::config::Config;
+use countersign_project::files;
 use countersign_project::git::{ObjectId, Repository};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::command::CommandConsent;
 use countersign_render::{BuildSetup, Builds, Manifests};
 
 use super::{checkout, external_access, keys};
@@ -30,13 +34,45 @@ pub(crate) fn builds(
     if let Some(builds) = session.with_cache(|known| known.builds.get(&project).cloned()) {
         return Ok(builds);
     }
+    ensure_in_git(config, &project)?;
     let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
-    let builds = Arc::new(start(tree.repository().clone(), tree.prefix().to_owned(), session)?);
+    let mut builds = start(tree.repository().clone(), tree.prefix().to_owned(), session)?;
+    if !session.with_cache(|known| known.skips_render_commands) {
+        builds = builds.with_command_consent(CommandConsent::Sandboxed);
+    }
+    let builds = Arc::new(builds);
     session.with_cache(|known| known.builds.insert(project, Arc::clone(&builds)));
     Ok(builds)
 }
 
-/// New builds for the project at `prefix` in a repository.
+/// Keeps the session from running the `command` or `fetch` of any target from now on.
+pub(crate) fn skip_commands(session: &Session<'_>) {
+    session.with_cache(|known| {
+        known.skips_render_commands = true;
+        known.builds.retain(|_, builds| builds.skips_commands());
+    });
+}
+
+/// Builds read their files from Git, whatever the user has given with `-f`.
+fn ensure_in_git(config: &Config, project: &Path) -> Result<(), WorkflowError> {
+    let Some(built) = config.all_targets().find_map(|(.., target)| target.render_settings()) else {
+        return Ok(());
+    };
+    if !files::git_work_tree_above(project).is_ok_and(|found| found.is_none()) {
+        return Ok(());
+    }
+    let message = format!(
+        "{} is built by {} from the files in Git, and {} is not in a Git checkout",
+        built.folder,
+        built.renderer.name(),
+        project.display()
+    );
+    Err(WorkflowError::new(Code::Error, message)
+        .hint("commit the project first: `git init && git add --all && git commit -m Start`")
+        .hint("then edit the files that it is built from, and run `countersign plan`"))
+}
+
+/// New builds for the project at `prefix` in a repository. They run no command of a target.
 pub(crate) fn start(
     repository: Repository,
     prefix: String,

@@ -62,6 +62,8 @@ pub struct ContextCache {
     pub copied_from: Option<PathBuf>,
     /// If an agent that may have edited the work tree asks, whether its edits of modules may run.
     pub(crate) agent_may_run_modules: Option<bool>,
+    /// Whether targets with a command are judged by their signed diffs, without running it.
+    pub(super) skips_render_commands: bool,
     /// The target whose ledger was opened last.
     target: Option<TargetKey>,
     apply_started: bool,

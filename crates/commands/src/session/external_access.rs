@@ -26,17 +26,20 @@ pub fn ensure_confirmed(config: &Config, session: &mut Session<'_>) -> Result<()
     if let Some(known) = session.with_cache(|known| known.external_access.clone()) {
         return known;
     }
-    let found = check_or_prompt(config, session);
+    let found = confirm(&config.external_access(), session);
     session.with_cache(|known| known.external_access = Some(found.clone()));
     found
 }
 
-fn check_or_prompt(config: &Config, session: &mut Session<'_>) -> Result<(), WorkflowError> {
-    let settings = config.external_access();
-    if session.trusted.is_some() || settings.is_empty() || has_trusted_origin(&settings, session)? {
+/// Like [`ensure_confirmed`], for some of the settings.
+pub(crate) fn confirm(
+    settings: &BTreeSet<String>,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    if session.trusted.is_some() || settings.is_empty() || has_trusted_origin(settings, session)? {
         return Ok(());
     }
-    let (name, _) = confirmation_file(&settings);
+    let (name, _) = confirmation_file(settings);
     let kept = files::open_folder(&session.state()?.join(CONFIRMED));
     if kept.and_then(|folder| folder.kind(&name)).is_ok_and(|found| found.is_some()) {
         return Ok(());
@@ -44,14 +47,14 @@ fn check_or_prompt(config: &Config, session: &mut Session<'_>) -> Result<(), Wor
     let refused = || {
         let message = "countersign.toml in this checkout differs from the protected branch, and its programs and addresses are not confirmed on this machine";
         WorkflowError::new(Code::Error, message)
-            .because_all(&settings)
+            .because_all(settings)
             .hint("if these settings are yours: `--trusted .`, or answer yes on a terminal")
     };
     if !session.can_prompt() {
         return Err(refused());
     }
     session.warn("countersign.toml in this checkout differs from the protected branch. It says:");
-    for setting in &settings {
+    for setting in settings {
         session.warn(&format!("  {}", Untrusted::value(setting)));
     }
     let answer =
@@ -59,7 +62,7 @@ fn check_or_prompt(config: &Config, session: &mut Session<'_>) -> Result<(), Wor
     if answer != "yes" {
         return Err(refused());
     }
-    record_confirmation(config, session)
+    record(settings, session)
 }
 
 /// The name and contents of the file that marks `settings` as confirmed.
@@ -73,11 +76,14 @@ fn confirmation_file(settings: &BTreeSet<String>) -> (String, String) {
 /// # Errors
 /// The state folder cannot be written.
 pub fn record_confirmation(config: &Config, session: &Session<'_>) -> Result<(), WorkflowError> {
-    let settings = config.external_access();
+    record(&config.external_access(), session)
+}
+
+fn record(settings: &BTreeSet<String>, session: &Session<'_>) -> Result<(), WorkflowError> {
     if settings.is_empty() {
         return Ok(());
     }
-    let (name, text) = confirmation_file(&settings);
+    let (name, text) = confirmation_file(settings);
     let folder = session.ensure_state(Code::Error)?.folder().ensure_private_folder(CONFIRMED)?;
     Ok(folder.replace(&name, text.as_bytes(), Mode::Private)?)
 }

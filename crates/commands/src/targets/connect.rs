@@ -48,7 +48,7 @@ pub(crate) fn open_target<'a>(
     (project, trusted): (&'a Path, &'a Trusted),
     session: &mut Session<'_>,
 ) -> Result<Box<dyn Connection + 'a>, WorkflowError> {
-    if purpose.planned.is_some_and(|planned| planned.target.source_scope().is_some()) {
+    if purpose.planned.is_some_and(|planned| planned.target.is_applied_by_merge()) {
         return Ok(Box::new(MergedText));
     }
     let config = &trusted.config;

@@ -70,7 +70,10 @@ fn why_outdated(offered: &OfferedPlan<'_>, changes: &ChangeSet) -> Option<&'stat
         // Its sources decide.
         Some(SourceScope::Edits) => true,
         Some(SourceScope::Unbuilt) if changes.not_built.contains(&offered.target()) => true,
-        Some(_) => changes.all_texts().any(|text| text.matches(plan)),
+        Some(_) => match changes.skipped_inputs(&offered.target()) {
+            Some(inputs) if inputs.is_subject_of(plan) => inputs.has_files_of(plan),
+            Some(_) | None => changes.all_texts().any(|text| text.matches(plan)),
+        },
         None => offered.is_current,
     };
     let lacks_sources = plan.effect.target.source_scope().is_none()
@@ -128,6 +131,10 @@ impl Coverage {
         of_text: &[OfferedPlan<'_>],
     ) {
         for (target, built) in &changes.built {
+            if let Some(inputs) = &built.skipped_inputs {
+                self.add_skipped_command(inputs, changes, of_objects, of_text);
+                continue;
+            }
             let own: Vec<_> = of_objects.iter().filter(|one| one.target() == *target).collect();
             let found = Self::of_files(&Vec::from_iter(&built.files), Some(target), config, &own);
             self.raise(&built.sources, found.worst());
@@ -140,6 +147,29 @@ impl Coverage {
                 let (path, plan) = (format!("{environment}/{name}"), Some(plan.name.to_owned()));
                 self.covered.push(CoveredFile { path, plan });
             }
+        }
+    }
+
+    /// The objects of a plan are taken at its word here. That the environment has signed every changed
+    /// input is checked with the other sources.
+    fn add_skipped_command(
+        &mut self,
+        inputs: &TextChange,
+        changes: &ChangeSet,
+        of_objects: &[OfferedPlan<'_>],
+        of_text: &[OfferedPlan<'_>],
+    ) {
+        let of_inputs: Vec<_> = of_text
+            .iter()
+            .filter(|offered| inputs.is_subject_of(offered.plan.document()))
+            .collect();
+        if !of_inputs.is_empty() {
+            self.require(inputs, of_inputs, "", &changes.prefix);
+        }
+        for plan in of_objects.iter().filter(|plan| plan.approved && plan.target() == inputs.name())
+        {
+            let path = format!("{}/{}", inputs.environment, inputs.target);
+            self.covered.push(CoveredFile { path, plan: Some(plan.name.to_owned()) });
         }
     }
 

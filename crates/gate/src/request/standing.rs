@@ -62,6 +62,11 @@ pub(super) fn cover(
         let Some(mut edits) = unplanned_edits(changes, &name, &brought, &trusted.config) else {
             continue;
         };
+        if let Some(path) = find_command_input(changes, &name, &trusted.config) {
+            let reason = format!("{path} is an input of a command, and always needs people");
+            reasons.push(format!("{environment}/{}: {reason}", name.1));
+            continue;
+        }
         let sources = unplanned_sources(changes, &name, &brought);
         edits.sources = sources.iter().map(|source| source.edit(1)).collect();
         let ledger = match ledgers {
@@ -94,6 +99,23 @@ pub(super) fn cover(
     }
     plans.extend(made);
     Ok(reasons)
+}
+
+/// A changed file of a target that a command reads, be it the target's own or another's. It may be
+/// code, and after the merge nobody runs the command to see what it does.
+fn find_command_input<'c>(
+    changes: &'c ChangeSet,
+    name: &TargetName,
+    config: &Config,
+) -> Option<&'c String> {
+    let has_command = |(environment, target): &TargetName| {
+        config.target(environment, target).is_ok_and(|target| target.render_command().is_some())
+    };
+    let input = changes.sources.values().find(|source| {
+        (source.readers.contains(name) || source.folders.contains(&name.0))
+            && source.readers.iter().any(has_command)
+    });
+    input.map(|source| &source.change.path)
 }
 
 /// The edits of a target that none of the request's plans is about. Only those can have a standing

@@ -37,6 +37,9 @@ impl Terms {
         let Some(target) = target.filter(|_| effect.target.source_scope().is_none()) else {
             return Err("only changes of Kubernetes objects can be covered".to_owned());
         };
+        if target.render_command().is_some() {
+            return Err("what a command prints always needs people".to_owned());
+        }
         for file in effect.files() {
             updated_objects(file, target.render_settings().is_some())?;
         }

@@ -18,6 +18,8 @@ pub enum Renderer {
     Flux,
     /// Everything that Argo CD deploys, starting at the folder.
     Argocd,
+    /// What the target's `command` prints.
+    Command,
 }
 
 impl Renderer {
@@ -28,6 +30,7 @@ impl Renderer {
             Self::Helm => "Helm",
             Self::Flux => "Flux",
             Self::Argocd => "Argo CD",
+            Self::Command => "a command",
         }
     }
 
@@ -143,6 +146,15 @@ impl TargetIdentity {
     /// Whether it is the entry point of Flux or Argo CD.
     pub fn is_entry_point(&self) -> bool {
         matches!(self, Self::Directory { render: Some(renderer), .. } if renderer.is_controller())
+    }
+
+    /// Whether the plan has only to be merged, so that an apply looks at nothing and runs nothing:
+    /// it is about source text, or about what a command prints.
+    pub fn is_applied_by_merge(&self) -> bool {
+        matches!(
+            self,
+            Self::Source { .. } | Self::Directory { render: Some(Renderer::Command), .. }
+        )
     }
 
     /// Whether it is the entry point of Flux.

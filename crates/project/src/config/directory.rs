@@ -18,6 +18,15 @@ pub struct DirectoryTarget {
     pub namespace: Option<Label>,
     /// Tool that renders the manifests from the folder. Omit for plain manifests.
     pub render: Option<Renderer>,
+    /// With `render = "command"`, the shell command that prints the manifests. It runs in `path`,
+    /// in a sandbox without network or credentials.
+    pub command: Option<String>,
+    /// The files and folders of the project that `command` reads. It sees no others.
+    #[serde(default)]
+    pub inputs: Vec<TargetPath>,
+    /// A shell command that downloads the dependencies of `command`. It runs first, in the same
+    /// sandbox, with network.
+    pub fetch: Option<String>,
     /// With Flux or Argo CD, the one cluster that this target stands for, by name or server.
     /// Default: all that no other target of the entry point names.
     pub destination: Option<String>,
@@ -45,6 +54,9 @@ impl DirectoryTarget {
             path,
             namespace: None,
             render: None,
+            command: None,
+            inputs: Vec::new(),
+            fetch: None,
             destination: None,
             helm: HelmOptions::default(),
             exclude: Exclude::default(),

@@ -36,6 +36,9 @@ impl Config {
             Some(target.as_module()?.describe_external_access(name))
         });
         let built = self.all_targets().filter_map(|(_, name, target)| {
+            if let Some(command) = target.render_command() {
+                return Some(command.describe(name));
+            }
             let rendering = target.render_settings()?;
             let with = rendering.renderer.name();
             Some(format!("target {name} is built by {with} from {}", rendering.folder.as_str()))

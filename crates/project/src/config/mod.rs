@@ -2,6 +2,7 @@
 
 mod validate;
 mod cloudformation;
+mod command;
 mod directory;
 mod edition;
 mod exclude;
@@ -32,6 +33,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use cloudformation::{CloudformationTarget, DeploymentMode, OnFailure, RollbackOn};
+pub use command::RenderCommand;
 pub use directory::DirectoryTarget;
 pub use edition::Edition;
 pub use exclude::{Exclude, PatternError};
@@ -317,6 +319,7 @@ impl Config {
         validate::check_reserved_paths(&config)?;
         overlap::check(&config)?;
         gitops::check(&config)?;
+        command::check(&config)?;
         Ok(config)
     }
 

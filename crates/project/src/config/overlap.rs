@@ -32,7 +32,8 @@ fn targets_overlap(a: &Target, b: &Target) -> bool {
                 (None, None) => folders_overlap(a, b),
                 // A folder's rendered output is distinct from its files.
                 (Some(_), Some(_)) => {
-                    a.path == b.path && a.helm == b.helm && a.destination == b.destination
+                    (&a.path, &a.helm, &a.destination, &a.command)
+                        == (&b.path, &b.helm, &b.destination, &b.command)
                 }
                 (None, Some(_)) | (Some(_), None) => false,
             };

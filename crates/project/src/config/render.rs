@@ -101,7 +101,9 @@ pub(super) fn validate_options(
     if render.is_some() && !has_folder {
         return Err("`render` needs `source`, the folder that is built".to_owned());
     }
-    if matches!(render, None | Some(Renderer::Kustomize)) && *helm != HelmOptions::default() {
+    if matches!(render, None | Some(Renderer::Kustomize | Renderer::Command))
+        && *helm != HelmOptions::default()
+    {
         return Err("`helm` needs `render = \"helm\"`".to_owned());
     }
     Ok(())

@@ -114,6 +114,11 @@ impl Repository {
         &self.common
     }
 
+    /// The folder that it was opened in.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     /// Whether the repository was shallow when it was opened.
     pub fn is_shallow(&self) -> bool {
         self.shallow

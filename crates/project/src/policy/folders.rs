@@ -5,6 +5,7 @@ use countersign_manifest::text;
 use countersign_policy::bundle::{
     Bundle, BundleFile, BundleSettings, ContentError, FileRole, RESERVED_NAMES, role,
 };
+use countersign_policy::expected_input;
 use countersign_policy::input::PolicyInput;
 use thiserror::Error;
 
@@ -49,6 +50,14 @@ pub enum BundleError {
         /// The bundle.
         bundle: String,
     },
+    /// A bundle without a declared input has rules for two kinds.
+    #[error(
+        "the policies in {bundle} are for both objects and Terraform plans; give each kind a folder of its own"
+    )]
+    MixedInputs {
+        /// The bundle.
+        bundle: String,
+    },
     /// No bundle at all.
     #[error("there are no policies: the built-in bundle is off and no other is named")]
     None,
@@ -73,8 +82,8 @@ pub struct BundleFolder {
     pub name: String,
     /// The folder.
     pub folder: Folder,
-    /// What its rules receive as `input`.
-    pub input: PolicyInput,
+    /// What its rules receive as `input`; `None` for what they turn out to read.
+    pub input: Option<PolicyInput>,
     /// Packages to evaluate, with `*` as a wildcard; empty for all.
     pub namespaces: Vec<String>,
 }
@@ -82,7 +91,7 @@ pub struct BundleFolder {
 impl BundleFolder {
     /// A bundle whose rules take the plan as `input`.
     pub fn for_plans(name: impl Into<String>, folder: Folder) -> Self {
-        Self { name: name.into(), folder, input: PolicyInput::Plan, namespaces: Vec::new() }
+        Self { name: name.into(), folder, input: Some(PolicyInput::Plan), namespaces: Vec::new() }
     }
 }
 
@@ -91,7 +100,7 @@ impl BundleFolder {
 /// # Errors
 /// [`BundleError`]: only documentation and hidden files are skipped.
 pub fn load_bundle(builtin: bool, folders: &[BundleFolder]) -> Result<Bundle, BundleError> {
-    let mut files = Vec::new();
+    let (mut files, mut settings) = (Vec::new(), Vec::new());
     for (index, bundle) in folders.iter().enumerate() {
         let name = &bundle.name;
         let taken = folders.iter().take(index).any(|other| other.name == *name);
@@ -99,19 +108,38 @@ pub fn load_bundle(builtin: bool, folders: &[BundleFolder]) -> Result<Bundle, Bu
         if taken || reserved || name.chars().any(char::is_control) {
             return Err(BundleError::Name(name.clone()));
         }
-        let before = files.len();
-        read_folder(bundle, &bundle.folder, "", &mut files)?;
-        if files.len() == before {
-            return Err(BundleError::Empty { bundle: name.clone() });
-        }
+        let input = read_bundle(bundle, &mut files)?;
+        settings.push(BundleSettings {
+            name: name.clone(),
+            input,
+            namespaces: bundle.namespaces.clone(),
+        });
     }
     if files.is_empty() && !builtin {
         return Err(BundleError::None);
     }
-    let settings = |BundleFolder { name, input, namespaces, folder: _ }: &BundleFolder| {
-        BundleSettings { name: name.clone(), input: *input, namespaces: namespaces.clone() }
-    };
-    Ok(Bundle::new(builtin, &folders.iter().map(settings).collect::<Vec<_>>(), files)?)
+    Ok(Bundle::new(builtin, &settings, files)?)
+}
+
+/// Adds the files of one bundle to `files`, and returns the input of its rules.
+fn read_bundle(
+    bundle: &BundleFolder,
+    files: &mut Vec<BundleFile>,
+) -> Result<PolicyInput, BundleError> {
+    let (name, earlier, mut unsupported) = (&bundle.name, files.len(), Vec::new());
+    read_folder(name, &bundle.folder, "", files, &mut unsupported)?;
+    let own = files.get_mut(earlier..).unwrap_or_default();
+    let input = bundle.input.or_else(|| expected_input(own));
+    let input = input.ok_or_else(|| BundleError::MixedInputs { bundle: name.clone() })?;
+    // Conftest folders keep documentation and samples next to the rules.
+    if let Some(path) = unsupported.first().filter(|_| input == PolicyInput::Plan) {
+        return Err(BundleError::UnsupportedFile { file: format!("{name}/{path}") });
+    }
+    if own.is_empty() {
+        return Err(BundleError::Empty { bundle: name.clone() });
+    }
+    own.iter_mut().for_each(|file| file.input = input);
+    Ok(input)
 }
 
 /// Whether a file is for people. Any other that nothing reads may be a policy with a wrong name.
@@ -122,12 +150,12 @@ fn is_documentation(name: &str) -> bool {
 }
 
 fn read_folder(
-    of: &BundleFolder,
+    bundle: &str,
     folder: &Folder,
     prefix: &str,
     files: &mut Vec<BundleFile>,
+    unsupported: &mut Vec<String>,
 ) -> Result<(), BundleError> {
-    let bundle = &of.name;
     let failed = |source| BundleError::File { bundle: bundle.to_owned(), source };
     if prefix.matches('/').count() > MAX_DEPTH {
         return Err(BundleError::TooLarge { bundle: bundle.to_owned() });
@@ -139,15 +167,14 @@ fn read_folder(
         let path = format!("{prefix}{}", entry.name);
         if entry.folder {
             let inner = folder.folder(&entry.name).map_err(failed)?;
-            read_folder(of, &inner, &format!("{path}/"), files)?;
+            read_folder(bundle, &inner, &format!("{path}/"), files, unsupported)?;
             continue;
         }
         let Some(role) = role(&path) else {
-            // Conftest folders keep documentation and samples next to the rules.
-            if of.input != PolicyInput::Plan || is_documentation(&entry.name) {
-                continue;
+            if !is_documentation(&entry.name) {
+                unsupported.push(path);
             }
-            return Err(BundleError::UnsupportedFile { file: format!("{bundle}/{path}") });
+            continue;
         };
         if files.len() >= MAX_FILES {
             return Err(BundleError::TooLarge { bundle: bundle.to_owned() });
@@ -164,7 +191,13 @@ fn read_folder(
             ContentError::Invalid(vec![wrong.hint(problem.hint)])
         })?;
         let text = text.content().to_owned();
-        files.push(BundleFile { bundle: bundle.to_owned(), input: of.input, path, role, text });
+        files.push(BundleFile {
+            bundle: bundle.to_owned(),
+            input: PolicyInput::default(),
+            path,
+            role,
+            text,
+        });
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Finds the entry points that no target of a project declares, such as a cluster or an overlay that
 //! was added after `init`.
 
+use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::is_within;
 use countersign_project::config::{Config, DirectoryTarget, DownloadConsent, Target, TargetPath};
 use countersign_project::git::ObjectId;
@@ -88,6 +89,12 @@ fn target_of(entry: &EntryPoint) -> DirectoryTarget {
 
 /// Whether a declared target stands for the one that was found.
 fn covers(declared: &Target, found: &DirectoryTarget) -> bool {
+    // A tool such as helmfile gives its charts their values.
+    if let Some(command) = declared.render_command()
+        && found.render == Some(Renderer::Helm)
+    {
+        return command.reads(found.path.as_str());
+    }
     if let Some(settings) = declared.render_settings() {
         // Another file of values for the same chart is another deployment.
         return *settings.folder == found.path

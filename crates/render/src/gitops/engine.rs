@@ -55,7 +55,7 @@ pub(super) type Traced<T> = Arc<(Built<Arc<T>>, Inputs)>;
 
 /// Builds applications, and remembers the results.
 pub struct Engine {
-    pub(super) setup: Setup,
+    pub(crate) setup: Setup,
     pub(super) cache: Cache,
     /// Identifies this program and the renderers in the names of cache entries.
     programs: String,
@@ -113,6 +113,11 @@ impl Engine {
     /// The names and versions of a renderer's programs, for display.
     pub(crate) fn version(&self, renderer: Renderer) -> Result<String, RenderError> {
         runner(&self.setup).version(renderer, self.cache.temp_folder()?.path())
+    }
+
+    /// A new private folder.
+    pub(crate) fn temp_folder(&self) -> Result<Scratch, RenderError> {
+        Ok(self.cache.temp_folder()?)
     }
 
     /// The name of the cache entry for one result of a build.

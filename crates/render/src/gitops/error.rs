@@ -41,6 +41,9 @@ pub enum RenderError {
         /// Its error output. Untrusted text.
         said: String,
     },
+    /// The command of a target may not run here, for this reason.
+    #[error("the command was not run: {0}")]
+    CommandNotRun(&'static str),
     /// The program timed out.
     #[error("{0} timed out after {1} s")]
     Timeout(&'static str, u64),
@@ -97,6 +100,7 @@ impl RenderError {
         match self {
             Self::Sources(_)
             | Self::Failed { .. }
+            | Self::CommandNotRun(_)
             | Self::Manifests(_)
             | Self::DuplicateObject(_)
             | Self::Nondeterministic(_)
@@ -157,6 +161,7 @@ impl RenderError {
             Self::Git(_)
             | Self::NotBuilt(_)
             | Self::Sources(_)
+            | Self::CommandNotRun(_)
             | Self::File(_)
             | Self::Program(..)
             | Self::Timeout(..)

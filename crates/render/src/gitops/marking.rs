@@ -30,7 +30,7 @@ pub(super) struct Marker<'t, 'd> {
 }
 
 /// Renames the annotations of a manifest that would pass for marks.
-pub(super) fn rename_false_marks(object: &mut Value) {
+pub(crate) fn rename_false_marks(object: &mut Value) {
     for name in marks::ALL {
         if object.at("metadata/annotations").get(name).is_some() {
             let annotations = object.slot("metadata/annotations");

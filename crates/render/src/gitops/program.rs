@@ -1,7 +1,8 @@
 //! Runs `kubectl kustomize` or `helm template`.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use countersign_manifest::document::effect::Renderer;
@@ -51,7 +52,7 @@ pub fn missing_program(
         Renderer::Kustomize => (Tool::Kustomize, "kubectl or kustomize"),
         Renderer::Helm => (Tool::Helm, "helm"),
         // Which programs their applications need shows when those are built.
-        Renderer::Flux | Renderer::Argocd => return None,
+        Renderer::Flux | Renderer::Argocd | Renderer::Command => return None,
     };
     let runner = Runner { environment, max_output_bytes: 0, interrupted: &|| false };
     runner.find_program(tool).is_err().then_some(name)
@@ -110,6 +111,7 @@ impl Runner<'_> {
         match renderer {
             Renderer::Kustomize => self.tool_version(Tool::Kustomize, root),
             Renderer::Helm => self.tool_version(Tool::Helm, root),
+            Renderer::Command => Ok("the target's command".to_owned()),
             Renderer::Flux | Renderer::Argocd => {
                 let tools = [Tool::StandaloneKustomize, Tool::Helm].into_iter();
                 let installed = tools.filter(|tool| self.find_program(*tool).is_ok());
@@ -145,14 +147,9 @@ impl Runner<'_> {
             Tool::Kustomize => &["kubectl", "kustomize"],
             Tool::Helm => &["helm"],
         };
-        let path = self.environment.iter().find(|(name, _)| name == "PATH");
-        let path = path.map_or(OsStr::new(""), |(_, value)| value);
-        let there = |name: &'static str| {
-            let folders = std::env::split_paths(path).filter(|folder| folder.is_absolute());
-            let mut files = folders.map(|folder| folder.join(name));
-            files.find(|file| file.is_file()).map(|path| Program { name, path })
-        };
-        let found = names.iter().copied().find_map(there);
+        let found = names.iter().copied().find_map(|name| {
+            subprocess::find_in_path(name, self.environment).map(|path| Program { name, path })
+        });
         found.ok_or_else(|| RenderError::NoProgram(names.first().copied().unwrap_or_default()))
     }
 
@@ -179,22 +176,32 @@ impl Runner<'_> {
         }
         let (max_output, interrupted) = (self.max_output_bytes, &|| (self.interrupted)());
         let limits = Limits { timeout: TIMEOUT, max_output, interrupted };
-        let output = subprocess::run(&mut command, &[], limits).map_err(|error| match error {
-            RunError::Start(error) | RunError::Pipe(error) => RenderError::Program(name, error),
-            RunError::TooLarge => RenderError::OutputTooLarge(name, max_output),
-            RunError::Timeout { .. } => RenderError::Timeout(name, TIMEOUT.as_secs()),
-            RunError::Interrupted => RenderError::Interrupted,
-        })?;
-        if output.status.success() {
-            return Ok(output.stdout);
-        }
-        // The error follows any warnings.
-        let said = output.stderr.rchunks(MAX_STDERR_BYTES).next().unwrap_or_default();
-        let said = String::from_utf8_lossy(said);
-        let said = said.replace(&format!("{}/", root.display()), "");
-        let fault = |line: &&str| !line.starts_with("# Warning: ");
-        let said = said.lines().filter(fault).collect::<Vec<_>>().join(" ");
-        let said = said.trim().trim_start_matches("error: ").trim_start_matches("Error: ");
-        Err(RenderError::Failed { program: name, said: said.to_owned() })
+        run_to_end(name, &mut command, limits, root)
     }
+}
+
+/// Runs a program and returns what it prints. Paths in its error are shown from `root`.
+pub(crate) fn run_to_end(
+    name: &'static str,
+    command: &mut Command,
+    limits: Limits<'_>,
+    root: &Path,
+) -> Result<Vec<u8>, RenderError> {
+    let output = subprocess::run(command, &[], limits).map_err(|error| match error {
+        RunError::Start(error) | RunError::Pipe(error) => RenderError::Program(name, error),
+        RunError::TooLarge => RenderError::OutputTooLarge(name, limits.max_output),
+        RunError::Timeout { .. } => RenderError::Timeout(name, limits.timeout.as_secs()),
+        RunError::Interrupted => RenderError::Interrupted,
+    })?;
+    if output.status.success() {
+        return Ok(output.stdout);
+    }
+    // The error follows any warnings.
+    let said = output.stderr.rchunks(MAX_STDERR_BYTES).next().unwrap_or_default();
+    let said = String::from_utf8_lossy(said);
+    let said = said.replace(&format!("{}/", root.display()), "");
+    let fault = |line: &&str| !line.starts_with("# Warning: ");
+    let said = said.lines().filter(fault).collect::<Vec<_>>().join(" ");
+    let said = said.trim().trim_start_matches("error: ").trim_start_matches("Error: ");
+    Err(RenderError::Failed { program: name, said: said.to_owned() })
 }

@@ -35,7 +35,7 @@ fn repository_urls(text: &str) -> impl Iterator<Item = &str> {
 
 impl Engine {
     /// Whether a file is a plan or one of its signatures. A plan cannot bind itself.
-    pub(super) fn is_plan_file(&self, path: &str) -> bool {
+    pub(crate) fn is_plan_file(&self, path: &str) -> bool {
         path.strip_prefix(&self.setup.prefix).is_some_and(|path| path.starts_with("plans/"))
     }
 

@@ -149,7 +149,7 @@ pub(super) fn parse(name: &str, bytes: &[u8]) -> Built<Value> {
 }
 
 /// The SHA-256 of a value's JSON, in hexadecimal.
-pub(super) fn digest(value: &impl Serialize) -> String {
+pub(crate) fn digest(value: &impl Serialize) -> String {
     // Only maps with keys other than strings fail to serialize, and none is passed.
     Digest::of(&serde_json::to_vec(value).unwrap_or_default()).to_string()
 }

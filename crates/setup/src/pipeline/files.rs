@@ -149,7 +149,7 @@ impl Pipeline {
         let mut values = Values::default();
         values.flags.insert(forge.name());
         values.flags.extend(self.has_drift_job.then_some("drift"));
-        values.flags.extend(needs.has_modules.then_some("sandbox"));
+        values.flags.extend((needs.has_modules || needs.has_commands).then_some("sandbox"));
         values.flags.extend(needs.has_modules_job().then_some("modules"));
         values.flags.extend(self.is_alone.then_some("alone"));
         values.set(
@@ -246,8 +246,8 @@ impl Pipeline {
         };
         values.set("ALL_TOOLS", words(true));
         let checks_modules = self.needs.checks_modules();
-        values
-            .set("BUILD_TOOLS", if checks_modules { words(true) + " bwrap" } else { words(false) });
+        let sandbox = if checks_modules || self.needs.has_commands { " bwrap" } else { "" };
+        values.set("BUILD_TOOLS", words(checks_modules) + sandbox);
         let own = format!("countersign_version={}\n", env!("CARGO_PKG_VERSION"));
         let others =
             self.versions.iter().map(|(name, version)| format!("{name}_version={version}\n"));

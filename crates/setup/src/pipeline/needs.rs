@@ -36,6 +36,8 @@ fn tools_of_renderer(renderer: Renderer) -> &'static [Tool] {
         Renderer::Helm => &[HELM],
         Renderer::Kustomize => &[KUSTOMIZE],
         Renderer::Flux | Renderer::Argocd => &[HELM, KUSTOMIZE],
+        // The team installs its programs, in `pipeline.steps`.
+        Renderer::Command => &[],
     }
 }
 
@@ -123,6 +125,8 @@ pub(crate) struct Needs {
     pub(crate) open_patterns: BTreeSet<String>,
     /// What people have to add themselves.
     pub(crate) notes: BTreeSet<String>,
+    /// Whether a command renders a target, so that the check needs the sandbox.
+    pub(crate) has_commands: bool,
 }
 
 /// The project's ledger, and every other that a target uses.
@@ -190,6 +194,7 @@ impl Needs {
 
     fn add_target(&mut self, environment: &Label, target: &Target) {
         self.tools.extend(tools_of(target));
+        self.has_commands |= target.render_command().is_some();
         let first = match target {
             Target::Directory(_) => return,
             // Edits of a source are planned with a dry run.

@@ -11,7 +11,7 @@ use countersign_plan::check::Observed;
 use countersign_target::Inspect;
 use countersign_target::evidence::{FactSet, Question};
 
-/// The target of a plan of source text.
+/// The target of a plan of source text, or of what a command prints from it.
 #[derive(Debug)]
 pub(crate) struct MergedText;
 

@@ -14,7 +14,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 pub(super) use chart::{Chart, is_side_values_file};
-pub(super) use varying::{Variation, mask_value, placeholder};
+pub(super) use varying::Variation;
+pub(crate) use varying::{TIME_ZONES, mask_value, placeholder};
 
 use countersign_project::config::HelmOptions;
 
@@ -130,7 +131,7 @@ fn refers_to_url(schema: &Blob) -> bool {
 }
 
 /// `--skip-tests` would also drop a hook that runs at other events, too.
-pub(super) fn is_test(object: &Value) -> bool {
+pub(crate) fn is_test(object: &Value) -> bool {
     let mut events = object.annotation("helm.sh/hook").split(',');
     events.all(|event| matches!(event.trim(), "test" | "test-success"))
         && object.annotation("argocd.argoproj.io/hook").is_empty()

@@ -12,7 +12,7 @@ use crate::gitops::value::start;
 use crate::schema::plan::VARYING_VALUE;
 
 /// Two time zones that never have the same date.
-const ZONES: [&str; 2] = ["Etc/GMT+12", "Etc/GMT-14"];
+pub(crate) const TIME_ZONES: [&str; 2] = ["Etc/GMT+12", "Etc/GMT-14"];
 
 /// What the output of a chart may depend on, besides its inputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ impl Variation {
         if self == Self::None {
             return Ok((render("UTC")?, None));
         }
-        let [west, east] = ZONES;
+        let [west, east] = TIME_ZONES;
         let first = render(west)?;
         if self == Self::Time {
             std::thread::sleep(Duration::from_secs(1));
@@ -71,7 +71,7 @@ impl Variation {
 
 /// Stands for a value that varies. It changes with the digest of the inputs, so that it cannot hide
 /// an edit.
-pub(in crate::gitops) fn placeholder(inputs: &str) -> String {
+pub(crate) fn placeholder(inputs: &str) -> String {
     format!("{VARYING_VALUE}{}", start(inputs, 32))
 }
 
@@ -93,7 +93,7 @@ pub(super) fn mask(
 }
 
 /// Puts `placeholder` into every scalar that differs. Returns whether nothing else does.
-pub(in crate::gitops) fn mask_value(first: &mut Value, second: &Value, placeholder: &str) -> bool {
+pub(crate) fn mask_value(first: &mut Value, second: &Value, placeholder: &str) -> bool {
     match (first, second) {
         (Value::Object(a), Value::Object(b)) => {
             a.keys().eq(b.keys())

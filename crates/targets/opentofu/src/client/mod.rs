@@ -8,7 +8,6 @@ mod failure;
 mod program;
 mod work_dir;
 mod run;
-mod sandbox;
 mod settings;
 mod terragrunt;
 mod watchdog;
@@ -16,8 +15,7 @@ mod write;
 
 pub use event::{Event, Hook};
 pub use failure::{Diagnostic, TofuError, TofuErrorKind};
-pub use program::{LockFileMode, PlanOptions, Program, ProgramOptions, find_in_path};
-pub use sandbox::{BUBBLEWRAP, Sandbox};
+pub use program::{LockFileMode, PlanOptions, Program, ProgramOptions};
 pub use settings::{LOCAL_BACKEND, ProviderSource, cli_config, import_blocks, quote_hcl};
 pub use terragrunt::{TERRAGRUNT, Terragrunt};
 pub use work_dir::{WorkDir, WorkDirOptions};

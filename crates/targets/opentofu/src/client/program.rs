@@ -1,19 +1,20 @@
 //! OpenTofu and Terraform commands that change neither resources nor state.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use countersign_project::files::FileError;
+use countersign_project::sandbox::Sandbox;
+use countersign_project::subprocess::find_in_path;
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::event::Event;
 use super::failure::{self, Diagnostic, TofuError, TofuErrorKind};
 use super::run::{ProgramExit, Runner};
-use super::sandbox::Sandbox;
 use super::terragrunt::{TERRAGRUNT, Terragrunt};
 use super::work_dir::WorkDir;
 
@@ -325,14 +326,6 @@ impl Program {
         let sandboxed = self.runner.sandbox.is_some();
         TofuError { program: self.name, command, why, problems, sandboxed, quoted: Vec::new() }
     }
-}
-
-/// Looks up a program in the `PATH` of `environment`.
-pub fn find_in_path(name: &str, environment: &[(OsString, OsString)]) -> Option<PathBuf> {
-    let path = environment.iter().find(|(name, _)| name == "PATH");
-    let path = path.map_or(OsStr::new(""), |(_, value)| value);
-    let folders = std::env::split_paths(path).filter(|folder| folder.is_absolute());
-    folders.map(|folder| folder.join(name)).find(|file| file.is_file())
 }
 
 pub(super) fn to_arguments(all: &[&str]) -> Vec<OsString> {

@@ -7,10 +7,10 @@ use std::process::{Child, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use countersign_project::sandbox::Sandbox;
 use countersign_project::subprocess::{self, Output};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::sandbox::Sandbox;
 use super::terragrunt::{MARKER, Terragrunt};
 use super::watchdog::Watchdog;
 

@@ -5,12 +5,13 @@ use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
 use countersign_project::custody::vault;
+use countersign_project::sandbox::Sandbox;
 use countersign_target::values::to_text;
 use serde_json::Value;
 
 use super::error::ObserveError as Error;
 use super::observe::ModuleObserver;
-use crate::client::{Sandbox, WorkDir};
+use crate::client::WorkDir;
 use crate::secret_names::is_secret;
 
 /// Prefixes of what the program does not get even from the user's own runner: our keys, and whatever

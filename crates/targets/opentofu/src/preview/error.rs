@@ -9,11 +9,12 @@ use countersign_gate::observe::TargetError;
 use countersign_project::custody::vault::VaultError;
 use countersign_project::files::FileError;
 use countersign_project::git::GitError;
+use countersign_project::sandbox::BUBBLEWRAP;
 use countersign_render::modules::SourceError;
 use thiserror::Error;
 
 use super::saved::SavedPlanError;
-use crate::client::{BUBBLEWRAP, TofuError, TofuErrorKind};
+use crate::client::{TofuError, TofuErrorKind};
 
 /// Why a module cannot produce a plan that could be applied.
 #[derive(Debug, Error)]

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use countersign_project::config;
 use countersign_project::files::{self, join_path};
+use countersign_project::sandbox::{BUBBLEWRAP, Sandbox};
+use countersign_project::subprocess::find_in_path;
 use countersign_render::modules::{LOCK_FILE, is_tool_data};
 use serde_json::Value;
 
@@ -20,8 +22,8 @@ use super::run_files::RunFiles;
 use super::tree_copy::TreeCopy;
 use super::{ignored_settings, terragrunt};
 use crate::client::{
-    BUBBLEWRAP, LOCAL_BACKEND, LockFileMode, Program, ProgramOptions, ProviderSource, Sandbox,
-    TERRAGRUNT, TofuErrorKind, WorkDir, WorkDirOptions, cli_config, find_in_path, import_blocks,
+    LOCAL_BACKEND, LockFileMode, Program, ProgramOptions, ProviderSource, TERRAGRUNT,
+    TofuErrorKind, WorkDir, WorkDirOptions, cli_config, import_blocks,
 };
 
 /// The size limit for a state file.

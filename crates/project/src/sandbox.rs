@@ -1,12 +1,12 @@
-//! Isolates the program when planning a pull request, whose modules and providers are untrusted
-//! code. They see only system files, the module's files and paths that the target names, and no
-//! outside processes. They keep network access, because planning needs it.
+//! Isolates untrusted code: the modules and providers of a pull request, and the commands that
+//! render its manifests. They see only system files, one writable folder and the paths that the
+//! caller allows, and no outside processes.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use countersign_project::files;
+use crate::{files, subprocess};
 
 /// The program that creates the namespaces.
 pub const BUBBLEWRAP: &str = "bwrap";
@@ -47,14 +47,53 @@ pub struct Sandbox {
     bubblewrap: PathBuf,
     /// The only writable host folder.
     work_dir: PathBuf,
+    /// Where that folder is inside the sandbox.
+    mount_point: PathBuf,
     /// Paths that are readable in addition to the system files.
     readable: Vec<PathBuf>,
+    /// Folders that look empty, although a folder around them is readable.
+    hidden: Vec<PathBuf>,
+    has_network: bool,
 }
 
 impl Sandbox {
-    /// Creates a sandbox in which only `room` is writable.
-    pub fn new(bubblewrap: PathBuf, room: PathBuf) -> Self {
-        Self { bubblewrap, work_dir: room, readable: Vec::new() }
+    /// Creates a sandbox in which only `work_dir` is writable. It shares the machine's network.
+    pub fn new(bubblewrap: PathBuf, work_dir: PathBuf) -> Self {
+        Self {
+            bubblewrap,
+            mount_point: work_dir.clone(),
+            work_dir,
+            readable: Vec::new(),
+            hidden: Vec::new(),
+            has_network: true,
+        }
+    }
+
+    /// The same sandbox, with a network of its own that leads nowhere.
+    #[must_use]
+    pub fn without_network(self) -> Self {
+        Self { has_network: false, ..self }
+    }
+
+    /// The same sandbox, in which the writable folder has this path.
+    #[must_use]
+    pub fn mounted_at(self, mount_point: &Path) -> Self {
+        Self { mount_point: mount_point.to_owned(), ..self }
+    }
+
+    /// Hides a folder that is inside a readable one, such as a checkout in `/usr/src`. Call it after
+    /// all paths are allowed.
+    pub fn hide(&mut self, folder: &Path) {
+        if let Ok(folder) = folder.canonicalize()
+            && self.can_read(&folder)
+        {
+            self.hidden.push(folder);
+        }
+    }
+
+    fn can_read(&self, path: &Path) -> bool {
+        SYSTEM_PATHS.iter().any(|system| path.starts_with(system))
+            || self.readable.iter().any(|readable| path.starts_with(readable))
     }
 
     /// Whether an environment variable may be passed into the sandbox.
@@ -70,9 +109,7 @@ impl Sandbox {
         }
         // A path through a symlink needs both ends mounted. Never mount over a symlink.
         for path in [path.to_owned(), path.canonicalize().unwrap_or_default()] {
-            let system = SYSTEM_PATHS.iter().map(Path::new);
-            let mut there = system.chain(self.readable.iter().map(PathBuf::as_path));
-            if path.is_absolute() && !there.any(|known| path.starts_with(known)) {
+            if path.is_absolute() && !self.can_read(&path) {
                 self.readable.push(path);
             }
         }
@@ -108,8 +145,8 @@ impl Sandbox {
     }
 
     /// Builds a command that runs `program` in the sandbox.
-    pub(super) fn command(&self, program: &Path, folder: &Path) -> Command {
-        let mut command = countersign_project::subprocess::command(&self.bubblewrap, &[]);
+    pub fn command(&self, program: &Path, folder: &Path) -> Command {
+        let mut command = subprocess::command(&self.bubblewrap, &[]);
         // No capabilities, terminal or view of other processes. All children exit with the sandbox.
         command.args([
             "--unshare-user",
@@ -122,16 +159,20 @@ impl Sandbox {
             "--new-session",
             "--die-with-parent",
         ]);
-        let mut bind = |how: &str, path: &Path| {
-            command.args([OsStr::new(how), path.as_os_str(), path.as_os_str()]);
-        };
-        SYSTEM_PATHS.iter().for_each(|path| bind("--ro-bind-try", Path::new(path)));
+        if !self.has_network {
+            command.arg("--unshare-net");
+        }
+        for path in SYSTEM_PATHS {
+            command.args(["--ro-bind-try", path, path]);
+        }
         command.args(["--proc", "/proc", "--dev", "/dev", "--tmpfs", "/tmp"]);
-        let mut bind = |how: &str, path: &Path| {
-            command.args([OsStr::new(how), path.as_os_str(), path.as_os_str()]);
-        };
-        self.readable.iter().for_each(|path| bind("--ro-bind-try", path));
-        bind("--bind", &self.work_dir);
+        for path in &self.readable {
+            command.arg("--ro-bind-try").args([path, path]);
+        }
+        for folder in &self.hidden {
+            command.arg("--tmpfs").arg(folder);
+        }
+        command.arg("--bind").args([&self.work_dir, &self.mount_point]);
         command.arg("--chdir").arg(folder).arg("--").arg(program);
         command
     }
