@@ -77,7 +77,8 @@ impl Builds {
             let scratch = engine.temp_folder()?;
             let work_dir = scratch.subfolder("work")?;
             let shell = Shell::new(self.command_consent, &work_dir, &target.folder, engine)?;
-            // This comes second, so that a command which may not run fails on both sides.
+            // A command that may not run has failed by now, also on a side without inputs.
+            // Otherwise the edit would seem to have broken it.
             if inputs.is_empty() {
                 return Ok(Manifests::default());
             }

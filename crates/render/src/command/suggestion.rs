@@ -65,7 +65,7 @@ fn of_folder(folder: &str, path: &str, files: &BTreeSet<String>) -> Option<Sugge
 
     let (render, fetch) =
         if has("helmfile.yaml") || has("helmfile.yaml.gotmpl") || has_below("helmfile.d", "") {
-            // Only rendering makes helmfile download every chart. Helm then finds them in its cache.
+            // Only rendering makes helmfile download every chart. Helm 4 then finds them in its cache.
             ("helmfile template --skip-deps --include-crds", Some("helmfile template"))
         } else if has("cdk8s.yaml") && has("package.json") {
             ("npx cdk8s synth --stdout", Some("npm install --ignore-scripts"))
