@@ -78,7 +78,7 @@ pub(super) struct DiffArgs {
     /// part that could not be reviewed (repeatable)
     #[arg(long, value_name = "CLASS|deny", value_delimiter = ',', value_parser = parse_threshold)]
     fail_on: Vec<Threshold>,
-    /// Show all changes and diffs, without folding or truncation
+    /// Also show noise, and the whole text of new and deleted objects
     #[arg(long)]
     full: bool,
     /// Whether `kubectl diff` runs this, which expects 1 for a difference and more for an error.

@@ -192,11 +192,9 @@ impl<'a> Inspector<'a> {
     ) -> Result<(ObjectName, Value, Vec<String>), WorkflowError> {
         let (named, object) = self.find_one(session)?;
         let files = ProjectFiles::list(self.config, session)?;
-        Ok((
-            name_of(named, &object),
-            self.masker.mask_value(&object.value),
-            source_files(&object, named.2, &files),
-        ))
+        let mut shown = self.masker.mask_value(&object.value);
+        countersign_plan::built::secrets::label_hidden_values(&mut shown);
+        Ok((name_of(named, &object), shown, source_files(&object, named.2, &files)))
     }
 
     /// Everything that depends on the object, the nearest first, and whether that is all.

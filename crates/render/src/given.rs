@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::document::ids::Digest;
 use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_manifest::{Limits, bookkeeping, emit, object, read, text};
-use serde_json::Value;
+use countersign_plan::built::secrets;
+use serde_json::{Value, json};
 
 use crate::gitops::make_plannable;
 use crate::{Manifests, RenderError, objects};
@@ -53,9 +56,14 @@ impl GivenObjects {
         if let Some((salt, members)) = salt.zip(value.as_object_mut()) {
             members.insert(SALT.to_owned(), salt.into());
         }
+        let key_digests = salt.map(|salt| key_digests(&value, salt));
         make_plannable(&mut value);
         if let Some(members) = value.as_object_mut() {
             members.remove(SALT);
+        }
+        let annotations = value.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut);
+        if let Some((annotations, digests)) = annotations.zip(key_digests) {
+            annotations.insert(secrets::KEY_DIGESTS.to_owned(), digests.into());
         }
         let resource = objects::resource_of(&value, 0).map_err(
             |_| "this is no Kubernetes object: it lacks `apiVersion`, `kind` or `metadata.name`",
@@ -79,6 +87,18 @@ impl GivenObjects {
         let stream: String = self.texts.values().map(|text| format!("---\n{text}")).collect();
         Ok(Manifests { files: objects::split(stream.as_bytes())?, ..Manifests::default() })
     }
+}
+
+/// The value of [`secrets::KEY_DIGESTS`], from which a review names the keys that change.
+fn key_digests(secret: &Value, salt: &str) -> String {
+    let mut entries = Vec::new();
+    for field in SECRET_DATA_FIELDS {
+        for (key, value) in secret.get(field).and_then(Value::as_object).into_iter().flatten() {
+            let digest = Digest::of(json!([salt, field, key, value]).to_string().as_bytes());
+            entries.push(format!("{digest}/{key}"));
+        }
+    }
+    entries.join(" ")
 }
 
 /// The documents of a file, with a digest in place of the values of each Secret. Comments are lost.

@@ -285,7 +285,7 @@ fn add_fields(
 }
 
 /// The sanitized old and new value. A folded page excerpts long ones.
-fn show_values(field: &FieldView, detail: Detail) -> [Option<Excerpt>; 2] {
+pub(super) fn show_values(field: &FieldView, detail: Detail) -> [Option<Excerpt>; 2] {
     let sides = [field.before.as_deref(), field.after.as_deref()];
     let is_long = detail == Detail::Folded && sides.into_iter().flatten().any(excerpt::is_long);
     match sides {

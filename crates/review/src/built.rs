@@ -197,25 +197,23 @@ fn way_on(cause: Cause, owner: &str, is_flux: bool) -> Option<Line> {
     Some([start, first, vec![end]].concat())
 }
 
-/// The start of a sentence about `objects`, which all have the story of `first`.
-pub(super) fn action(first: &ChangeItem, objects: &Line) -> Option<Line> {
+/// The start of a sentence about `objects`, which all have this story, verb and class.
+pub(super) fn action(story: &Story, verb: &str, class: Class, objects: &Line) -> Line {
     let around = |start: &str, end: Line| [vec![Span::text(start)], objects.clone(), end].concat();
-    let (cause, owner, new_owner) = match first.story.as_ref()? {
-        Story::UnknownEffect => return Some(around("Changes the sources of ", Vec::new())),
-        Story::LeftBehind => return Some(around("Leaves ", vec![Span::text(" behind")])),
+    let (cause, owner, new_owner) = match story {
+        Story::UnknownEffect => return around("Changes the sources of ", Vec::new()),
+        Story::LeftBehind => return around("Leaves ", vec![Span::text(" behind")]),
         Story::AtRisk { cause, owner, new_owner } => (cause, owner, name_application(new_owner)),
     };
     let (owner_name, owner) = (owner, name_application(owner));
-    Some(match cause {
+    match cause {
         Cause::Moved => {
             around("Moves ", vec![Span::text(" from "), owner, Span::text(" to "), new_owner])
         }
-        Cause::Reinstalled | Cause::ChartRenamed | Cause::OtherCluster
-            if first.verb == "recreate" =>
-        {
+        Cause::Reinstalled | Cause::ChartRenamed | Cause::OtherCluster if verb == "recreate" => {
             around("Deletes and recreates ", vec![Span::text(" of "), owner])
         }
-        Cause::Unbuilt => unbuilt::sentence(owner_name, objects.clone(), first.class),
+        Cause::Unbuilt => unbuilt::sentence(owner_name, objects.clone(), class),
         Cause::RootMissing => {
             around("Removes the controller's root folder, so it stops updating ", Vec::new())
         }
@@ -225,7 +223,7 @@ pub(super) fn action(first: &ChangeItem, objects: &Line) -> Option<Line> {
         | Cause::Reinstalled
         | Cause::ChartRenamed
         | Cause::OtherCluster => around("May delete ", vec![Span::text(" of "), owner]),
-    })
+    }
 }
 
 fn changes_of(effect: &Effect, kind: Record) -> impl Iterator<Item = &Change> {

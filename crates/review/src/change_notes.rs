@@ -26,6 +26,7 @@ const CAVEAT_RULES: [&str; 5] = [
 ];
 /// Nothing that merges an edit deletes the old object.
 const REPLACED_BY_DEPLOYER: &str = "Deploying this fails until the old object is deleted: by hand, by Flux with force, or by Argo CD with Force=true,Replace=true.";
+const UNKNOWN_VALUES: &str = "Known after apply: ";
 /// Rules that [`origin`] says better.
 const ORIGIN_RULES: [&str; 3] = ["module.moved", "module.moved-from", "module.imported"];
 
@@ -45,6 +46,17 @@ pub(super) fn explanations(assessment: Option<&Assessment>) -> [Vec<Span>; 2] {
         caveats.push(Span::text("not examined by a risk rule"));
     }
     [effects, caveats]
+}
+
+/// Whether a reason says what the change does.
+pub(super) fn is_effect(reason: &Reason) -> bool {
+    let rule = reason.rule.as_str();
+    !reason.says.is_empty() && !CAVEAT_RULES.contains(&rule) && !ORIGIN_RULES.contains(&rule)
+}
+
+/// Whether a note lists the values that are known only after the apply.
+pub(super) fn is_about_unknown_values(note: &Line) -> bool {
+    note.first() == Some(&Span::text(UNKNOWN_VALUES))
 }
 
 /// Notes on where a module's resource comes from, and why the program replaces it.
@@ -187,7 +199,7 @@ pub(super) fn object(
     let is_shown = |path: &&Pointer| fields.iter().any(|field| path.is_within(&field.path));
     let unknown: Vec<&Pointer> = change.unknown.iter().filter(|path| !is_shown(path)).collect();
     if !unknown.is_empty() {
-        let mut line = vec![Span::text("Known after apply: ")];
+        let mut line = vec![Span::text(UNKNOWN_VALUES)];
         let name = |path: &&Pointer| Span::name(path.segments().collect::<Vec<_>>().join("."));
         line.extend(comma_list(&unknown, detail, name));
         notes.push(line);

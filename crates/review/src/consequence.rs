@@ -113,8 +113,8 @@ pub(super) fn effects(item: &ChangeItem, range: std::ops::Range<usize>) -> Line 
 fn action(first: &ChangeItem, group: &[&ChangeItem]) -> Line {
     let ids: Vec<&ResourceId> = group.iter().map(|item| &item.id).collect();
     let objects = name_objects(&ids);
-    if let Some(line) = built::action(first, &objects) {
-        return line;
+    if let Some(story) = &first.story {
+        return built::action(story, first.verb, first.class, &objects);
     }
     if first.verb == "delete" && first.flags.contains(&Flag::EffectUnknown) {
         return [vec![Span::text("Cannot be built or planned, so it may delete ")], objects]

@@ -29,7 +29,7 @@ const COMMON_PREFIXES: [&[&str]; 5] = [
 ];
 
 /// A changed field. Its text is not yet sanitized.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FieldView {
     /// Its path in the object.
     pub path: Pointer,
@@ -138,7 +138,7 @@ pub(super) fn with_unknown(change: &Change) -> Value {
     after
 }
 
-fn is_blank(value: Option<&Value>) -> bool {
+pub(super) fn is_blank(value: Option<&Value>) -> bool {
     match value {
         None | Some(Value::Null) => true,
         Some(Value::String(text)) => text.is_empty(),
@@ -311,7 +311,7 @@ fn label(segments: &[Segment]) -> String {
 }
 
 /// Formats a value on one line. Strings are unquoted only if that is unambiguous.
-fn format_value(value: &Value) -> String {
+pub(super) fn format_value(value: &Value) -> String {
     match value {
         Value::String(text) if mask::is_mask(text) => format_masked(value),
         Value::String(text) if is_bare(text) => text.clone(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use countersign_core::document::ids::Digest;
-use countersign_manifest::document::effect::{ApplyError, Class};
+use countersign_manifest::document::effect::Class;
 
 use super::span::Span;
 use super::text_diff::FileDiff;
@@ -17,8 +17,6 @@ pub(super) struct EarlierPlans {
     /// The first plan with each change, by the digest of the change and of what is said about it.
     changes: BTreeMap<String, String>,
     diffs: Vec<FileDiff>,
-    /// The first overlay or chart that fails with these errors.
-    broken: BTreeMap<Vec<ApplyError>, String>,
 }
 
 impl EarlierPlans {
@@ -26,9 +24,6 @@ impl EarlierPlans {
     /// losses of data are always shown.
     pub(super) fn content(&mut self, page: &Page<'_>, detail: Detail) -> PageContent {
         let mut shown = page.content(detail);
-        if detail == Detail::Folded {
-            self.shorten_repeated_error(page, &mut shown);
-        }
         if detail == Detail::Full || !page.plan.effect.target.is_entry_point() {
             return shown;
         }
@@ -57,23 +52,5 @@ impl EarlierPlans {
             shown.overview.push(vec![Span::text(format!("Same as in plan {plan}: {changes}"))]);
         }
         shown
-    }
-
-    /// One typo in a base breaks every overlay.
-    fn shorten_repeated_error(&mut self, page: &Page<'_>, shown: &mut PageContent) {
-        let effect = &page.plan.effect;
-        if !effect.is_broken() || effect.target.source_scope().is_none() {
-            return;
-        }
-        let errors = effect.will_not_apply.clone();
-        let first = self.broken.entry(errors).or_insert_with(|| shown.brief.name.clone());
-        // What people sign is always shown.
-        if *first != shown.brief.name && page.draft.is_some() {
-            shown.lead.line = vec![Span::text(format!("The same error as in plan {first}."))];
-            shown.changes.clear();
-            shown.findings.clear();
-            shown.remarks.clear();
-            shown.diffs = Arc::default();
-        }
     }
 }

@@ -8,6 +8,7 @@ pub mod broken;
 mod built;
 pub mod change;
 mod change_notes;
+mod change_review;
 pub mod comment;
 mod consequence;
 mod cost;
@@ -50,6 +51,7 @@ mod ways_on;
 mod wrap;
 
 pub use approvals::{ApprovalsView, IgnoredApproval};
+pub use change_review::{ChangeContext, ChangeReview, Gap};
 pub use json::json;
 pub use log::receipts;
 pub use markdown::{markdown, markdown_of_check};

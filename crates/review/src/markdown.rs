@@ -97,11 +97,7 @@ fn section(content: &PageContent, printer: Printer, bytes: usize) -> String {
     let detail = printer.detail;
     let style = Style { width: 100, detail, ..Style::default() };
     let start = format!("## {}\n\n", title(&content.brief));
-    let end = if content.draft.is_some() {
-        String::new()
-    } else {
-        format!("`sha256 {}`\n\n", content.brief.digest)
-    };
+    let end = format!("`sha256 {}`\n\n", content.brief.digest);
     let bytes = bytes.saturating_sub(start.len() + end.len());
     let mut pieces = Vec::new();
     for (rows, critical_names) in
@@ -258,7 +254,7 @@ impl Printer {
     }
 }
 
-fn field(label: &str, values: &[Option<Excerpt>; 2]) -> String {
+pub(super) fn field(label: &str, values: &[Option<Excerpt>; 2]) -> String {
     let shown = values.iter().flatten().map(|Excerpt { text, whole }| {
         code_span(text) + &whole.as_ref().map(|whole| format!(" ({whole})")).unwrap_or_default()
     });
@@ -270,7 +266,7 @@ fn field(label: &str, values: &[Option<Excerpt>; 2]) -> String {
     format!("{word}{}: {}", code_span(label), shown.collect::<Vec<_>>().join(" -> "))
 }
 
-fn fenced(diff: &FileDiff, indent: usize) -> String {
+pub(super) fn fenced(diff: &FileDiff, indent: usize) -> String {
     let line = |line: &DiffLine| {
         let line = match line {
             DiffLine::Meta(text) => text.clone(),

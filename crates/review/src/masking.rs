@@ -100,18 +100,19 @@ impl PageMasker {
 
     fn statements(&self, findings: &mut [FindingView], quotes: &mut [Quote]) {
         findings.iter_mut().for_each(|finding| self.line(&mut finding.message));
-        for quote in quotes {
-            let lines: Vec<_> =
-                quote.lines.iter_mut().map(|line| line.text_mut().as_str()).collect();
-            let masked = self.messages.mask_text(&lines.join("\n"));
-            // Masking drops control sequences, which a review should rather show.
-            if masked.as_str().contains("<hidden ") {
-                quote.lines = masked.as_str().lines().map(Untrusted::prose).collect();
-            }
+        quotes.iter_mut().for_each(|quote| self.quote(quote));
+    }
+
+    pub(super) fn quote(&self, quote: &mut Quote) {
+        let lines: Vec<_> = quote.lines.iter_mut().map(|line| line.text_mut().as_str()).collect();
+        let masked = self.messages.mask_text(&lines.join("\n"));
+        // Masking drops control sequences, which a review should rather show.
+        if masked.as_str().contains("<hidden ") {
+            quote.lines = masked.as_str().lines().map(Untrusted::prose).collect();
         }
     }
 
-    fn line(&self, line: &mut Line) {
+    pub(super) fn line(&self, line: &mut Line) {
         for span in line {
             let (text, masker) = match span {
                 Span::Untrusted(text) => (text.text_mut(), &self.messages),

@@ -10,6 +10,16 @@ use super::change::ChangeItem;
 use super::span::{Line, MAX_NAMES, Span, comma_list};
 use super::{Detail, built, dependency_paths, labels, lost_comments};
 
+/// The chains of unchanged objects that are affected, beyond those that the changes name.
+pub(super) fn further_dependents(
+    effect: &Effect,
+    changes: &[ChangeItem],
+    detail: Detail,
+) -> Vec<Line> {
+    let told: BTreeSet<&ResourceId> = changes.iter().flat_map(|item| &item.dependents).collect();
+    dependency_paths::lines(effect, &told, detail)
+}
+
 /// Returns one line per note.
 pub(super) fn plan_notes(
     effect: &Effect,
@@ -20,8 +30,6 @@ pub(super) fn plan_notes(
     let mut remarks = Vec::new();
     let Effect { impact, target, unread, .. } = effect;
     let most = detail.limit(MAX_NAMES);
-    let told: BTreeSet<&ResourceId> = changes.iter().flat_map(|item| &item.dependents).collect();
-    remarks.extend(dependency_paths::lines(effect, &told, detail));
     remarks.extend(built::notes(effect, detail));
     if effect.has_flag(Flag::PartialPlan) {
         remarks.push(vec![Span::text(format!("Flag {}.", labels::flag(Flag::PartialPlan)))]);

@@ -46,6 +46,18 @@ impl<'p> Prerendered<'p> {
         }
     }
 
+    /// For a caller that compares the objects itself.
+    pub(super) fn without_fields(plan: &'p PlanDocument) -> Self {
+        Self {
+            plan,
+            detail: None,
+            fields: vec![Vec::new(); plan.effect.changes.len()],
+            losses: LostComments::default(),
+            diffs: Arc::default(),
+            masker: None,
+        }
+    }
+
     /// The same without secrets. It is computed in order, so that their numbers are reproducible.
     pub(super) fn masked(plan: &'p PlanDocument, detail: Detail, masker: &Masker) -> Self {
         let masker = PageMasker::new(&plan.effect, masker);

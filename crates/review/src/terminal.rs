@@ -71,9 +71,7 @@ fn print_review(content: &PageContent, style: Style) -> TerminalPage {
     }
     print_apart(&mut out, &diffs);
     print(&mut out, 0, &foot);
-    if content.draft.is_none() {
-        out.line(&format!("sha256 {}", content.brief.digest));
-    }
+    out.line(&format!("sha256 {}", content.brief.digest));
     TerminalPage { text: out.finish(), is_complete }
 }
 
@@ -237,7 +235,12 @@ fn heading(out: &mut TerminalWriter, heading: &Heading) {
 }
 
 /// `label  old -> new`, `+ label  new` or `- label  old`; on several lines if that is too wide.
-fn field(out: &mut TerminalWriter, indent: usize, label: &str, values: &[Option<Excerpt>; 2]) {
+pub(super) fn field(
+    out: &mut TerminalWriter,
+    indent: usize,
+    label: &str,
+    values: &[Option<Excerpt>; 2],
+) {
     let fits = |text: &str| indent + text.width() <= out.width();
     let whole = values.iter().flatten().all(|value| value.whole.is_none());
     let (tone, rows) = match values {
@@ -276,7 +279,7 @@ fn field(out: &mut TerminalWriter, indent: usize, label: &str, values: &[Option<
     }
 }
 
-fn diff_line(out: &mut TerminalWriter, indent: usize, line: &DiffLine) {
+pub(super) fn diff_line(out: &mut TerminalWriter, indent: usize, line: &DiffLine) {
     match line {
         DiffLine::Meta(text) => match text.strip_prefix("\\ ") {
             Some(note) => out.prefixed(indent, Tone::Faint, "\\ ", "\\ ", note),
@@ -297,7 +300,7 @@ fn finding(out: &mut TerminalWriter, indent: usize, finding: &FindingView) {
     }
 }
 
-fn quote(out: &mut TerminalWriter, indent: usize, quote: &Quote) {
+pub(super) fn quote(out: &mut TerminalWriter, indent: usize, quote: &Quote) {
     let Quote { by, lines, more } = quote;
     if let [line] = lines.as_slice() {
         out.sentence(indent, &[Span::text(format!("{by}: ")), Span::Untrusted(line.clone())], 2);

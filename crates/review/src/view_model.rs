@@ -275,7 +275,8 @@ impl Page<'_> {
     pub(super) fn content_with(&self, diffs: Arc<DiffSet>, detail: Detail) -> PageContent {
         let PlanDocument { api_version: _, kind: _, rules: _, proposal, effect } = self.plan;
         let (mut changes, losses, brief) = self.changes(detail);
-        let mut remarks = notes::plan_notes(effect, &changes, &losses, detail);
+        let mut remarks = notes::further_dependents(effect, &changes, detail);
+        remarks.extend(notes::plan_notes(effect, &changes, &losses, detail));
         if detail == Detail::Folded {
             remarks.extend(broken::fold_missing(effect, self.verdict, &mut changes));
         }

@@ -32,10 +32,14 @@ impl Session<'_, '_> {
         countersign_review::file_diffs(masked.as_deref().unwrap_or(files), self.style())
     }
 
-    /// Azure Pipelines sets `TF_BUILD`; other systems set `CI`.
     fn job_log_masker(&self) -> Option<Masker> {
+        self.is_in_job().then(|| masker::for_context(self))
+    }
+
+    /// Whether a pipeline runs this. Azure Pipelines sets `TF_BUILD`; other systems set `CI`.
+    pub fn is_in_job(&self) -> bool {
         let names = ["CI", "GITHUB_EVENT_PATH", "GITLAB_CI", "TF_BUILD"];
         let is_set = |name: &&str| self.environment(name).is_some_and(|value| value != "false");
-        names.iter().any(is_set).then(|| masker::for_context(self))
+        names.iter().any(is_set)
     }
 }

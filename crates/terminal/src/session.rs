@@ -137,6 +137,14 @@ impl<'s, 'w> Session<'s, 'w> {
         Style { width: columns.unwrap_or(style.width).min(style.width), ..style }
     }
 
+    /// The style of the review of a change, which uses the whole width of a terminal.
+    pub fn review_style(&self) -> Style {
+        const WIDTH_IN_FILES: usize = 120;
+        let columns =
+            output::terminal_width(std::io::stdout()).filter(|_| self.process.real_streams);
+        Style { width: columns.unwrap_or(WIDTH_IN_FILES), ..self.style() }
+    }
+
     /// A style that wraps lines only on a terminal, so that piped output can be searched.
     pub fn line_oriented_style(&self) -> Style {
         let style = self.style();

@@ -22,7 +22,7 @@ pub(super) fn run(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(
     stage.narrate("\n1. Look at an edit. This one drops the database, and a policy denies it.");
     manifests.replace("db.yaml", super::fixtures::without_database().as_bytes(), Mode::Open)?;
     let denied = Expectation::Refused(Code::PolicyDenied);
-    stage.run(&["diff", "--fail-on", "deny"], denied, &["PLAN", "OUTAGE"])?;
+    stage.run(&["diff", "--fail-on", "deny"], denied, &["OUTAGE"])?;
     stage.git(&["restore", "."])?;
 
     stage

@@ -9,7 +9,7 @@ use countersign_project::custody::masked::Masker;
 use countersign_review::escape::code_span;
 use countersign_review::html::{self, Html};
 use countersign_review::sanitize::sanitize_prose;
-use countersign_review::{Detail, Page, Style, Untrusted};
+use countersign_review::{ChangeContext, ChangeReview, Detail, Gap, Page, Untrusted};
 use countersign_terminal::options::OutputFormat;
 use countersign_terminal::session::Session;
 use serde_json::json;
@@ -18,7 +18,7 @@ use crate::cli::review::html_articles;
 
 /// How many names a sentence has, and how many applications that fail are explained.
 const MAX_LISTED: usize = 8;
-/// Keeps what is said beside the reviews within the room that a comment has for it.
+/// Keeps a quotation within the room that a comment has for it.
 const MAX_MARKDOWN_DETAIL: usize = 400;
 
 /// The result of one `diff`.
@@ -30,14 +30,6 @@ pub(super) struct Report<'r> {
     pub(super) rules: &'r Rules,
     /// Whether the objects may come from a cluster, and so have values that nobody has put into Git.
     pub(super) may_be_live: bool,
-}
-
-/// Something that the reviews do not show.
-struct Remark {
-    lead: &'static str,
-    /// Untrusted text.
-    details: String,
-    advice: &'static str,
 }
 
 /// The first names, and the number of the others.
@@ -75,25 +67,18 @@ impl Report<'_> {
         let masker = masker::for_context(session);
         match session.options().output {
             OutputFormat::Json => session.print_json(&self.json(&pages, &masker)),
-            OutputFormat::Markdown => session.print(&self.markdown(&pages, &masker)),
             OutputFormat::Html => session.print(&self.html(&pages, &masker)),
+            OutputFormat::Markdown => {
+                let markdown =
+                    self.review(&pages, session, &masker, true, |review| review.markdown());
+                session.print(&markdown);
+            }
             OutputFormat::Text | OutputFormat::Csv => {
-                let mut text = sanitize_prose(&self.headline(self.subject)) + "\n";
-                if !pages.is_empty() {
-                    let style = Style { detail: self.detail, ..session.style() };
-                    let reviews = if self.may_be_live {
-                        countersign_review::masked_pages(&pages, style, &masker).to_string()
-                    } else {
-                        session.render_pages(&pages, style)
-                    };
-                    text.push_str(&format!("\n{}\n", reviews.trim_end()));
-                }
-                let remarks: String =
-                    self.remarks().iter().map(|remark| remark.text(&masker) + "\n").collect();
-                session.page(&format!(
-                    "{text}{}{remarks}",
-                    if remarks.is_empty() { "" } else { "\n" }
-                ));
+                let style = session.review_style();
+                let hides_secrets = self.may_be_live || session.is_in_job();
+                let text = self
+                    .review(&pages, session, &masker, hides_secrets, |review| review.text(style));
+                session.page(&text);
             }
         }
         for failure in &self.diff.failures {
@@ -104,31 +89,77 @@ impl Report<'_> {
         }
     }
 
-    /// Never claims that nothing changes if a part was not reviewed.
-    fn headline(&self, subject: &str) -> String {
+    /// Makes the review of the whole change, and prints it with `printer`.
+    fn review(
+        &self,
+        pages: &[Page<'_>],
+        session: &Session<'_, '_>,
+        masker: &Masker,
+        hides_secrets: bool,
+        printer: impl FnOnce(&ChangeReview<'_>) -> String,
+    ) -> String {
+        let was_read =
+            |state: &ReadState| !matches!(state, ReadState::NotDeployed | ReadState::NotUnderstood);
+        let read_paths = self.diff.paths.iter().filter(|(_, state)| was_read(state));
+        let sources: Vec<String> = read_paths.map(|(path, _)| path.clone()).collect();
+        let subject = masker.mask_message(self.subject);
+        let gaps = self.gaps(masker);
+        let gap_summary = self.gap_summary();
+        let context = ChangeContext {
+            subject: subject.as_str(),
+            sources: &sources,
+            gaps: &gaps,
+            gap_summary: gap_summary.as_deref(),
+            environments_are_guessed: !self.rules.is_project(),
+            detail: self.detail,
+            is_verbose: session.options().verbose,
+            masker: hides_secrets.then_some(masker),
+        };
+        printer(&ChangeReview::new(pages, context))
+    }
+
+    /// The worst of the gaps that may hide an effect.
+    fn gap_summary(&self) -> Option<String> {
+        if !self.diff.failures.is_empty() {
+            return Some("A part could not be reviewed.".to_owned());
+        }
+        if !self.diff.not_examined.is_empty() {
+            return Some("A part was not examined.".to_owned());
+        }
+        match (self.diff.not_understood().len(), self.diff.modules.len()) {
+            (0, 0) => None,
+            (0, 1) => Some("1 root module was not run.".to_owned()),
+            (0, modules) => Some(format!("{modules} root modules were not run.")),
+            (1, _) => Some("1 file was not understood.".to_owned()),
+            (files, _) => Some(format!("{files} files were not understood.")),
+        }
+    }
+
+    /// The heading of the page. It never claims that nothing changes if a part was not reviewed.
+    fn html_heading(&self) -> String {
+        let subject = self.subject;
         match self.diff.drafts.len() {
-            0 if self.diff.is_empty() && self.diff.not_understood().is_empty() => {
-                format!("No object changes in {subject}.")
-            }
+            0 if self.gap_summary().is_none() => format!("No object changes in {subject}."),
             0 => format!("No review of {subject}."),
             1 => format!("Review of {subject}:"),
             count => format!("{count} reviews of {subject}, the most dangerous first:"),
         }
     }
 
-    fn remarks(&self) -> Vec<Remark> {
+    /// What the plans do not show.
+    fn gaps(&self, masker: &Masker) -> Vec<Gap> {
         let Diff { modules, failures, build_notes, missing_downloads, suggested_options, .. } =
             self.diff;
-        let mut remarks = Vec::new();
+        let mut gaps = Vec::new();
         if let Some(details) = self.diff.new_entry_points.clone() {
-            remarks.push(Remark { lead: "No target", details, advice: "" });
+            gaps.push(Gap { lead: "No target", details, advice: "" });
         }
         for failure in failures.iter().take(MAX_LISTED) {
             let details = [&[failure.message().to_owned()], failure.causes()].concat().join(": ");
-            remarks.push(Remark { lead: "NOT REVIEWED", details, advice: "" });
+            gaps.push(Gap { lead: "NOT REVIEWED", details, advice: "" });
         }
         for details in merge_notes(build_notes) {
-            remarks.push(Remark { lead: "Not built", details, advice: "" });
+            gaps.push(Gap { lead: "Not built", details, advice: "" });
         }
         let not_understood_advice = if suggested_options.is_some() || self.rules.has_typed_command()
         {
@@ -155,9 +186,12 @@ impl Report<'_> {
         for (lead, details, advice) in
             lists.into_iter().filter(|(_, details, _)| !details.is_empty())
         {
-            remarks.push(Remark { lead, details, advice });
+            gaps.push(Gap { lead, details, advice });
         }
-        remarks
+        for gap in &mut gaps {
+            gap.details = masker.mask_message(&gap.details).to_string();
+        }
+        gaps
     }
 
     fn json(&self, pages: &[Page<'_>], masker: &Masker) -> serde_json::Value {
@@ -188,31 +222,12 @@ impl Report<'_> {
         })
     }
 
-    fn markdown(&self, pages: &[Page<'_>], masker: &Masker) -> String {
-        let mut text = self.headline(&quote(self.subject, masker)) + "\n\n";
-        text.push_str(countersign_review::markdown(pages, self.detail, masker).as_str());
-        for Remark { lead, details, advice } in self.remarks() {
-            text.push_str(format!("**{lead}:** {} {advice}", quote(&details, masker)).trim_end());
-            text.push_str("\n\n");
-        }
-        text
-    }
-
     fn html(&self, pages: &[Page<'_>], masker: &Masker) -> String {
-        let headline = sanitize_prose(&self.headline(self.subject));
-        let lines: Vec<String> = self.remarks().iter().map(|remark| remark.text(masker)).collect();
+        let headline = sanitize_prose(&self.html_heading());
+        let lines: Vec<String> = self.gaps(masker).iter().map(Gap::text).collect();
         let mut parts: Vec<Html> = vec![html::summary(&headline, &lines)];
         parts.extend(html_articles(pages, self.detail, &self.rules.policy_sources()));
         html::document(&sanitize_prose(self.subject), &parts)
-    }
-}
-
-impl Remark {
-    fn text(&self, masker: &Masker) -> String {
-        let details = sanitize_prose(masker.mask_message(&self.details).as_str());
-        let advice =
-            if self.advice.is_empty() { String::new() } else { format!("\n  {}", self.advice) };
-        format!("{}: {details}{advice}", self.lead)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{CLAIM, assert_prints, repository, web};
 
-const SCALED: &str = "Sets replicas of Deployment shop/web to 5.";
+const SCALED: &str = "Scales Deployment shop/web from 2 to 5.";
 
 #[test]
 fn files_folders_and_standard_input_are_compared_by_object() {
@@ -24,7 +24,7 @@ fn files_folders_and_standard_input_are_compared_by_object() {
 
     assert_prints(
         &shop.run(&["diff", "old", "new", "-o", "markdown"]).exits(0),
-        &["**MUTATING:**"],
+        &["`replicas`: `2` -> `5`"],
     );
     assert_prints(
         &shop.run(&["diff", "old", "new", "-o", "html"]).exits(0),
@@ -50,7 +50,7 @@ fn kubectl_may_put_its_folders_before_the_command() {
         ("MERGED-2/v1.PersistentVolumeClaim.shop.uploads", CLAIM),
     ]);
     let run = shop.run(&["LIVE-1", "MERGED-2", "diff"]).exits(1);
-    assert_prints(&run, &["replicas 2 -> 5", "create PersistentVolumeClaim shop/uploads"]);
+    assert_prints(&run, &["replicas 2 -> 5", "+ PersistentVolumeClaim shop/uploads"]);
     assert!(!run.stdout.contains("generation"), "{}", run.stdout);
 
     // To kubectl, 0 is no difference, 1 a difference, and anything higher an error.
@@ -65,7 +65,7 @@ fn kubectl_may_put_its_folders_before_the_command() {
 fn the_values_of_a_secret_are_not_shown() {
     let secret = |value: &str| {
         format!(
-            "apiVersion: v1\nkind: Secret\nmetadata: {{name: db}}\nstringData: {{password: {value}}}\n"
+            "apiVersion: v1\nkind: Secret\nmetadata: {{name: db}}\nstringData: {{password: {value}, user: shop}}\n"
         )
     };
     let shop =
@@ -75,8 +75,12 @@ fn the_values_of_a_secret_are_not_shown() {
         assert!(run.stdout.contains("Secret") && !run.stdout.contains("hunter2"), "{run:#?}");
     }
     // A digest that is the same in each run would confirm a guess.
+    let data = || shop.run(&["diff", "old.yaml", "new.yaml", "-o", "json"]).exits(0).json();
+    assert_ne!(data()["reviews"][0]["changes"], data()["reviews"][0]["changes"]);
+
     let review = |new: &str| shop.run(&["diff", "old.yaml", new]).exits(0);
-    assert_ne!(review("new.yaml").stdout, review("new.yaml").stdout);
+    let text = review("new.yaml").prints("Hidden values change: password\n").stdout;
+    assert!(!text.contains("countersign.invalid") && !text.contains("user"), "{text}");
     assert_prints(&review("old.yaml"), &["No object changes"]);
 }
 

@@ -1,6 +1,7 @@
 //! `diff` without other programs than Git. `tests/rendered/diff.rs` has overlays, charts and modules.
 
 mod conventions;
+mod examples;
 mod files;
 mod history;
 mod module_plans;

@@ -2,8 +2,8 @@
 
 use super::{assert_prints, commit, committed, run_git, web};
 
-const SCALED: &str = "Sets replicas of Deployment shop/web to 5.";
-const LOST: &str = "DATA-LOSS: Deletes PersistentVolumeClaim shop/uploads";
+const SCALED: &str = "Scales Deployment shop/web from 2 to 5.";
+const LOST: &str = "DATA-LOSS: deletes PersistentVolumeClaim shop/uploads";
 
 #[test]
 fn uncommitted_edits_come_first_and_then_the_branch() {
@@ -91,19 +91,11 @@ fn diff_and_plan_give_the_same_review() {
     shop.write("shop/k8s/web.yaml", web(5, "1.1"));
     std::fs::remove_file(shop.path("shop/k8s/claim.yaml")).unwrap();
 
-    let draft = shop.run(&["diff"]).exits(0).stdout;
-    let planned = shop.run(&["plan"]).exits(0).stdout;
-    let is_about_signing = |line: &&str| {
-        ["Review of", "Requested by", "Planner key", "Next:", "sha256", "Wrote"]
-            .iter()
-            .any(|start| line.starts_with(start))
-    };
-    let review = |text: &str| {
-        // The next step may take several lines.
-        let text = text.split("\nNext:").next().unwrap().replace("\n  ", " ");
-        let lines = text.lines().filter(|line| !line.is_empty() && !is_about_signing(line));
-        lines.collect::<Vec<_>>().join("\n")
-    };
-    assert!(draft.contains("DATA-LOSS") && !draft.contains("Approvals"), "{draft}");
-    assert_eq!(review(&draft), review(&planned));
+    let draft = shop.run(&["diff", "-o", "json"]).exits(0).json();
+    shop.run(&["plan"]).exits(0);
+    let planned = shop.run(&["review", "plans/manifests", "-o", "json"]).exits(0).json();
+    assert_eq!(draft["class"], "data-loss");
+    for member in ["summary", "changes", "impact"] {
+        assert_eq!(draft["reviews"][0][member], planned[0][member], "{member}");
+    }
 }

@@ -20,6 +20,18 @@ pub fn is_mark(path: &Pointer) -> bool {
     name.is_some_and(|name| ALL.contains(&name.replace("~1", "/").as_str()))
 }
 
+/// Takes annotations out of an object, and the map too if it had no others.
+pub fn remove_annotations(object: &mut Value, names: &[&str]) {
+    let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else { return };
+    let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) else {
+        return;
+    };
+    annotations.retain(|name, _| !names.contains(&name.as_str()));
+    if annotations.is_empty() {
+        metadata.remove("annotations");
+    }
+}
+
 /// The application in an object's [`OWNER`] mark.
 pub fn owner(object: &Value) -> &str {
     annotation(object, OWNER)

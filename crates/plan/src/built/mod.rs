@@ -7,6 +7,7 @@ mod guesses;
 mod left_behind;
 pub mod marks;
 pub mod records;
+pub mod secrets;
 
 use std::sync::Arc;
 

@@ -1,6 +1,7 @@
 //! Gives each built object its namespace, its file and its text in a plan.
 
 use countersign_manifest::{emit, object, secret_values};
+use countersign_plan::built::secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -9,9 +10,6 @@ use super::failure::Built;
 use super::marking::rename_false_marks;
 use super::output::{Object, Output, Scopes};
 use super::value::{Fields, digest, normalize, start, strings_mut, unknown};
-
-/// The annotation that takes the place of a Secret's values.
-const SECRET_DIGEST: &str = "countersign.invalid/digest";
 
 /// One object as a file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -87,7 +85,7 @@ pub(super) fn hide_secret_values(value: &mut Value) {
             text.clear();
         }
     }
-    value.slot("metadata/annotations").put(SECRET_DIGEST, whole);
+    value.slot("metadata/annotations").put(secrets::DIGEST, whole);
 }
 
 /// Plans with `rules` 2 cannot hold integers beyond 2^53, which the schemas of some CRDs have as limits.

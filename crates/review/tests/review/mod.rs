@@ -12,6 +12,7 @@ mod shared;
 mod stacks;
 mod structure;
 mod ways;
+mod whole_change;
 
 use countersign_project::custody::masked::Masker;
 use countersign_review::{Detail, Page};

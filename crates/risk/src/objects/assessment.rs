@@ -84,6 +84,9 @@ const UNKNOWN_DELETION_RULES: [&str; 3] =
 /// The rule for a masked value that decides something.
 pub const HIDDEN_RULE: &str = "hidden.value";
 
+/// The explanation of a rolling restart.
+pub(crate) const RESTARTS_PODS: &str = "restarts its pods";
+
 /// The explanation of the one restart that clients notice, which its class does not tell from others.
 pub(crate) const ONLY_POD_DOWN: &str = "its only pod is down while it restarts";
 
@@ -149,6 +152,11 @@ impl Assessment {
             && doubts.all(|reason| reason.rule == PRESUMED_RULE)
             && self.reasons.iter().all(|reason| reason.rule != HIDDEN_RULE);
         self.certainty == Certainty::Unknown && !is_presumed
+    }
+
+    /// Whether a workload replaces its pods one after another.
+    pub fn restarts_pods(&self) -> bool {
+        self.reasons.iter().any(|reason| reason.says == RESTARTS_PODS)
     }
 
     /// Whether a workload has no pod while it restarts.

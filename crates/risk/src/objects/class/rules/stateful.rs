@@ -3,6 +3,7 @@
 use countersign_manifest::document::effect::{Flag, Known};
 
 use super::workload::{add_full_stop, check_replicas, orphans_pods, restarts_pods};
+use crate::objects::assessment::RESTARTS_PODS;
 use crate::objects::class::aliases::{
     CERTAIN, DATA_LOSS, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
 };
@@ -58,7 +59,7 @@ fn check_rollout(context: &RuleContext<'_>, out: &mut Findings) {
         // Each pod is deleted before its replacement is created.
         add_full_stop(n, rule, out);
     } else {
-        out.add(DISRUPTIVE, CERTAIN, rule, "restarts its pods");
+        out.add(DISRUPTIVE, CERTAIN, rule, RESTARTS_PODS);
     }
 }
 

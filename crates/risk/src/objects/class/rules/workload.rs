@@ -7,7 +7,7 @@ use countersign_manifest::document::operation::Propagation;
 use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::Value;
 
-use crate::objects::assessment::ONLY_POD_DOWN;
+use crate::objects::assessment::{ONLY_POD_DOWN, RESTARTS_PODS};
 use crate::objects::class::aliases::{
     ADDITIVE, CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
 };
@@ -206,7 +206,7 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
     if recreate || away >= n {
         add_full_stop(n, ROLLOUT_RULE, out);
     } else {
-        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, "restarts its pods");
+        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, RESTARTS_PODS);
     }
 }
 
@@ -235,7 +235,7 @@ fn check_daemon_set_rollout(context: &RuleContext<'_>, out: &mut Findings) {
     if all.and_then(|text| text.parse::<u64>().ok()).is_some_and(|percent| percent >= 100) {
         out.add(OUTAGE, CERTAIN, ROLLOUT_RULE, "all its pods stop before new ones start");
     } else {
-        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, "restarts its pods");
+        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, RESTARTS_PODS);
     }
 }
 

@@ -1,0 +1,74 @@
+//! The annotations that take the place of the values of a built Secret, which no plan may hold.
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::document::operation::is_secret_kind;
+use countersign_manifest::mask::SECRET_DATA_FIELDS;
+use countersign_risk::objects::object_fields::annotation;
+use serde_json::Value;
+
+/// The digest of the whole Secret, whose values are emptied.
+pub const DIGEST: &str = "countersign.invalid/digest";
+/// `DIGEST/KEY` for each value, separated by spaces. A digest of one value can confirm a guess, so
+/// only a review that salts its digests has this, and no saved plan.
+pub const KEY_DIGESTS: &str = "countersign.invalid/key-digests";
+/// What people and agents see in place of a value.
+const HIDDEN: &str = "(hidden)";
+
+/// Whether it is a Secret whose values were emptied.
+pub fn has_hidden_values(object: &Value) -> bool {
+    let group = object
+        .get("apiVersion")
+        .and_then(Value::as_str)
+        .and_then(|version| version.split_once('/'));
+    let kind = object.get("kind").and_then(Value::as_str).unwrap_or_default();
+    is_secret_kind(group.map_or("", |(group, _)| group), kind)
+        && !annotation(object, DIGEST).is_empty()
+}
+
+/// Makes such a Secret fit to be shown: its values read as hidden, and the annotations are gone.
+pub fn label_hidden_values(object: &mut Value) {
+    if !has_hidden_values(object) {
+        return;
+    }
+    super::marks::remove_annotations(object, &[DIGEST, KEY_DIGESTS]);
+    for field in SECRET_DATA_FIELDS {
+        let values = object.get_mut(field).and_then(Value::as_object_mut).into_iter().flatten();
+        for (_, value) in values.filter(|(_, value)| value.as_str() == Some("")) {
+            *value = HIDDEN.into();
+        }
+    }
+}
+
+/// Whether two versions of a Secret have hidden values, and different digests.
+pub fn may_differ(before: &Value, after: &Value) -> bool {
+    (has_hidden_values(before) || has_hidden_values(after))
+        && annotation(before, DIGEST) != annotation(after, DIGEST)
+}
+
+/// The keys that both versions have.
+pub fn kept_keys(before: &Value, after: &Value) -> Vec<String> {
+    keys(before).intersection(&keys(after)).map(|key| (*key).clone()).collect()
+}
+
+/// Those of the [`kept_keys`] whose values differ, or may if [`KEY_DIGESTS`] lacks them.
+pub fn changed_keys(before: &Value, after: &Value) -> Vec<String> {
+    let mut keys = kept_keys(before, after);
+    keys.retain(|key| {
+        let old = digests_of_key(before, key);
+        old.is_empty() || old != digests_of_key(after, key)
+    });
+    keys
+}
+
+fn keys(object: &Value) -> BTreeSet<&String> {
+    let maps = SECRET_DATA_FIELDS.into_iter().filter_map(|field| object.get(field)?.as_object());
+    maps.flat_map(|map| map.keys()).collect()
+}
+
+/// There are two if `data` and `stringData` both have the key.
+fn digests_of_key<'o>(object: &'o Value, key: &str) -> Vec<&'o str> {
+    let entries =
+        annotation(object, KEY_DIGESTS).split(' ').filter_map(|entry| entry.split_once('/'));
+    entries.filter(|(_, own_key)| *own_key == key).map(|(digest, _)| digest).collect()
+}

@@ -1,0 +1,93 @@
+//! Prepares the values of a changed field for both printers.
+
+use countersign_plan::diff::Side;
+
+use crate::Detail;
+use crate::blocks::show_values;
+use crate::excerpt::Excerpt;
+use crate::field_change::FieldView;
+use crate::span::Span;
+use crate::text_diff::{self, DiffLine, FileDiff};
+use crate::untrusted::Untrusted;
+use crate::version_change::images_of_one_repository;
+
+/// How many digits of the digest of an image are shown, as by Docker.
+const DIGEST_DIGITS: usize = 12;
+
+/// A field as it is printed. All of it is sanitized.
+pub(super) enum ShownField {
+    /// A label, and the old and new value where there is one.
+    Values(String, [Option<Excerpt>; 2]),
+    /// A text that is compared by line. Its title may be empty.
+    Lines(FileDiff),
+}
+
+impl ShownField {
+    pub(super) fn new(field: &FieldView, detail: Detail) -> Self {
+        if field.is_text {
+            return Self::Lines(line_diff(field, detail));
+        }
+        let short = (detail == Detail::Folded).then(|| shorten_image(field)).flatten();
+        let values = show_values(short.as_ref().unwrap_or(field), detail);
+        Self::Values(Untrusted::name(&field.label).to_string(), values)
+    }
+}
+
+/// `registry.example/web: 1.4 -> 1.5`, with the start of each digest.
+fn shorten_image(field: &FieldView) -> Option<FieldView> {
+    let [old, new] = images_of_one_repository(field)?;
+    let [before, after] = [old.version?, new.version?].map(short_version);
+    // Digests that begin alike must not read as equal.
+    (before != after).then(|| FieldView {
+        before: Some(format!("{}: {before}", old.name)),
+        after: Some(after),
+        ..field.clone()
+    })
+}
+
+fn short_version(version: &str) -> String {
+    match version.split_once("sha256:") {
+        Some((tag, digest)) if digest.len() > DIGEST_DIGITS => {
+            format!("{tag}sha256:{}...", digest.chars().take(DIGEST_DIGITS).collect::<String>())
+        }
+        Some(_) | None => version.to_owned(),
+    }
+}
+
+fn line_diff(field: &FieldView, detail: Detail) -> FileDiff {
+    let mut texts = [field.before.clone(), field.after.clone()];
+    if !texts.iter().flatten().any(|text| text.ends_with('\n')) {
+        texts.iter_mut().flatten().for_each(|text| text.push('\n'));
+    }
+    let [before, after] = texts;
+    let title = if field.label.is_empty() { Vec::new() } else { vec![Span::name(&field.label)] };
+    let is_script = text_diff::is_script(field.path.as_str())
+        || after.as_deref().is_some_and(text_diff::is_script);
+    let line_detail = if is_script { Detail::Full } else { detail };
+    let mut diff = text_diff::diff_text(title, before.as_deref(), after.as_deref(), line_detail);
+    if detail == Detail::Folded {
+        diff.lines = with_less_context(&diff.lines);
+    }
+    diff
+}
+
+/// Keeps one unchanged line on each side of a change, and marks where lines are left out between.
+fn with_less_context(lines: &[DiffLine]) -> Vec<DiffLine> {
+    let is_changed = |position: usize| matches!(lines.get(position), Some(DiffLine::Text(side, ..)) if *side != Side::Both);
+    let mut kept = Vec::new();
+    let mut has_skipped = false;
+    for (position, line) in lines.iter().enumerate() {
+        let stays = match line {
+            DiffLine::Meta(text) => !text.starts_with("@@"),
+            DiffLine::Text(..) => (position.saturating_sub(1)..=position + 1).any(is_changed),
+        };
+        if stays && has_skipped && !kept.is_empty() {
+            kept.push(DiffLine::Meta("…".to_owned()));
+        }
+        if stays {
+            kept.push(line.clone());
+        }
+        has_skipped = !stays;
+    }
+    kept
+}

@@ -1,0 +1,177 @@
+//! What the policies say, each thing once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::denial::AcceptableRule;
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::edited_file::is_unknown_effect;
+use countersign_policy::verdict::Finding;
+
+use super::places::{Placed, Places, PlanSet};
+use super::plan_changes::PlanChanges;
+use super::{ChangeContext, group_by};
+use crate::change::ChangeItem;
+use crate::span::{Line, Span, comma_list};
+use crate::view_model::FindingView;
+use crate::{Detail, Page};
+
+/// The package of the built-in rules.
+const BUILT_IN: &str = "countersign.";
+
+/// The built-in warnings that only repeat a class, a flag or a note of a row.
+const REPEATING_WARNINGS: [&str; 7] = [
+    "blast_radius.outage",
+    "destruction.data_loss_possible",
+    "destruction.irreversible",
+    "plan.force",
+    "plan.unread",
+    "plan.without_effect",
+    "security.",
+];
+
+/// What a finding does to a change. The most serious comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Severity {
+    Denied,
+    Accepted,
+    NeedsApproval,
+    Warning,
+}
+
+/// One finding of a policy.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct PolicyFinding {
+    pub(super) severity: Severity,
+    /// Follows the word of the severity: ` by policy data_loss`. Once merged, it names the objects.
+    pub(super) title: Line,
+    /// May be empty.
+    pub(super) message: Line,
+    /// The rule that approvers can accept.
+    pub(super) acceptable: Option<String>,
+}
+
+impl Placed<PolicyFinding> {
+    /// The title, with the places if it does not hold everywhere.
+    pub(super) fn title(&self) -> Line {
+        if self.places.is_empty() {
+            return self.item.title.clone();
+        }
+        [self.item.title.clone(), vec![Span::text(" in ")], self.places.clone()].concat()
+    }
+}
+
+impl Severity {
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Self::Denied => "DENIED",
+            Self::Accepted => "ACCEPTED",
+            Self::NeedsApproval => "NEEDS",
+            Self::Warning => "WARNING",
+        }
+    }
+}
+
+/// The findings of one plan, each with the object that it is about.
+pub(super) fn of_plan(
+    page: &Page<'_>,
+    unread_items: &[ChangeItem],
+    context: ChangeContext<'_>,
+) -> Vec<(PolicyFinding, Option<ResourceId>)> {
+    let Some(verdict) = page.verdict else { return Vec::new() };
+    let effect = &page.plan.effect;
+    let ids: BTreeMap<String, &ResourceId> =
+        effect.changes.iter().map(|change| (change.id.to_string(), &change.id)).collect();
+    let unread: BTreeSet<&ResourceId> =
+        unread_items.iter().filter_map(|item| Some(&effect.changes.get(item.index)?.id)).collect();
+
+    let mut all: Vec<(Severity, String, &Finding)> = Vec::new();
+    all.extend(verdict.deny.iter().map(|finding| (Severity::Denied, String::new(), finding)));
+    all.extend(verdict.accepted.iter().map(|finding| (Severity::Accepted, String::new(), finding)));
+    all.extend(verdict.require_approval.iter().map(|raise| {
+        (Severity::NeedsApproval, format!(" {} {}", raise.count, raise.role), &raise.finding)
+    }));
+    let warnings =
+        verdict.warn.iter().filter(|finding| context.is_verbose || !repeats_row(finding));
+    all.extend(warnings.map(|finding| (Severity::Warning, String::new(), finding)));
+
+    let mut findings = Vec::new();
+    for (severity, demand, finding) in all {
+        let rule = AcceptableRule::of_finding(&finding.rule);
+        let mut id = ids.get(&finding.change).copied();
+        let mut message = match id {
+            Some(id) => FindingView::about("", finding, id).message,
+            None => FindingView::new("", finding).message,
+        };
+        // The gaps and the error of the build tell of these, and they may well stay.
+        let is_about_gap = id.is_some_and(|id| unread.contains(id) && !is_unknown_effect(id));
+        let is_build_error =
+            effect.build_errors().any(|error| finding.message.ends_with(&error.message));
+        if is_about_gap || is_build_error {
+            if severity == Severity::Warning {
+                continue;
+            }
+            (id, message) = (None, Line::new());
+        }
+        let mut title = vec![Span::text(format!("{demand} by policy "))];
+        title.extend(rule_name(finding, context.is_verbose));
+        if is_about_gap {
+            title.push(Span::text(", in case what was not built is deleted"));
+        }
+        let acceptable = rule
+            .filter(|_| severity == Severity::Denied && verdict.awaits_acceptance())
+            .map(|rule| rule.to_string());
+        let object = id.filter(|id| !is_unknown_effect(id)).cloned();
+        findings.push((PolicyFinding { severity, title, message, acceptable }, object));
+    }
+    findings
+}
+
+fn repeats_row(finding: &Finding) -> bool {
+    let name = finding.rule.strip_prefix(BUILT_IN);
+    name.is_some_and(|name| REPEATING_WARNINGS.iter().any(|start| name.starts_with(start)))
+}
+
+/// A built-in rule has the name that `--accept` takes.
+fn rule_name(finding: &Finding, is_verbose: bool) -> Line {
+    if is_verbose {
+        let place = Span::name(format!("{}:{}", finding.file, finding.line));
+        return vec![Span::name(&finding.rule), Span::text(" ("), place, Span::text(")")];
+    }
+    let built_in = finding.rule.strip_prefix(BUILT_IN).and_then(|name| name.rsplit('.').next());
+    vec![Span::name(built_in.unwrap_or(&finding.rule))]
+}
+
+/// The findings of all plans. Equal ones become one that names their objects.
+pub(super) fn merge(plans: &[PlanChanges<'_>], places: &Places) -> Vec<Placed<PolicyFinding>> {
+    let mut keyed = Vec::new();
+    for (position, plan) in plans.iter().enumerate() {
+        keyed.extend(plan.findings.iter().map(|(finding, id)| (finding, (position, id))));
+    }
+    let mut merged = Vec::new();
+    for (finding, uses) in group_by(keyed) {
+        let plans: PlanSet = uses.iter().map(|(plan, _)| *plan).collect();
+        let ids: BTreeSet<&ResourceId> = uses.iter().filter_map(|(_, id)| id.as_ref()).collect();
+        let mut item = finding.clone();
+        if !ids.is_empty() {
+            item.title.push(Span::text(": "));
+            let ids = Vec::from_iter(ids);
+            item.title.extend(comma_list(&ids, Detail::Folded, |id| Span::Object((*id).clone())));
+        }
+        merged.push(Placed { item, places: places.unless_all(&plans) });
+    }
+    merged.sort_by_key(|finding| finding.item.severity);
+    merged
+}
+
+/// Who can let a denied change pass, and how.
+pub(super) fn how_to_accept(findings: &[Placed<PolicyFinding>]) -> Option<Line> {
+    let denials = findings.iter().filter(|finding| finding.item.severity == Severity::Denied);
+    let rules: Option<BTreeSet<String>> =
+        denials.map(|denial| denial.item.acceptable.clone()).collect();
+    let rules = Vec::from_iter(rules.filter(|rules| !rules.is_empty())?).join(",");
+    let command = Span::Command(format!("countersign approve --accept {rules}"));
+    Some(vec![
+        Span::text("If that is intended, each approver of the highest quorum runs "),
+        command,
+    ])
+}

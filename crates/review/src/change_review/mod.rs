@@ -1,0 +1,150 @@
+//! The review of a whole change: all its plans, whatever their targets and environments.
+//!
+//! Each change of each plan becomes an [`object::ObjectChange`]. Deletions and creations that are
+//! nearly equal become renames, equal changes become one row, and the headline sums up the rows.
+//! The printers only lay out what is here.
+
+mod field_values;
+mod findings;
+mod headline;
+mod markdown;
+mod new_object;
+mod noise;
+mod object;
+mod places;
+mod plan_changes;
+mod renames;
+mod rows;
+mod text;
+mod totals;
+mod unread;
+
+use countersign_project::custody::masked::Masker;
+
+use self::findings::PolicyFinding;
+use self::headline::Headline;
+use self::object::Part;
+use self::places::{Placed, Places};
+use self::plan_changes::PlanChanges;
+use self::rows::Row;
+use crate::span::{Line, Span};
+use crate::{Detail, Page};
+
+/// Up to this many edited files are named.
+const MAX_SOURCES: usize = 3;
+
+/// What is known about a change beside its plans.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ChangeContext<'c> {
+    /// What is reviewed, such as `the uncommitted edits`. Untrusted text.
+    pub subject: &'c str,
+    /// The edited files that the plans come from.
+    pub sources: &'c [String],
+    /// What the plans do not show.
+    pub gaps: &'c [Gap],
+    /// A sentence for the first line, if the gaps may hide an effect: `1 file was not understood.`
+    pub gap_summary: Option<&'c str>,
+    /// Whether no project names the environments, so that a plan may have a default one.
+    pub environments_are_guessed: bool,
+    /// Whether noise, and the bodies of new and deleted objects, are shown.
+    pub detail: Detail,
+    /// Whether the rules behind classes and findings are named.
+    pub is_verbose: bool,
+    /// Hides secrets, for a review that leaves the machine.
+    pub masker: Option<&'c Masker>,
+}
+
+/// Something that the plans of a change do not show.
+#[derive(Clone, Debug)]
+pub struct Gap {
+    /// What kind of gap it is, such as `Not understood`.
+    pub lead: &'static str,
+    /// Untrusted text, which is masked already.
+    pub details: String,
+    /// How to close the gap; may be empty. Backticks enclose what to type.
+    pub advice: &'static str,
+}
+
+/// The review of a change, ready to be printed.
+#[derive(Debug)]
+pub struct ChangeReview<'c> {
+    context: ChangeContext<'c>,
+    headline: Headline,
+    /// The worst first.
+    rows: Vec<Row>,
+    /// Counts what only `--full` shows.
+    omitted: Option<Line>,
+    /// Which edits cause the change.
+    origin: Option<Line>,
+    /// Denials first.
+    findings: Vec<Placed<PolicyFinding>>,
+    /// What concerns a whole plan.
+    notes: Vec<Placed<Part>>,
+    /// The line that begins with `Plan:`.
+    totals: Option<Line>,
+    /// The parts of the plans that could not be built.
+    unread: Vec<Placed<Line>>,
+}
+
+impl<'c> ChangeReview<'c> {
+    /// Reviews the plans of one change.
+    pub fn new(pages: &[Page<'_>], context: ChangeContext<'c>) -> Self {
+        let places = Places::new(pages, context.environments_are_guessed);
+        let plans: Vec<PlanChanges<'_>> =
+            pages.iter().map(|page| PlanChanges::new(page, context)).collect();
+        let entries = rows::merge_places(&plans);
+        Self {
+            context,
+            headline: headline::headline(&plans, &entries, &places, context),
+            rows: rows::rows(&entries, &places, context.detail),
+            omitted: noise::omitted_line(&entries),
+            origin: origin(context).filter(|_| !pages.is_empty()),
+            findings: findings::merge(&plans, &places),
+            notes: places.merge(plans.iter().map(|plan| plan.notes.clone())),
+            totals: totals::line(&plans, context),
+            unread: places.merge(plans.iter().map(|plan| plan.unread.clone())),
+        }
+    }
+}
+
+/// `From base/web.yaml, in the uncommitted edits.`
+fn origin(context: ChangeContext<'_>) -> Option<Line> {
+    let mut line = vec![Span::text("From ")];
+    match context.sources {
+        [] => return None,
+        few if few.len() <= MAX_SOURCES => {
+            let names: Vec<Line> = few.iter().map(|path| vec![Span::name(path)]).collect();
+            line.extend(names.join(&Span::text(", ")));
+        }
+        many => {
+            line.push(Span::text(format!("{} files", many.len())));
+            if let Some(folder) = common_folder(many) {
+                line.extend([Span::text(" under "), Span::name(folder)]);
+            }
+        }
+    }
+    if !context.subject.is_empty() {
+        line.extend([Span::text(", in "), Span::explanation(context.subject)]);
+    }
+    Some(line)
+}
+
+/// The deepest folder that has all the paths, with its slash.
+fn common_folder(paths: &[String]) -> Option<&str> {
+    let first = paths.first()?;
+    let mut folders = first.rmatch_indices('/').filter_map(|(slash, _)| first.get(..=slash));
+    folders.find(|folder| paths.iter().all(|path| path.starts_with(folder)))
+}
+
+/// Groups the values that have equal keys, in the order in which each key first occurs.
+fn group_by<K: std::hash::Hash + Eq, V>(
+    pairs: impl IntoIterator<Item = (K, V)>,
+) -> Vec<(K, Vec<V>)> {
+    let mut groups = std::collections::HashMap::new();
+    for (position, (key, value)) in pairs.into_iter().enumerate() {
+        groups.entry(key).or_insert_with(|| (position, Vec::new())).1.push(value);
+    }
+    let mut groups = Vec::from_iter(groups);
+    groups.sort_by_key(|(_, (first_position, _))| *first_position);
+    groups.into_iter().map(|(key, (_, values))| (key, values)).collect()
+}

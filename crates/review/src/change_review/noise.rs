@@ -1,0 +1,218 @@
+//! The fixed list of changes that a review only counts. Every other changed field is shown.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use countersign_manifest::document::effect::{Change, Class, Effect};
+use countersign_manifest::{hook, object};
+use countersign_plan::diff;
+use countersign_risk::objects::defaults;
+use serde_json::Value;
+
+use super::rows::Entry;
+use crate::field_change::{FieldView, changed_fields};
+use crate::labels;
+use crate::span::{Line, Span};
+
+/// The labels in which charts repeat their version.
+const VERSION_LABELS: [&str; 3] = ["helm.sh/chart", "chart", "app.kubernetes.io/version"];
+
+/// The maps and lists of built-in kinds that mean the same empty as absent. Others do not, such as
+/// `emptyDir` and `namespaceSelector`.
+const OPTIONAL_COLLECTIONS: [&str; 15] = [
+    "affinity",
+    "annotations",
+    "args",
+    "data",
+    "env",
+    "envFrom",
+    "imagePullSecrets",
+    "initContainers",
+    "labels",
+    "nodeSelector",
+    "resources",
+    "securityContext",
+    "tolerations",
+    "volumeMounts",
+    "volumes",
+];
+
+/// A definition with more additions to its schema than this has them counted.
+const MAX_SCHEMA_ADDITIONS: usize = 5;
+
+/// A kind of thing that only `--full` shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Omission {
+    VersionLabel,
+    Checksum,
+    Default,
+    EmptyField,
+    /// The fields of a new object that are not among its essentials.
+    Body,
+}
+
+/// How much of each kind is left out.
+pub(super) type Omitted = BTreeMap<Omission, usize>;
+
+impl Omission {
+    fn noun(self) -> &'static str {
+        match self {
+            Self::VersionLabel => "version label",
+            Self::Checksum => "checksum annotation",
+            Self::Default => "default value",
+            Self::EmptyField => "empty field",
+            Self::Body => "new object",
+        }
+    }
+
+    fn count(self, count: usize) -> String {
+        let counted = labels::count(count as u64, self.noun());
+        if self == Self::Body { format!("the rest of {counted}") } else { counted }
+    }
+}
+
+/// Tells noise from the changes of one plan.
+pub(super) struct NoiseFilter {
+    /// The version labels that no selector in the plan reads.
+    unread_labels: Vec<&'static str>,
+}
+
+impl NoiseFilter {
+    pub(super) fn new(effect: &Effect) -> Self {
+        let mut unread_labels = VERSION_LABELS.to_vec();
+        for change in effect.changes.iter().filter(|change| !is_definition(change)) {
+            for side in [&change.before, &change.after] {
+                unread_labels.retain(|label| !selects_by(side, label, false));
+            }
+        }
+        Self { unread_labels }
+    }
+
+    /// The changed fields that are no noise, and the count of the others.
+    pub(super) fn fields(&self, change: &Change) -> (Vec<FieldView>, Omitted) {
+        let mut omitted = Omitted::new();
+        let mut fields = match defaults::spell_like(&change.resource, &change.before, &change.after)
+        {
+            Some(respelled) => {
+                omitted.insert(Omission::Default, diff::fields(&change.after, &respelled).len());
+                changed_fields(&Change { after: Arc::new(respelled), ..change.clone() })
+            }
+            None => changed_fields(change),
+        };
+        fields.retain(|field| {
+            let Some(kind) = self.kind_of(field, change) else { return true };
+            *omitted.entry(kind).or_default() += 1;
+            false
+        });
+        (fields, omitted)
+    }
+
+    fn kind_of(&self, field: &FieldView, change: &Change) -> Option<Omission> {
+        let segments: Vec<String> = field.path.segments().collect();
+        let is_replaced = field.before.is_some() && field.after.is_some();
+        if let [.., metadata, map, key] = segments.as_slice()
+            && metadata == "metadata"
+            && is_replaced
+        {
+            // A label may be the cause of an outage, as when a Service selects by it.
+            let is_harmless = change.class < Class::Outage
+                && (change.replace_paths.is_empty() || hook::is_made_anew(&change.after));
+            if map == "labels" && self.unread_labels.contains(&key.as_str()) && is_harmless {
+                return Some(Omission::VersionLabel);
+            }
+            if map == "annotations" && field.is_checksum() {
+                return Some(Omission::Checksum);
+            }
+        }
+        is_empty_against_absent(field, &segments, change).then_some(Omission::EmptyField)
+    }
+}
+
+/// Whether a selector somewhere in `value` names a label.
+fn selects_by(value: &Value, label: &str, is_in_selector: bool) -> bool {
+    match value {
+        Value::Object(members) => members.iter().any(|(name, member)| {
+            let is_selector = name == "selector" || name.ends_with("Selector");
+            (is_in_selector && name == label)
+                || selects_by(member, label, is_in_selector || is_selector)
+        }),
+        Value::Array(items) => items.iter().any(|item| selects_by(item, label, is_in_selector)),
+        Value::String(text) => is_in_selector && text == label,
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}
+
+fn is_empty_against_absent(field: &FieldView, segments: &[String], change: &Change) -> bool {
+    // A custom kind can give meaning to anything. In the values of a chart, null deletes a default.
+    let is_builtin = object::is_cluster_scoped(&change.id.group, &change.id.kind).is_some();
+    let is_metadata = matches!(segments, [metadata, _] if metadata == "metadata");
+    let is_optional =
+        segments.last().is_some_and(|name| OPTIONAL_COLLECTIONS.contains(&name.as_str()));
+    let is_empty = |side: &Value| match side.pointer(field.path.as_str()) {
+        None | Some(Value::Null) => true,
+        Some(Value::Object(members)) => members.is_empty(),
+        Some(Value::Array(items)) => items.is_empty(),
+        Some(Value::Bool(_) | Value::Number(_) | Value::String(_)) => false,
+    };
+    // The path of an item in a list that is reordered may lead to another item on one side.
+    let reads_empty =
+        |text: &Option<String>| matches!(text.as_deref(), None | Some("null" | "{}" | "[]"));
+    (is_metadata || (is_builtin && !is_definition(change)))
+        && is_optional
+        && is_empty(&change.before)
+        && is_empty(&change.after)
+        && reads_empty(&field.before)
+        && reads_empty(&field.after)
+}
+
+fn is_definition(change: &Change) -> bool {
+    change.id.group == "apiextensions.k8s.io" && change.id.kind == "CustomResourceDefinition"
+}
+
+/// Takes new properties and descriptions out of the fields of a definition, if there are many, and
+/// returns the note that counts them. What can make an existing object invalid stays.
+pub(super) fn count_schema_additions(change: &Change, fields: &mut Vec<FieldView>) -> Option<Line> {
+    let is_addition = |field: &FieldView| {
+        let parent = field.path.as_str().rsplit('/').nth(1);
+        field.is_description() || (field.before.is_none() && parent == Some("properties"))
+    };
+    let count = fields.iter().filter(|field| is_addition(field)).count();
+    if !is_definition(change) || count <= MAX_SCHEMA_ADDITIONS {
+        return None;
+    }
+    fields.retain(|field| !is_addition(field));
+    let text = format!("{count} new properties or changed descriptions (--full shows them)");
+    Some(vec![Span::text(text)])
+}
+
+/// `Not shown without --full: 52 version labels. 41 objects change nothing else.`
+pub(super) fn omitted_line(entries: &[Entry<'_>]) -> Option<Line> {
+    let mut total = Omitted::new();
+    let mut silent_objects = 0;
+    for entry in entries {
+        let omitted = &entry.first.omitted;
+        for (kind, count) in omitted {
+            *total.entry(*kind).or_default() += count;
+        }
+        if !omitted.is_empty() && entry.first.description.is_silent() {
+            silent_objects += 1;
+        }
+    }
+    if total.is_empty() {
+        return None;
+    }
+    let counts: Vec<String> = total.iter().map(|(kind, count)| kind.count(*count)).collect();
+    let mut text = format!("Not shown without --full: {}.", counts.join(", "));
+    match silent_objects {
+        0 => {}
+        1 => text.push_str(" 1 object changes nothing else."),
+        count => text.push_str(&format!(" {count} objects change nothing else.")),
+    }
+    Some(vec![Span::text(text)])
+}
+
+/// Why an object has an effect, such as a restart, although none of its fields is shown.
+pub(super) fn only_cause(omitted: &Omitted) -> String {
+    let counts: Vec<String> = omitted.keys().map(|kind| format!("{}s", kind.noun())).collect();
+    format!("Only {} change.", labels::list(&counts, "and"))
+}

@@ -1,0 +1,208 @@
+//! What one plan does to one object, in the words of a review.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use countersign_core::document::ids::{IdParts, ResourceId};
+use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
+use countersign_risk::objects::assessment::{Assessment, Reason};
+use countersign_risk::rules::format::Category;
+
+use super::noise::Omitted;
+use crate::built::{self, Story};
+use crate::change::ChangeItem;
+use crate::field_change::FieldView;
+use crate::span::{Line, Span};
+use crate::view_model::Quote;
+use crate::{change_notes, labels};
+
+/// The explanations of these rules hold for a whole category of objects, whatever their change.
+const GENERAL_RULES: [&str; 4] = ["unknown.", "custom.create", "custom.presumed", "system"];
+
+/// Words with which an explanation admits that it is not certain.
+const HEDGES: [&str; 8] = ["may", "can", "could", "if", "unless", "unknown", "known", "examined"];
+
+/// What happens to an object, in the marks of Terraform.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Mark {
+    Create,
+    Update,
+    Delete,
+    /// Deleted and created, under the same name or another.
+    Replace,
+}
+
+impl Mark {
+    pub(super) fn of(item: &ChangeItem) -> Self {
+        match (item.verb, item.action) {
+            ("recreate" | "replace", _) => Self::Replace,
+            ("leave" | "move" | "unbuilt", _) => Self::Update,
+            (_, "create") => Self::Create,
+            (_, "delete") => Self::Delete,
+            _ => Self::Update,
+        }
+    }
+
+    pub(super) fn sign(self) -> &'static str {
+        match self {
+            Self::Create => "+",
+            Self::Update => "~",
+            Self::Delete => "-",
+            Self::Replace => "-/+",
+        }
+    }
+}
+
+/// One thing that is told about a change.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Part {
+    Field(FieldView),
+    Note(Line),
+    Quote(Quote),
+}
+
+/// How serious a change is.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Risk {
+    pub(super) class: Class,
+    /// `DATA-LOSS` and the like, for an outage or worse.
+    pub(super) word: Option<&'static str>,
+    /// Whether the target refuses the change.
+    pub(super) is_blocked: bool,
+    pub(super) flags: BTreeSet<Flag>,
+}
+
+impl Risk {
+    pub(super) fn of(item: &ChangeItem, is_verbose: bool) -> Self {
+        let is_routine = |flag: Flag| {
+            matches!(flag, Flag::UnpinnedImage | Flag::System | Flag::EffectUnknown)
+                || (flag == Flag::Irreversible && item.class == Class::DataLoss)
+        };
+        let flags = item.flags.iter().copied().filter(|flag| is_verbose || !is_routine(*flag));
+        Self {
+            class: item.class,
+            word: (is_verbose || item.class >= Class::Outage).then_some(item.class_word),
+            is_blocked: item.is_blocked(),
+            flags: flags.collect(),
+        }
+    }
+
+    pub(super) fn is_dangerous(&self) -> bool {
+        self.class >= Class::Outage || self.is_blocked || labels::grave_flag(&self.flags).is_some()
+    }
+
+    /// `OUTAGE`, `BLOCKED`, `[privilege]`
+    pub(super) fn tags(&self) -> Vec<String> {
+        let words = self.word.into_iter().chain(self.is_blocked.then_some("BLOCKED"));
+        let flags = self.flags.iter().map(|flag| format!("[{}]", labels::flag_name(*flag)));
+        words.map(str::to_owned).chain(flags).collect()
+    }
+
+    /// A sort key that puts the worst first.
+    pub(super) fn rank(&self) -> impl Ord + use<> {
+        let grave_class = Some(self.class).filter(|class| *class >= Class::Outage);
+        let is_known = self.word != Some(labels::UNEXAMINED_DELETION);
+        let flag = self.flags.iter().map(|flag| labels::gravity(*flag)).max().unwrap_or_default();
+        Reverse((grave_class, is_known, self.is_blocked, flag, self.class))
+    }
+}
+
+/// What the pods of a workload go through.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Restart {
+    None,
+    Rolling,
+    /// It has one pod, which is down meanwhile.
+    OnlyPod,
+}
+
+impl Restart {
+    pub(super) fn of(assessment: Option<&Assessment>) -> Self {
+        match assessment {
+            Some(assessment) if assessment.stops_only_pod() => Self::OnlyPod,
+            Some(assessment) if assessment.restarts_pods() => Self::Rolling,
+            Some(_) | None => Self::None,
+        }
+    }
+}
+
+/// All that is told about a change, except where it happens. Equal ones share a row.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Description {
+    pub(super) mark: Mark,
+    /// As in [`ChangeItem::verb`].
+    pub(super) verb: &'static str,
+    pub(super) risk: Risk,
+    pub(super) restart: Restart,
+    /// What the rules say that it does, the worst first.
+    pub(super) effects: Vec<Line>,
+    pub(super) parts: Vec<Part>,
+}
+
+/// The change of one object in one plan.
+#[derive(Clone, Debug)]
+pub(super) struct ObjectChange {
+    pub(super) id: ResourceId,
+    /// The new id of a renamed object.
+    pub(super) renamed_to: Option<ResourceId>,
+    pub(super) description: Description,
+    pub(super) omitted: Omitted,
+    /// What a build knows beyond the diff.
+    pub(super) story: Option<Story>,
+    /// Whether no rule knows the type or a changed field.
+    pub(super) is_unexamined: bool,
+    /// The change as it may be shown: masked, and without the marks of a build.
+    pub(super) change: Change,
+}
+
+impl Description {
+    pub(super) fn fields(&self) -> impl Iterator<Item = &FieldView> {
+        self.parts.iter().filter_map(|part| match part {
+            Part::Field(field) => Some(field),
+            Part::Note(_) | Part::Quote(_) => None,
+        })
+    }
+
+    /// Whether there is nothing to say about it.
+    pub(super) fn is_silent(&self) -> bool {
+        let is_plain =
+            self.effects.is_empty() && self.risk.flags.is_empty() && !self.risk.is_dangerous();
+        is_plain && (self.verb == "keep" || (self.verb == "update" && self.parts.is_empty()))
+    }
+}
+
+/// What the rules say about this very object, the worst first.
+pub(super) fn effects(assessment: &Assessment) -> Vec<Line> {
+    let mut effects = Vec::new();
+    for reason in assessment.reasons.iter().filter(|reason| is_about_object(reason)) {
+        let mut words = reason.says.split(|c: char| !c.is_alphabetic());
+        let is_hedged = words.any(|word| HEDGES.contains(&word));
+        let mut effect = vec![Span::explanation(&reason.says)];
+        if reason.certainty != Certainty::Certain && !is_hedged {
+            effect.insert(0, Span::text("possibly: "));
+        }
+        if !effects.contains(&effect) {
+            effects.push(effect);
+        }
+    }
+    effects
+}
+
+fn is_about_object(reason: &Reason) -> bool {
+    let is_general = reason.class < Class::Outage
+        && GENERAL_RULES.iter().any(|start| reason.rule.starts_with(start));
+    // These categories have many types, and their sentences are untrue of some.
+    let is_of_category = [Category::Needed, Category::Endpoint]
+        .iter()
+        .any(|category| category.on_delete().2 == reason.says);
+    change_notes::is_effect(reason) && !is_general && !is_of_category
+}
+
+/// Everybody knows the kinds of Flux and Argo CD without their groups.
+pub(super) fn short_id(id: &ResourceId) -> ResourceId {
+    let is_of_controller = id.group == "argoproj.io" || id.group.ends_with(".toolkit.fluxcd.io");
+    if is_of_controller && built::is_application(id) {
+        return IdParts { group: String::new(), ..IdParts::clone(id) }.into();
+    }
+    id.clone()
+}

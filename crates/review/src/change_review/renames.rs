@@ -1,0 +1,203 @@
+//! Pairs a deletion and a creation that are nearly equal into a rename.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::effect::{Change, Step};
+use serde_json::Value;
+
+use super::object::{Mark, ObjectChange, Part};
+use super::plan_changes::Describer;
+use crate::field_change::FieldView;
+use crate::span::Span;
+
+/// The share of their values that two objects must have in common, in percent.
+const MIN_SIMILARITY: usize = 70;
+/// With more pairs to compare than this, none are.
+const MAX_COMPARISONS: usize = 10_000;
+/// The length of the digest that Kustomize appends to the name of a generated object.
+const NAME_DIGEST_LENGTH: usize = 10;
+
+/// The part of a name that a rename changes: `shop` and `store` for `shop-db` and `store-db`.
+pub(super) fn changed_part<'n>(old: &'n str, new: &'n str) -> (&'n str, &'n str) {
+    let (mut old_part, mut new_part) = (old, new);
+    while let (Some((old_rest, old_word)), Some((new_rest, new_word))) =
+        (old_part.rsplit_once('-'), new_part.rsplit_once('-'))
+        && old_word == new_word
+    {
+        (old_part, new_part) = (old_rest, new_rest);
+    }
+    (old_part, new_part)
+}
+
+/// Replaces each such pair with one change, in the place of the deletion.
+pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec<ObjectChange> {
+    let with_mark = |mark| {
+        let candidates = objects
+            .iter()
+            .enumerate()
+            .filter(move |(_, object)| object.description.mark == mark && object.story.is_none());
+        candidates
+            .filter_map(|(position, object)| Some((position, object, values_of(&object.change)?)))
+    };
+    let deleted: Vec<_> = with_mark(Mark::Delete).collect();
+    let created: Vec<_> = with_mark(Mark::Create).take_while(|_| !deleted.is_empty()).collect();
+    if deleted.len() * created.len() > MAX_COMPARISONS {
+        return objects;
+    }
+
+    let mut candidates = Vec::new();
+    for (old_position, old, old_values) in &deleted {
+        for (new_position, new, new_values) in &created {
+            if (&old.change.id.group, &old.id.kind) != (&new.change.id.group, &new.id.kind) {
+                continue;
+            }
+            let renaming = Renaming { old: &old.id, new: &new.id };
+            let similarity = renaming.similarity(old_values, new_values);
+            if similarity >= MIN_SIMILARITY {
+                let rank = (similarity, renaming.common_words());
+                candidates.push((std::cmp::Reverse(rank), *old_position, *new_position));
+            }
+        }
+    }
+    candidates.sort_unstable();
+
+    let mut slots: Vec<Option<ObjectChange>> = objects.into_iter().map(Some).collect();
+    for (_, old_position, new_position) in candidates {
+        if let Ok([Some(old), new_slot]) = slots.get_disjoint_mut([old_position, new_position])
+            && old.renamed_to.is_none()
+            && let Some(new) = new_slot.take()
+        {
+            merge(old, new, describer);
+        }
+    }
+    slots.into_iter().flatten().collect()
+}
+
+/// The values of the one side of a manifest, by path, without those that identify it.
+fn values_of(change: &Change) -> Option<BTreeMap<String, &Value>> {
+    fn collect<'v>(path: String, value: &'v Value, found: &mut BTreeMap<String, &'v Value>) {
+        match value {
+            Value::Object(members) => {
+                members
+                    .iter()
+                    .for_each(|(name, member)| collect(format!("{path}/{name}"), member, found));
+            }
+            Value::Array(items) => {
+                items
+                    .iter()
+                    .enumerate()
+                    .for_each(|(index, item)| collect(format!("{path}/{index}"), item, found));
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+                found.insert(path, value);
+            }
+        }
+    }
+    let object = if change.after.is_null() { &change.before } else { &change.after };
+    object.pointer("/metadata/name")?;
+    let mut found = BTreeMap::new();
+    collect(String::new(), object, &mut found);
+    found.retain(|path, _| {
+        !["/apiVersion", "/kind"].contains(&path.as_str()) && !path.starts_with("/metadata/")
+    });
+    Some(found)
+}
+
+struct Renaming<'r> {
+    old: &'r ResourceId,
+    new: &'r ResourceId,
+}
+
+impl Renaming<'_> {
+    /// In percent.
+    fn similarity(&self, old: &BTreeMap<String, &Value>, new: &BTreeMap<String, &Value>) -> usize {
+        if self.is_regenerated() {
+            return 100;
+        }
+        let is_alike = |(path, old_value): &(&String, &&Value)| match (old_value, new.get(*path)) {
+            (Value::String(old_text), Some(Value::String(new_text))) => {
+                old_text == new_text || self.explains(old_text, new_text)
+            }
+            (_, new_value) => Some(*old_value) == new_value,
+        };
+        let alike = old.iter().filter(is_alike).count();
+        // Objects without a body, such as namespaces, have only their names to go by.
+        let by_name = if self.common_words() > 0 { 100 } else { 0 };
+        (100 * alike).checked_div(old.len().max(new.len())).unwrap_or(by_name)
+    }
+
+    /// Whether the names differ only in the digest that Kustomize appends.
+    fn is_regenerated(&self) -> bool {
+        let stem = |id: &ResourceId| {
+            let (stem, digest) = id.name.rsplit_once('-')?;
+            (digest.len() == NAME_DIGEST_LENGTH).then(|| (id.namespace.clone(), stem.to_owned()))
+        };
+        matches!(self.old.kind.as_str(), "ConfigMap" | "Secret")
+            && stem(self.old).is_some()
+            && stem(self.old) == stem(self.new)
+    }
+
+    fn common_words(&self) -> usize {
+        self.old
+            .name
+            .split('-')
+            .filter(|word| self.new.name.split('-').any(|other| other == *word))
+            .count()
+    }
+
+    /// Whether the new name or namespace is all that tells two texts apart.
+    fn explains(&self, old_text: &str, new_text: &str) -> bool {
+        let names = changed_part(&self.old.name, &self.new.name);
+        let namespaces = (self.old.namespace.as_str(), self.new.namespace.as_str());
+        [names, namespaces]
+            .iter()
+            .any(|(old, new)| !old.is_empty() && old_text.replacen(old, new, 1) == new_text)
+    }
+
+    /// Whether a field is the new name, or a label or reference that follows it. What an object
+    /// runs as, or which secret it reads, always matters.
+    fn is_only_name(&self, field: &FieldView) -> bool {
+        let path = field.path.as_str();
+        let is_label =
+            ["/labels/", "/matchLabels/", "/selector/"].iter().any(|map| path.contains(map));
+        let is_name = ["/metadata/name", "/metadata/namespace", "/claimName", "/serviceName"]
+            .iter()
+            .any(|end| path.ends_with(end));
+        let texts = field.before.as_deref().zip(field.after.as_deref());
+        (is_label || is_name) && texts.is_some_and(|(old, new)| self.explains(old, new))
+    }
+}
+
+/// Makes the deletion `old` the rename to `new`.
+fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
+    old.change.after = Arc::clone(&new.change.after);
+    let comparison = Change { actions: vec![Step::Update], ..old.change.clone() };
+    let (mut parts, omitted) = describer.changed_fields(&comparison);
+    let renaming = Renaming { old: &old.id, new: &new.id };
+    if !describer.is_full() {
+        parts.retain(|part| !matches!(part, Part::Field(field) if renaming.is_only_name(field)));
+    }
+    // The values of a Secret are hidden, so they may differ too.
+    if old.change.resource.is_secret() {
+        parts.push(Part::Note(vec![Span::text("Hidden values may change.")]));
+    }
+
+    let description = &mut old.description;
+    let notes = description.parts.drain(..).chain(new.description.parts);
+    parts.extend(notes.filter(|part| !matches!(part, Part::Field(_))));
+    description.parts = parts;
+    description.mark = Mark::Replace;
+    description.verb = "rename";
+    description.risk.flags.extend(new.description.risk.flags);
+    description.risk.is_blocked |= new.description.risk.is_blocked;
+    if new.description.risk.class > description.risk.class {
+        description.risk.class = new.description.risk.class;
+        description.risk.word = new.description.risk.word;
+    }
+    description.effects.extend(new.description.effects);
+    old.is_unexamined |= new.is_unexamined;
+    old.omitted = omitted;
+    old.renamed_to = Some(new.id);
+}

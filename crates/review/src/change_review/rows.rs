@@ -1,0 +1,232 @@
+//! Says equal things once: a change that several plans have, objects that change alike, and a field
+//! that different changes share.
+
+use std::collections::{BTreeSet, HashSet};
+
+use countersign_core::document::ids::{IdParts, ResourceId};
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::root_module::MODULE_GROUP;
+
+use super::group_by;
+use super::object::{Description, Mark, ObjectChange, Part, Restart};
+use super::places::{Places, PlanSet};
+use super::plan_changes::PlanChanges;
+use crate::Detail;
+use crate::field_change::FieldView;
+use crate::span::{Line, Span, plural_of};
+
+/// How many different changes must share a field for it to get a row of its own.
+const MIN_SHARING: usize = 3;
+/// The first line of a row names up to this many objects.
+const MAX_IN_SUBJECT: usize = 2;
+
+/// The change of one object, in all the plans that have it.
+#[derive(Debug)]
+pub(super) struct Entry<'e> {
+    /// The change in the first of those plans.
+    pub(super) first: &'e ObjectChange,
+    /// Without a namespace, if that differs between the plans.
+    pub(super) id: ResourceId,
+    pub(super) plans: PlanSet,
+}
+
+/// One or more objects, and what happens to each of them.
+#[derive(Debug)]
+pub(super) struct Row {
+    /// The objects, or how many there are.
+    pub(super) subject: Line,
+    /// The objects, if the subject only counts them.
+    pub(super) members: Line,
+    /// Empty if the change has only one place.
+    pub(super) places: Line,
+    pub(super) description: Description,
+}
+
+/// The changes of all plans, the worst first.
+pub(super) fn merge_places<'e>(plans: &'e [PlanChanges<'_>]) -> Vec<Entry<'e>> {
+    let mut keyed = Vec::new();
+    for (position, plan) in plans.iter().enumerate() {
+        // Environments often differ in their namespaces. Within one plan, a namespace tells objects apart.
+        let by_name = plan.objects.iter().map(|object| (without_namespace(&object.id), object));
+        for (name, namesakes) in group_by(by_name) {
+            for object in &namesakes {
+                let id = if namesakes.len() == 1 { name.clone() } else { object.id.clone() };
+                let new_name = object.renamed_to.as_ref().map(|id| &id.name);
+                let new_namespace = object.renamed_to.as_ref().map(|id| &id.namespace);
+                let moves_to = new_namespace.filter(|namespace| **namespace != object.id.namespace);
+                keyed.push(((id, new_name, moves_to, &object.description), (position, *object)));
+            }
+        }
+    }
+    let mut entries = Vec::new();
+    for (_, members) in group_by(keyed) {
+        let Some(&(_, first)) = members.first() else { continue };
+        let has_one_id = members.iter().all(|(_, object)| object.id == first.id);
+        entries.push(Entry {
+            first,
+            id: if has_one_id { first.id.clone() } else { without_namespace(&first.id) },
+            plans: members.iter().map(|(plan, _)| *plan).collect(),
+        });
+    }
+    entries.sort_by_cached_key(|entry| rank(&entry.first.description));
+    entries
+}
+
+fn without_namespace(id: &ResourceId) -> ResourceId {
+    IdParts { namespace: String::new(), ..IdParts::clone(id) }.into()
+}
+
+/// Among equally serious changes, a new image comes first.
+fn rank(description: &Description) -> impl Ord + use<> {
+    let has_image = description.fields().any(FieldView::is_image);
+    (description.risk.rank(), !has_image)
+}
+
+/// The rows of the review, the worst first.
+pub(super) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Vec<Row> {
+    let entries: Vec<&Entry<'_>> =
+        entries.iter().filter(|entry| !entry.first.description.is_silent()).collect();
+    let mut own: Vec<Description> =
+        entries.iter().map(|entry| entry.first.description.clone()).collect();
+    let mut rows = Vec::new();
+    let mut told_effects: Vec<HashSet<Line>> = vec![HashSet::new(); entries.len()];
+
+    let shared = if detail == Detail::Full { Vec::new() } else { shared_fields(&entries) };
+    for (holders, fields) in shared {
+        let members: Vec<&Entry<'_>> =
+            holders.iter().filter_map(|at| entries.get(*at).copied()).collect();
+        let Some(description) = describe_shared(&members, &fields) else { continue };
+        let keys: HashSet<_> = fields.iter().map(|field| field_key(field)).collect();
+        for holder in holders {
+            if let (Some(rest), Some(told)) = (own.get_mut(holder), told_effects.get_mut(holder)) {
+                rest.parts.retain(
+                    |part| !matches!(part, Part::Field(field) if keys.contains(&field_key(field))),
+                );
+                told.extend(description.effects.iter().cloned());
+            }
+        }
+        rows.push(row(&members, description, places));
+    }
+
+    let mut remaining = Vec::new();
+    for ((entry, mut rest), told) in entries.iter().zip(own).zip(told_effects) {
+        rest.effects.retain(|effect| !told.contains(effect));
+        if rest.is_silent() {
+            continue;
+        }
+        if entry.first.description.parts.is_empty()
+            && !entry.first.omitted.is_empty()
+            && rest.verb == "update"
+        {
+            rest.parts
+                .push(Part::Note(vec![Span::text(super::noise::only_cause(&entry.first.omitted))]));
+        }
+        // A rename has a name of its own to tell.
+        let alone = entry.first.renamed_to.as_ref().map(|_| &entry.id);
+        remaining.push(((rest, &entry.plans, alone), *entry));
+    }
+    rows.extend(
+        group_by(remaining).into_iter().map(|((rest, ..), members)| row(&members, rest, places)),
+    );
+    rows.sort_by_cached_key(|row| rank(&row.description));
+    rows
+}
+
+/// What makes two fields the same. An image is the same in any container.
+fn field_key(field: &FieldView) -> (&str, &Option<String>, &Option<String>) {
+    let is_container_image = field.is_image() && field.path.as_str().ends_with("/image");
+    (if is_container_image { "image" } else { &field.label }, &field.before, &field.after)
+}
+
+/// The fields that several updates have in the same plans, by the positions of those updates. A
+/// dangerous change keeps its fields.
+fn shared_fields<'e>(entries: &[&Entry<'e>]) -> Vec<(BTreeSet<usize>, Vec<&'e FieldView>)> {
+    let mut keyed = Vec::new();
+    for (position, entry) in entries.iter().enumerate() {
+        let description = &entry.first.description;
+        if description.verb == "update" && !description.risk.is_dangerous() {
+            keyed.extend(
+                description
+                    .fields()
+                    .map(|field| ((field_key(field), &entry.plans), (position, field))),
+            );
+        }
+    }
+    let by_holders = group_by(keyed).into_iter().filter_map(|(_, uses)| {
+        let holders: BTreeSet<usize> = uses.iter().map(|(position, _)| *position).collect();
+        let (_, field) = uses.first()?;
+        (holders.len() >= MIN_SHARING).then_some((holders, *field))
+    });
+    group_by(by_holders)
+}
+
+/// The fields, with the effects that all of `members` have.
+fn describe_shared(members: &[&Entry<'_>], fields: &[&FieldView]) -> Option<Description> {
+    let descriptions = || members.iter().map(|entry| &entry.first.description);
+    let mildest = descriptions().min_by_key(|description| description.risk.class)?;
+    let mut risk = mildest.risk.clone();
+    risk.flags.clear();
+    let mut effects = mildest.effects.clone();
+    effects.retain(|effect| descriptions().all(|description| description.effects.contains(effect)));
+    let parts = fields.iter().map(|field| {
+        Part::Field(FieldView { label: field_key(field).0.to_owned(), ..(*field).clone() })
+    });
+    Some(Description {
+        mark: Mark::Update,
+        verb: "update",
+        risk,
+        restart: Restart::None,
+        effects,
+        parts: parts.collect(),
+    })
+}
+
+fn row(members: &[&Entry<'_>], description: Description, places: &Places) -> Row {
+    let plans: PlanSet = members.iter().flat_map(|entry| &entry.plans).copied().collect();
+    let mut row = Row {
+        subject: Line::new(),
+        members: Line::new(),
+        places: places.list(&plans),
+        description,
+    };
+    if members.len() <= MAX_IN_SUBJECT {
+        let names: Vec<Line> = members.iter().map(|entry| name(entry)).collect();
+        row.subject = names.join(&Span::text(", "));
+        return row;
+    }
+    let ids = || members.iter().map(|entry| &entry.id);
+    row.subject = vec![Span::text(format!("{} ", members.len())), plural_of(ids())];
+    row.members = list_by_kind(ids());
+    row
+}
+
+/// `Service shop/web`, or `Service shop/web -> store`
+fn name(entry: &Entry<'_>) -> Line {
+    let mut line = vec![Span::Object(entry.id.clone())];
+    if let Some(new) = &entry.first.renamed_to {
+        let stays = new.namespace == entry.first.id.namespace;
+        let name = if stays { new.name.clone() } else { format!("{}/{}", new.namespace, new.name) };
+        line.extend([Span::text(" -> "), Span::name(name)]);
+    }
+    line
+}
+
+/// `Deployment shop/api, web; Job shop/migrate`: a kind and a namespace are named once.
+fn list_by_kind<'i>(ids: impl Iterator<Item = &'i ResourceId>) -> Line {
+    let mut groups = Vec::new();
+    for (_, ids) in group_by(ids.map(|id| ((&id.group, &id.kind, &id.namespace), id))) {
+        let mut names = Vec::new();
+        for id in ids {
+            // The address of a resource and the path of a file are more than a name.
+            let is_manifest = ![MODULE_GROUP, edited_file::GROUP].contains(&id.group.as_str());
+            let is_short = is_manifest && !names.is_empty();
+            names.push(vec![if is_short {
+                Span::name(&id.name)
+            } else {
+                Span::Object(id.clone())
+            }]);
+        }
+        groups.push(names.join(&Span::text(", ")));
+    }
+    groups.join(&Span::text("; "))
+}

@@ -1,0 +1,125 @@
+//! Prints the review of a change for a terminal. Colour never carries meaning on its own.
+
+use unicode_width::UnicodeWidthStr as _;
+
+use super::field_values::ShownField;
+use super::findings::{self, PolicyFinding, Severity};
+use super::object::{Mark, Part};
+use super::places::Placed;
+use super::rows::Row;
+use super::{ChangeReview, Gap};
+use crate::sanitize::sanitize_prose;
+use crate::span::{Line, Span};
+use crate::terminal;
+use crate::wrap::{Style, TerminalWriter, Tone};
+
+/// The indent of what is told about a row.
+const DETAIL_INDENT: usize = 6;
+/// Separates the columns of the first line of a row.
+const COLUMN_GAP: &str = "   ";
+
+impl ChangeReview<'_> {
+    /// The review as text.
+    pub fn text(&self, style: Style) -> String {
+        let mut out = TerminalWriter::new(Style { detail: self.context.detail, ..style });
+        let alarm = self.headline.alarm.as_deref().unwrap_or_default();
+        out.hanging(0, Tone::Critical, alarm, &out.plain(&self.headline.line), 2);
+        for error in &self.headline.errors {
+            out.sentence(2, &error.line(), 2);
+        }
+        out.blank_line();
+
+        for row in &self.rows {
+            print_row(&mut out, row);
+        }
+        out.blank_line();
+
+        for line in self.omitted.iter().chain(&self.origin) {
+            out.sentence(0, line, 2);
+        }
+        for note in &self.notes {
+            print_part(&mut out, 0, &note.part());
+        }
+        for finding in &self.findings {
+            print_finding(&mut out, finding);
+        }
+        for line in findings::how_to_accept(&self.findings).iter().chain(&self.totals) {
+            out.sentence(0, line, 2);
+        }
+        for unread in &self.unread {
+            out.sentence(0, &unread.line(), 2);
+        }
+        for gap in self.context.gaps {
+            out.line(&gap.text());
+        }
+
+        let text = out.finish().trim_end().to_owned() + "\n";
+        match self.context.masker {
+            Some(masker) => masker.mask_rendered(&text).to_string(),
+            None => text,
+        }
+    }
+}
+
+fn print_row(out: &mut TerminalWriter, row: &Row) {
+    let description = &row.description;
+    let tone = match description.mark {
+        _ if description.risk.is_dangerous() => Tone::Critical,
+        Mark::Create => Tone::Good,
+        Mark::Update => Tone::Warning,
+        Mark::Delete | Mark::Replace => Tone::Bad,
+    };
+    let mut columns =
+        vec![out.plain(&row.subject), description.risk.tags().join(" "), out.plain(&row.places)];
+    columns.retain(|column| !column.is_empty());
+    let mut head = columns.join(COLUMN_GAP);
+
+    let mut effects = description.effects.join(&Span::text("; "));
+    let mark = format!("{:>3} ", description.mark.sign());
+    let with_effects = format!("{head}{COLUMN_GAP}{}", out.plain(&effects));
+    if mark.len() + with_effects.width() <= out.width() {
+        head = with_effects;
+        effects.clear();
+    }
+    out.hanging(0, tone, &mark, &head, DETAIL_INDENT + 2);
+    for line in [&row.members, &effects].into_iter().filter(|line| !line.is_empty()) {
+        out.sentence(DETAIL_INDENT, line, 2);
+    }
+    for part in &description.parts {
+        print_part(out, DETAIL_INDENT, part);
+    }
+}
+
+fn print_part(out: &mut TerminalWriter, indent: usize, part: &Part) {
+    match part {
+        Part::Note(line) => out.sentence(indent, line, 2),
+        Part::Quote(quote) => terminal::quote(out, indent, quote),
+        Part::Field(field) => match ShownField::new(field, out.detail()) {
+            ShownField::Values(label, values) => terminal::field(out, indent, &label, &values),
+            ShownField::Lines(diff) => {
+                if !diff.title.is_empty() {
+                    out.sentence(indent, &diff.title, 2);
+                }
+                diff.lines.iter().for_each(|line| terminal::diff_line(out, indent + 2, line));
+            }
+        },
+    }
+}
+
+fn print_finding(out: &mut TerminalWriter, finding: &Placed<PolicyFinding>) {
+    let PolicyFinding { severity, message, .. } = &finding.item;
+    let tone = if *severity == Severity::Denied { Tone::Critical } else { Tone::Warning };
+    let title: Line = finding.title();
+    out.hanging(0, tone, severity.word(), &out.plain(&title), 4);
+    for span in message {
+        out.quoted(2, &span.sanitized(out.detail()));
+    }
+}
+
+impl Gap {
+    /// The gap as text. It is not wrapped, because it may have a command to copy.
+    pub fn text(&self) -> String {
+        let line = format!("{}: {}", self.lead, sanitize_prose(&self.details));
+        if self.advice.is_empty() { line } else { format!("{line}\n  {}", self.advice) }
+    }
+}

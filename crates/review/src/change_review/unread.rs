@@ -1,0 +1,104 @@
+//! Tells of the parts of a plan that could not be built. Policies count their objects as deleted,
+//! and a review must not read as if they were.
+
+use countersign_manifest::document::effect::{Class, Effect};
+use countersign_manifest::document::json::text;
+
+use super::{ChangeContext, group_by};
+use crate::built::{self, Story};
+use crate::change::ChangeItem;
+use crate::span::{Line, Span, comma_list};
+use crate::{Detail, broken, change_notes, labels, unbuilt};
+
+/// Whether an item stands for a gap, and not for a known change.
+pub(super) fn is_unread(effect: &Effect, item: &ChangeItem) -> bool {
+    is_application(item) || is_missing(effect, item)
+}
+
+/// An application that cannot be built. One that is also uninstalled is a known change.
+fn is_application(item: &ChangeItem) -> bool {
+    item.story == Some(Story::UnknownEffect) && item.class < Class::DataLoss
+}
+
+/// An object that is only missing from the new side because that does not build.
+fn is_missing(effect: &Effect, item: &ChangeItem) -> bool {
+    item.is_unbuilt()
+        || effect.changes.get(item.index).is_some_and(|change| broken::is_missing(effect, change))
+}
+
+/// The application or folder that the headline names.
+pub(super) fn first_name(effect: &Effect, items: &[ChangeItem]) -> Option<Span> {
+    let application = items.iter().find(|item| is_application(item));
+    let name = application.map(|item| Span::Object(item.id.clone()));
+    let name = name.or_else(|| unbuilt::applications(effect)?.into_iter().next());
+    name.or_else(|| (!effect.target.unbuilt_reason().is_empty()).then(|| Span::text("a target")))
+}
+
+/// One line for each reason why something was not built, and one for the missing objects.
+pub(super) fn lines(
+    effect: &Effect,
+    items: &[ChangeItem],
+    context: ChangeContext<'_>,
+) -> Vec<Line> {
+    let mut lines = Vec::new();
+    // The error of a broken build is told already.
+    if !effect.is_broken() {
+        let applications = items.iter().filter(|item| is_application(item));
+        for (reason, ids) in group_by(applications.map(|item| (reason_of(effect, item), &item.id)))
+        {
+            let mut line = vec![Span::text("EFFECT-UNKNOWN: ")];
+            line.extend(comma_list(&ids, context.detail, |id| Span::Object((*id).clone())));
+            line.extend([Span::text(": "), Span::prose(reason)]);
+            lines.push(line);
+        }
+        let reason = effect.target.unbuilt_reason();
+        if !reason.is_empty() {
+            lines.push(vec![Span::text("EFFECT-UNKNOWN: "), Span::prose(reason)]);
+        }
+    }
+    let notes = items.iter().filter(|item| is_application(item)).flat_map(|item| &item.notes);
+    lines.extend(notes.filter(|note| !change_notes::is_about_unknown_values(note)).cloned());
+
+    let missing: Vec<_> =
+        items.iter().filter(|item| !is_application(item)).map(|item| &item.id).collect();
+    if !missing.is_empty() {
+        let objects = labels::count(missing.len() as u64, "object");
+        let text =
+            format!("Not built: {objects}, which classes and policies count as deleted to be safe");
+        let mut line = vec![Span::text(text)];
+        if context.detail == Detail::Full {
+            line.push(Span::text(": "));
+            line.extend(comma_list(&missing, context.detail, |id| Span::Object((*id).clone())));
+        }
+        lines.push(line);
+    }
+    lines
+}
+
+/// Why an application cannot be built, without its name.
+fn reason_of<'e>(effect: &'e Effect, item: &ChangeItem) -> &'e str {
+    let Some(change) = effect.changes.get(item.index) else { return "" };
+    let record = if change.after.is_null() { &change.before } else { &change.after };
+    let reason = text(record, "/reason");
+    match reason.split_once(": ") {
+        Some((_, rest)) if built::is_application(&item.id) => rest,
+        Some(_) | None => reason,
+    }
+}
+
+/// `base/kustomization.yaml:3: "wbe.yaml does not exist"`, for each error.
+pub(super) fn build_errors(effect: &Effect) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for error in effect.build_errors() {
+        let mut line = match error.subject.as_str() {
+            "" => vec![Span::text("Error")],
+            application => vec![Span::text("Error of "), built::name_application(application)],
+        };
+        if !error.file.is_empty() {
+            line.extend([Span::text(" in "), Span::name(error.place())]);
+        }
+        line.extend([Span::text(": "), Span::prose(&error.message)]);
+        lines.push(line);
+    }
+    lines
+}

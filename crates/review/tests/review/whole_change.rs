@@ -1,0 +1,262 @@
+//! The review of a whole change hides nothing but noise, and keeps untrusted text as text.
+
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_project::custody::masked::Masker;
+use countersign_review::{ChangeContext, ChangeReview, Detail, Page, Style};
+use insta::assert_snapshot;
+use proptest::prelude::*;
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+use serde_json::{Value, json};
+
+use super::hostile::{self, assert_harmless};
+use super::plans::{change, directory, drop_pg, page};
+
+/// Fields of a Deployment, each with the noun by which a review counts it if it is noise. Those
+/// that are not look as much like noise as they can.
+const FIELDS: [(&[&str], Option<&str>); 14] = [
+    (&["metadata", "labels", "helm.sh/chart"], Some("version label")),
+    (&["metadata", "labels", "app.kubernetes.io/version"], Some("version label")),
+    (&["spec", "template", "metadata", "labels", "chart"], Some("version label")),
+    (&["spec", "template", "metadata", "annotations", "checksum/a"], Some("checksum annotation")),
+    (&["metadata", "labels", "version"], None),
+    (&["metadata", "labels", "checksum"], None),
+    (&["metadata", "labels", "helm.sh/chart-of"], None),
+    (&["metadata", "annotations", "helm.sh/chart"], None),
+    (&["metadata", "annotations", "no-checksum"], None),
+    (&["spec", "chart"], None),
+    (&["spec", "labels", "chart"], None),
+    (&["spec", "template", "spec", "image"], None),
+    (&["spec", "template", "spec", "nodeSelector", "zone"], None),
+    (&["spec", "openAPIV3Schema", "size", "description"], None),
+];
+
+fn with_field(object: &mut Value, path: &[&str], value: Value) {
+    *path.iter().fold(object, |inner, name| &mut inner[*name]) = value;
+}
+
+fn update(id: &str, before: Value, after: Value) -> Value {
+    change(id, json!(["update"]), "mutating", before, after)
+}
+
+fn plan(environment: &str, changes: &[Value]) -> PlanDocument {
+    let mut plan = directory("edit", changes, &[]);
+    plan["proposal"]["environment"] = json!(environment);
+    plan["proposal"]["intent"]["summary"] = json!("");
+    serde_json::from_value(plan).unwrap()
+}
+
+/// The text and the Markdown.
+fn print(plans: &[PlanDocument], context: ChangeContext<'_>) -> [String; 2] {
+    let pages: Vec<Page<'_>> = plans.iter().map(page).collect();
+    let review = ChangeReview::new(&pages, context);
+    [review.text(Style { width: 200, ..Style::default() }), review.markdown()]
+}
+
+fn text_of(changes: &[Value]) -> String {
+    let [text, _] = print(&[plan("prod", changes)], ChangeContext::default());
+    text
+}
+
+/// For each of the [`FIELDS`]: 0 if it stays, or else which of two new values it gets. Few values
+/// make objects and environments alike, so that their rows are merged.
+fn edits() -> impl Strategy<Value = Vec<u8>> {
+    prop::collection::vec(prop_oneof![2 => Just(0), 2 => Just(1), 1 => Just(2)], FIELDS.len())
+}
+
+proptest! {
+    #[test]
+    fn every_changed_field_is_printed_or_counted_as_noise(
+        environments in prop::collection::vec(prop::collection::vec(edits(), 1..6), 1..4),
+    ) {
+        let mut plans = Vec::new();
+        let mut expected = Vec::new();
+        for (number, objects) in environments.iter().enumerate() {
+            let mut changes = Vec::new();
+            for (object, edits) in objects.iter().enumerate() {
+                let (mut before, mut after) = (json!({}), json!({}));
+                for (field, ((path, noise), edit)) in FIELDS.iter().zip(edits).enumerate() {
+                    let new_value = format!("field{field}value{edit}");
+                    with_field(&mut before, path, json!(format!("field{field}value0")));
+                    with_field(&mut after, path, json!(new_value));
+                    if *edit > 0 {
+                        expected.push((format!("web{object}"), new_value, *noise));
+                    }
+                }
+                changes.push(update(&format!("apps/Deployment/shop/web{object}"), before, after));
+            }
+            plans.push(plan(&format!("env{number}"), &changes));
+        }
+
+        for printed in print(&plans, ChangeContext::default()) {
+            for (name, value, noise) in &expected {
+                match noise {
+                    Some(noun) => prop_assert!(printed.contains(noun) && !printed.contains(value), "{printed}"),
+                    None => prop_assert!(printed.contains(value) && printed.contains(name), "{name} {value}\n{printed}"),
+                }
+            }
+        }
+        for printed in print(&plans, ChangeContext { detail: Detail::Full, ..ChangeContext::default() }) {
+            for (_, value, _) in &expected {
+                prop_assert!(printed.contains(value), "{value}\n{printed}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_version_label_that_a_selector_reads_is_shown() {
+    let labelled =
+        |version: &str| json!({"metadata": {"labels": {"app.kubernetes.io/version": version}}});
+    let pods = update("apps/Deployment/shop/web", labelled("v-old"), labelled("v-new"));
+    assert!(!text_of(std::slice::from_ref(&pods)).contains("v-new"));
+
+    let selecting = |port: u32| json!({"spec": {"port": port, "selector": {"app.kubernetes.io/version": "v-old"}}});
+    let service = update("/Service/shop/web", selecting(80), selecting(81));
+    assert!(text_of(&[service, pods]).contains("v-old -> v-new"));
+}
+
+#[test]
+fn defaults_and_empty_fields_are_noise_only_where_they_mean_nothing() {
+    let pod = |spec: Value| json!({"spec": {"template": {"spec": spec}}});
+    let spelled_out = json!({"dnsPolicy": "ClusterFirst", "tolerations": []});
+    let peer = |peer: Value| json!({"spec": {"ingress": [{"from": [peer]}]}});
+    assert_snapshot!(text_of(&[
+        update("apps/Deployment/shop/same", pod(json!({})), pod(spelled_out)),
+        update("apps/Deployment/shop/other", pod(json!({})), pod(json!({"dnsPolicy": "Default"}))),
+        update(
+            "networking.k8s.io/NetworkPolicy/shop/web",
+            peer(json!({"podSelector": {}})),
+            peer(json!({"podSelector": {}, "namespaceSelector": {}})),
+        ),
+        update(
+            "helm.toolkit.fluxcd.io/HelmRelease/shop/web",
+            json!({"spec": {"values": {}}}),
+            json!({"spec": {"values": {"resources": null}}}),
+        ),
+    ]));
+}
+
+#[test]
+fn a_rename_hides_names_but_never_an_image_or_an_account() {
+    let workload = |name: &str| {
+        json!({"metadata": {"name": name, "labels": {"app": name}},
+               "spec": {"image": format!("registry.example/{name}"), "serviceAccountName": name}})
+    };
+    let text = text_of(&[
+        change(
+            "apps/Deployment/a/shop",
+            json!(["delete"]),
+            "outage",
+            workload("shop"),
+            json!(null),
+        ),
+        change(
+            "apps/Deployment/a/store",
+            json!(["create"]),
+            "additive",
+            json!(null),
+            workload("store"),
+        ),
+    ]);
+    assert_snapshot!(text);
+}
+
+#[test]
+fn one_of_everything_is_one_table() {
+    let [text, markdown] = print(&[drop_pg()], ChangeContext::default());
+    assert_snapshot!(format!("{text}\n{markdown}"));
+}
+
+#[test]
+fn a_comment_that_is_too_long_loses_its_least_serious_rows() {
+    let settings = |number: usize| {
+        let data =
+            |value: &str| json!({"data": {"a": format!("{value}-{number}-{}", "x".repeat(200))}});
+        update(&format!("/ConfigMap/shop/settings{number}"), data("old"), data("new"))
+    };
+    let mut changes: Vec<Value> = (0..2_000).map(settings).collect();
+    let claim = json!({"spec": {"resources": {"requests": {"storage": "200Gi"}}}});
+    changes.push(change(
+        "/PersistentVolumeClaim/shop/z",
+        json!(["delete"]),
+        "data-loss",
+        claim,
+        json!(null),
+    ));
+    let [text, markdown] = print(&[plan("prod", &changes)], ChangeContext::default());
+    assert!(text.contains("new-1999-"));
+    assert!(markdown.len() < 65_536, "{}", markdown.len());
+    assert!(
+        markdown.contains("removes `storage`: `200Gi`") && markdown.contains("less serious rows")
+    );
+}
+
+#[test]
+fn secrets_stay_masked() {
+    let with_password =
+        |value: &str| json!({"spec": {"env": [{"name": "DB_PASSWORD", "value": value}]}});
+    let changes = [
+        update(
+            "apps/Deployment/shop/web",
+            with_password("CANARYold1abc"),
+            with_password("CANARYnew2abc"),
+        ),
+        change(
+            "apps/Deployment/shop/new",
+            json!(["create"]),
+            "additive",
+            json!(null),
+            with_password("CANARYnew3abc"),
+        ),
+    ];
+    let masker = Masker::with_secrets([]);
+    for detail in [Detail::Folded, Detail::Full] {
+        let context = ChangeContext { masker: Some(&masker), detail, ..ChangeContext::default() };
+        for printed in print(&[plan("prod", &changes)], context) {
+            assert!(printed.contains("DB_PASSWORD") && !printed.contains("CANARY"), "{printed}");
+        }
+    }
+}
+
+fn hostile_review<T>(printer: impl Fn(&ChangeReview<'_>) -> T) -> T {
+    let sources = ["a\n[b](https://e.example)".to_owned()];
+    let subject = "commit \"@root <b>\u{1b}[2K\"";
+    let context = ChangeContext { subject, sources: &sources, ..ChangeContext::default() };
+    hostile::with(|page| printer(&ChangeReview::new(std::slice::from_ref(page), context)))
+}
+
+#[test]
+fn a_hostile_plan_on_a_terminal_is_only_text() {
+    let text = hostile_review(|review| review.text(Style::default()));
+    assert_harmless(&text);
+    assert_snapshot!(text);
+    // No text of the plan stands where a line of ours begins.
+    assert!(!text.lines().any(|line| line.starts_with("sha256") || line.starts_with("Requested")));
+}
+
+#[test]
+fn a_hostile_plan_in_markdown_stays_in_its_cells() {
+    let text = hostile_review(|review| review.markdown());
+    assert_harmless(&text);
+    let (mut rows, mut is_fenced) = (0, false);
+    for event in Parser::new_ext(&text, Options::all()) {
+        match event {
+            Event::Html(html) | Event::InlineHtml(html) => {
+                let ours = ["<br>", "<details>", "<summary>", "</summary>", "</details>"];
+                assert!(ours.contains(&html.trim()), "{html}");
+            }
+            Event::Start(Tag::Link { .. } | Tag::Image { .. } | Tag::Heading { .. }) => {
+                panic!("{event:?} in {text}")
+            }
+            Event::Start(Tag::TableRow) => rows += 1,
+            Event::Start(Tag::CodeBlock(_)) => is_fenced = true,
+            Event::End(TagEnd::CodeBlock) => is_fenced = false,
+            Event::Text(said) if !is_fenced => {
+                assert!(!["@root", "https://"].iter().any(|bad| said.contains(bad)), "{said}");
+            }
+            _ => {}
+        }
+    }
+    assert_eq!(rows, 2, "{text}");
+    assert_eq!(text.matches("<details><summary>").count(), text.matches("</summary>").count());
+}
