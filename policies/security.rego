@@ -53,21 +53,16 @@ is_routine(change) if not lib.at_least(change, "outage")
 
 is_routine(change) if harm.harmless[change.id]
 
+# For Flux and Argo CD that is daily work, so their changes only have the flag `system`.
 warn contains {"id": "system", "change": change.id, "msg": msg} if {
+	not lib.of_controller
 	some change in input.effect.changes
 	may_maintain(change)
 	change.actions != []
 	change.resource.namespace in settings.system_namespaces
-	not is_updated_by_controller(change)
 	not only_version_labels(change)
 	not lib.allows(change, settings.system_allowed)
 	msg := sprintf("%s: %s", [lib.label(change), system_says])
-}
-
-# That is the daily work of such a repository. The change still has the flag `system`.
-is_updated_by_controller(change) if {
-	lib.of_controller
-	change.actions == ["update"]
 }
 
 # Each release of a chart writes its version into all its objects.

@@ -63,8 +63,6 @@ test_a_controller_may_update_the_system_without_a_warning if {
 	change := object.union(fixtures.change, {"resource": in_namespace("kube-system")})
 	plan := fixtures.plan({"changes": [change], "target": {"render": "flux"}})
 	count(security.deny | security.warn) == 0 with input as plan
-	created := fixtures.plan({"changes": [object.union(change, {"actions": ["create"]})], "target": {"render": "flux"}})
-	fixtures.ids(security.warn) == {"system"} with input as created
 	stopped := fixtures.plan({"changes": [object.union(change, {"class": "outage"})], "target": {"render": "flux"}})
 	fixtures.ids(security.deny) == {"system"} with input as stopped
 }

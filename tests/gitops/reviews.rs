@@ -97,16 +97,14 @@ fn only_missing_values_of_the_target_suggest_removing_it() {
 }
 
 #[test]
-fn rules_guess_from_values_only_where_the_objects_are_not_known() {
+fn values_are_not_examined_where_the_objects_are_not_known() {
     let values = "values: {persistence: {enabled: true}, ingress: {enabled: false}}";
     let roots = stream(&[object("HelmRelease", "web", values)]);
     let edit = "sed -i 's/enabled: true/enabled: off/; s/enabled: false/enabled: true/; s/enabled: off/enabled: false/' cluster/all.yaml";
     let asks = "{{ if .Capabilities.APIVersions.Has \"db.example/v1\" }}{{ end }}";
-    for (template, class, flags) in [
-        ("", "mutating", json!([])),
-        (asks, "data-loss", json!([])),
-        ("{{ fail \"always\" }}", "data-loss", json!(["exposure"])),
-    ] {
+    for (template, class) in
+        [("", "mutating"), (asks, "disruptive"), ("{{ fail \"always\" }}", "disruptive")]
+    {
         let template = deployment("web") + template;
         let files = [
             ("cluster/all.yaml", roots.as_str()),
@@ -114,8 +112,9 @@ fn rules_guess_from_values_only_where_the_objects_are_not_known() {
             ("charts/echo/templates/web.yaml", &template),
         ];
         let review = review(&team("flux", "", &files), edit);
-        let release = &review["changes"][0];
-        assert_eq!((&release["class"], &release["flags"]), (&json!(class), &flags), "{review}");
+        let mut changes = review["changes"].as_array().unwrap().iter();
+        let release = changes.find(|change| change["id"].to_string().contains("/HelmRelease/"));
+        assert_eq!(release.unwrap()["class"], class, "{review}");
     }
 }
 

@@ -7,7 +7,8 @@ use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
 use countersign_risk::rules::references::type_name;
 use countersign_risk::rules::{Match, Subject};
 
-use super::{marks, reason};
+use super::marks::{self, Listed};
+use super::reason;
 
 /// The members of `spec` whose whole effect a build shows. Others, such as `suspend`, `decryption`
 /// or `syncPolicy`, change what the controller does with the objects.
@@ -52,7 +53,7 @@ fn is_guess(rule: &Match<'_>, kind: &str) -> bool {
     is_of_controller && rule.flags.is_empty() && is_built(kind, &rule.path)
 }
 
-pub(super) fn drop_guesses(change: &ChangeView<'_>, assessment: &mut Assessment) {
+pub(super) fn drop_guesses(change: &ChangeView<'_>, listed: Listed, assessment: &mut Assessment) {
     let (kind, type_name) = (change.id.kind.as_str(), type_name(&change.id));
     let evaluation = change.rules.evaluate(&Subject::new(&type_name, change.before, change.after));
     let (guesses, others): (Vec<_>, Vec<_>) =
@@ -61,7 +62,9 @@ pub(super) fn drop_guesses(change: &ChangeView<'_>, assessment: &mut Assessment)
         matches.iter().any(|matched| matched.rule == reason.rule)
     };
     let unexamined = evaluation.unexamined.iter().filter(|path| !marks::is_mark(path));
-    let unexamined: Vec<_> = unexamined.filter(|path| !is_built(kind, path)).collect();
+    // A conditional chart may use the edited values for an object that only the cluster gets.
+    let is_shown = |path: &Pointer| listed != Listed::Conditional && is_built(kind, path);
+    let unexamined: Vec<_> = unexamined.filter(|path| !is_shown(path)).collect();
     let has_unknown_field = unexamined.iter().any(|path| !path.as_str().starts_with("/metadata/"));
     assessment.unexamined &= !unexamined.is_empty();
     assessment.reasons.retain(|reason| match reason.rule.as_str() {

@@ -35,7 +35,7 @@ pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &
         }
         match Listed::of(change.before) {
             Some(_) if change.after.is_null() => *assessment = removed_application(),
-            Some(_) => guesses::drop_guesses(change, assessment),
+            Some(listed) => guesses::drop_guesses(change, listed, assessment),
             None => {}
         }
         match Cause::of(change.before) {

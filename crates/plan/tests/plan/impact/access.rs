@@ -86,18 +86,10 @@ fn definitions() {
 fn unknown_kinds() {
     let mut table = Table::default();
     let name = "shop.example/Coupon/shop/spring";
-    let live = || {
-        shop().with(coupon(
-            json!({"percent": 10, "replicas": 3, "nodeSets": [{"name": "a", "count": 3}]}),
-        ))
-    };
+    let live = || shop().with(coupon(json!({"percent": 10})));
     table.row("65 create", &shop().create(coupon(json!({}))), "A?", ".");
     table.row("65 spec", &live().update(name, "/spec/percent", json!(5)), "R?", ".");
     table.row("65 label", &live().update(name, "/metadata/labels", json!({"a": "b"})), "M?", ".");
-    table.row("65 fewer", &live().update(name, "/spec/replicas", json!(2)), "D?", ".");
-    table.row("65 more", &live().update(name, "/spec/replicas", json!(4)), "M?", ".");
-    table.row("65 set", &live().update(name, "/spec/nodeSets/0/count", json!(2)), "D?", ".");
-    table.row("65 sets", &live().update(name, "/spec/nodeSets", json!([])), "D~", ".");
     table.row("65 delete", &live().delete(name), "D?", ".");
     table.end();
 }

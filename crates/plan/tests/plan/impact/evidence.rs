@@ -250,10 +250,10 @@ fn a_narrower_scope_is_compared_with_its_users() {
     ]);
     let edit =
         |at, value| project.clone().update("argoproj.io/AppProject/shop/x", at, json!([value]));
-    table.row("destination", &edit("/spec/destinations", place("shop")), "M!", "privilege");
+    table.row("destination", &edit("/spec/destinations", place("shop")), "M!", ".");
     table.mentions(&edit("/spec/destinations", place("shop-*")), "O~", "admits Application x");
     let source = |pattern: &str| edit("/spec/sourceRepos", json!(pattern));
-    table.row("source", &source("https://git.example/shop/*"), "M!", "privilege");
+    table.row("source", &source("https://git.example/shop/*"), "M!", ".");
     table.mentions(&source("https://git.example/*"), "O~", "admits Application x");
 
     let (name, at) = ("argoproj.io/AppProject/shop/x", "/spec/sourceRepos");

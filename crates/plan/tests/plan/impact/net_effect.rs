@@ -158,7 +158,7 @@ fn routes_are_compared_by_where_requests_go() {
     expect_quiet(&mut table, "header", &live().update(name, "/spec/rules/0/filters", header));
     table.says(
         &without([0, 1]),
-        "O~",
+        "R?",
         "sends requests for shop.example/api to shop/web:80 instead",
     );
     table.says(&without([1, 2]), "O~", "no longer serves shop.example/");

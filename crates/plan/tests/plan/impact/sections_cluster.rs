@@ -197,7 +197,7 @@ fn b8_immutable_paths() {
         ("/ConfigMap/shop/flags", "/data/beta", json!("x"), ""),
         ("/Service/shop/web", "/spec/clusterIP", json!("None"), "/spec/clusterIP"),
         ("/Pod/shop/bare", "/spec/containers/0/image", json!("x"), ""),
-        ("/Pod/shop/bare", "/spec/containers/0/env", json!([]), "/spec/containers"),
+        ("/Pod/shop/bare", "/spec/containers/0/env", json!([{"name": "A"}]), "/spec/containers"),
         ("/Pod/shop/bare", "/spec/hostNetwork", json!(true), "/spec/hostNetwork"),
     ];
     for (name, pointer, value, wanted) in cases {

@@ -29,7 +29,7 @@ fn configuration_that_changes_or_goes() {
         shop().delete(FLAGS).update(WEB, ENV_FROM, Value::Null).update(REPORT, job, Value::Null);
     table.of("4", &dropped, FLAGS, "M!", ".");
     table.of("4", &dropped, WEB, "R!", ".");
-    table.of("4", &dropped, REPORT, "R~", ".");
+    table.of("4", &dropped, REPORT, "M!", ".");
     let value = shop().update(SECRET, "/data/password", json!("hmac-sha256:bb"));
     table.reach("5", &value, "M!", "irreversible", "6/3/6/1");
     table.reach("6", &shop().delete(SECRET), "D~", "irreversible", "6/3/6/1");

@@ -27,6 +27,7 @@ pub use field_diff::ObjectDiff;
 pub(super) use net_effect::network_policies::port_covers;
 pub(super) use net_effect::routes::ingress_class;
 pub(super) use net_effect::successors::{is_made_redundant, may_be_redundant};
+pub(super) use rules::argo_project::matches_repository;
 pub use rules::culprits::dangerous_parts;
 pub(super) use rules::pod_security::describe_host_access;
 

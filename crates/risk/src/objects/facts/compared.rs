@@ -236,7 +236,10 @@ fn may_move_rights(cases: &[ChangeView<'_>]) -> bool {
             && ["/rules", "/subjects", "/roleRef"].iter().any(|at| case.differs(at))
     };
     let changes: Vec<_> = cases.iter().filter(changes_rights).collect();
-    changes.len() > 1 && changes.iter().any(|case| !case.before.is_null())
+    // Where a controller does not prune, the plan has a record in place of the old role.
+    let leaves_objects = || cases.iter().any(|case| case.id.kind == "Ownership");
+    (changes.len() > 1 && changes.iter().any(|case| !case.before.is_null()))
+        || (!changes.is_empty() && leaves_objects())
 }
 
 /// Every subject that is bound to a role, and the roles that aggregate it.

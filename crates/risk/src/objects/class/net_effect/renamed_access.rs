@@ -12,6 +12,7 @@ use crate::objects::class::rule_context::RuleContext;
 use crate::objects::facts::properties::{binding_subjects, bound_role};
 use crate::objects::facts::{Side, edge_types};
 use crate::objects::object_fields::{list, members};
+use crate::rules::references::type_name;
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 
@@ -32,14 +33,17 @@ impl RenamedAccess {
     }
 }
 
-/// Whether a role or binding changes only in names, and no binding is left with the old name.
+/// Whether a role or binding changes only in names.
 pub(super) fn is_renamed(context: &RuleContext<'_>) -> bool {
     let id = &context.case.id;
-    let is_still_bound = || context.incoming(edge_types::GRANTS).any(|edge| edge.after);
-    id.group == RBAC
-        && !context.case.rules.has_own_entry(&format!("{RBAC}/{}", id.kind))
-        && context.plan().renamed_access().0.contains(id)
-        && !(context.after().is_null() && is_still_bound())
+    if id.group != RBAC || context.case.rules.has_own_entry(&type_name(id)) {
+        return false;
+    }
+    let renamed = &context.plan().renamed_access().0;
+    // Another binding may be left with the old name of a role, or already wait for the new name.
+    let mut bindings =
+        context.incoming(edge_types::GRANTS).chain(context.incoming(edge_types::HOLDER));
+    renamed.contains(id) && bindings.all(|edge| !edge.after || renamed.contains(&edge.from))
 }
 
 /// What the roles and bindings grant that exist only on one side, as text without their names. A

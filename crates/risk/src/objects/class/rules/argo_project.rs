@@ -13,34 +13,32 @@ use crate::objects::object_fields::{list, strings, text};
 use crate::rules::pattern::glob;
 use crate::rules::quote;
 
-/// The patterns of a repository, or of the server, name and namespace of a destination.
-#[derive(PartialEq)]
-struct Entry<'a>(Vec<&'a str>);
+/// One repository or destination of a project.
+struct Entry<'a> {
+    /// The pattern of the repository, or those of the destination's server, name and namespace.
+    patterns: Vec<&'a str>,
+    /// Whether such a pattern matches a value.
+    matches: fn(&str, &str) -> bool,
+}
 
 impl Entry<'_> {
     fn is_denial(&self) -> bool {
-        self.0.iter().any(|pattern| pattern.starts_with('!'))
+        self.patterns.iter().any(|pattern| pattern.starts_with('!'))
     }
 
     /// Whether this entry matches all that `other` does. Denials are compared on their own.
     fn covers(&self, other: &Self) -> bool {
-        self.0
-            .iter()
-            .zip(&other.0)
-            .all(|(own, other)| other.is_empty() || own.starts_with('!') || glob(own, other))
+        self.patterns.iter().zip(&other.patterns).all(|(own, other)| {
+            other.is_empty() || own.starts_with('!') || (self.matches)(own, other)
+        })
     }
 
+    /// The patterns that a sentence can quote, which excludes addresses.
     fn describe(&self) -> String {
-        let patterns = self.0.iter().filter(|pattern| !pattern.is_empty());
-        let names: Vec<&str> = patterns.map(|pattern| describe_pattern(pattern)).collect();
-        names.join(", ")
-    }
-}
-
-fn describe_pattern(pattern: &str) -> &str {
-    match pattern.trim_start_matches('!') {
-        "*" => "any",
-        name => quote::name(name),
+        let names =
+            self.patterns.iter().filter_map(|pattern| quote::word(pattern.trim_start_matches('!')));
+        let names: Vec<&str> = names.collect();
+        if names.is_empty() { "see the fields".to_owned() } else { names.join(", ") }
     }
 }
 
@@ -56,15 +54,26 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
 }
 
 fn repositories(project: &Value) -> Vec<Entry<'_>> {
-    strings(project, "/spec/sourceRepos").map(|pattern| Entry(vec![pattern])).collect()
+    strings(project, "/spec/sourceRepos")
+        .map(|pattern| Entry { patterns: vec![pattern], matches: matches_repository })
+        .collect()
+}
+
+/// Within an address, one asterisk stays between two slashes.
+pub(in crate::objects) fn matches_repository(pattern: &str, address: &str) -> bool {
+    let [pattern, address] = [pattern, address]
+        .map(|text| text.trim_end_matches('/').trim_end_matches(".git").to_ascii_lowercase());
+    let has_same_depth = pattern.matches('/').count() == address.matches('/').count();
+    glob(&pattern, &address) && (pattern == "*" || pattern.contains("**") || has_same_depth)
 }
 
 fn destinations(project: &Value) -> Vec<Entry<'_>> {
-    let fields = ["/server", "/name", "/namespace"];
-    list(project, "/spec/destinations")
-        .iter()
-        .map(|destination| Entry(fields.map(|field| text(destination, field)).into()))
-        .collect()
+    let mut entries = Vec::new();
+    for destination in list(project, "/spec/destinations") {
+        let patterns = ["/server", "/name", "/namespace"].map(|field| text(destination, field));
+        entries.push(Entry { patterns: patterns.into(), matches: glob });
+    }
+    entries
 }
 
 fn compare(before: &[Entry<'_>], after: &[Entry<'_>], narrowed_rule: &str, out: &mut Findings) {
@@ -92,5 +101,6 @@ fn first_uncovered<'e>(entries: &'e [Entry<'e>], others: &[Entry<'_>]) -> Option
 
 /// The first denial in `entries` that `others` lacks.
 fn first_new_denial<'e>(entries: &'e [Entry<'e>], others: &[Entry<'e>]) -> Option<&'e Entry<'e>> {
-    entries.iter().find(|entry| entry.is_denial() && !others.contains(entry))
+    let mut denials = entries.iter().filter(|entry| entry.is_denial());
+    denials.find(|denial| others.iter().all(|other| other.patterns != denial.patterns))
 }

@@ -3,7 +3,7 @@
 
 mod access;
 mod admission;
-mod argo_project;
+pub(super) mod argo_project;
 mod cluster;
 mod cluster_settings;
 mod config;

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::Evidence;
 use crate::objects::assessment::ChangeView;
+use crate::objects::class::matches_repository;
 use crate::objects::facts::declared_links::edge;
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::implicit_dependents::namespace_labels;
@@ -93,14 +94,6 @@ fn project_admits(project: &Value, user: &Node<'_>, side: Side) -> Option<bool> 
     // Only Argo CD knows which name belongs to which server.
     let is_comparable = places.all(|place| !text(place, cluster).is_empty());
     (!has_sources || is_comparable).then_some(false)
-}
-
-/// Within an address, one asterisk stays between two slashes.
-fn matches_repository(pattern: &str, address: &str) -> bool {
-    let [pattern, address] = [pattern, address]
-        .map(|text| text.trim_end_matches('/').trim_end_matches(".git").to_ascii_lowercase());
-    let has_same_depth = pattern.matches('/').count() == address.matches('/').count();
-    glob(&pattern, &address) && (pattern == "*" || pattern.contains("**") || has_same_depth)
 }
 
 fn store_users<'g, 'a>(graph: &'g Graph<'a>, store: &ChangeView<'_>) -> Vec<&'g Node<'a>> {

@@ -84,13 +84,15 @@ fn declares_port(pod: &Value, port: &str) -> bool {
 
 /// Finds a `$(NAME)` that Kubernetes replaced before the edit, and now leaves as it is.
 fn check_variables(container: &ContainerEdit<'_>, out: &mut Findings) {
-    // A ConfigMap or Secret may define any name.
-    if !list(container.after, "/envFrom").is_empty() {
-        return;
-    }
     let resolved_before = UsedVariables::of(container.before).resolved;
     let unresolved = UsedVariables::of(container.after).unresolved;
-    if let Some(name) = resolved_before.intersection(&unresolved).next() {
+    // A name that has left `env` may have moved to a ConfigMap or Secret.
+    let may_have_moved = |name: &str| {
+        !list(container.after, "/envFrom").is_empty()
+            && list(container.after, "/env").iter().all(|variable| text(variable, "/name") != name)
+    };
+    if let Some(name) = resolved_before.intersection(&unresolved).find(|name| !may_have_moved(name))
+    {
         let says = format!(
             "the variable {} is no longer defined where it is used, so its pods get the bare name for a value",
             quote::name(name)
