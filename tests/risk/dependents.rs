@@ -67,10 +67,12 @@ fn too_many_pruned_objects_are_named_by_kind_and_leave_the_plan_complete() {
 }
 
 #[test]
-fn documentation_is_not_disruptive_and_other_files_may_be() {
-    for (path, class) in [("a/README.md", Class::Mutating), ("a/nginx.conf", Class::Disruptive)] {
+fn a_file_that_is_no_manifest_has_the_least_class_whatever_its_name() {
+    for path in ["a/README.md", "a/main.ts"] {
         let [before, after] = ["a", "b"].map(|text| Files::from([(path.into(), text.into())]));
         let review = review_folder("", [&Files::new(), &before, &after]);
-        assert_eq!(Verdict::of(&review, "").class, class, "{path}");
+        assert_eq!(Verdict::of(&review, "").class, Class::Mutating, "{path}");
+        assert_eq!(review["impact"]["unexamined"].as_array().unwrap().len(), 1, "{review}");
+        assert!(!review.to_string().contains("may restart"), "{review}");
     }
 }
