@@ -133,8 +133,14 @@ impl Assessment {
     /// Whether the class is `data-loss` only because no rule knows the type that is deleted. Nothing
     /// says that it stores data, so a review must not either.
     pub fn is_unexamined_deletion(&self) -> bool {
-        let mut losses = self.reasons.iter().filter(|reason| reason.class == Class::DataLoss);
-        losses.clone().next().is_some()
+        // These give the cause of a deletion, and only repeat its class.
+        let is_cause = |rule: &str| rule.starts_with("gitops.") || rule == "module.renamed";
+        let mut losses = self
+            .reasons
+            .iter()
+            .filter(|reason| reason.class == Class::DataLoss && !is_cause(&reason.rule))
+            .peekable();
+        losses.peek().is_some()
             && losses.all(|reason| UNKNOWN_DELETION_RULES.contains(&reason.rule.as_str()))
     }
 

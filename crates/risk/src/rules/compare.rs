@@ -186,7 +186,7 @@ fn amounts(a: &str, b: &str, unlimited: &[String]) -> Option<[f64; 2]> {
 }
 
 /// Parses `3`, `10Gi`, `50GB` or `1h30m`.
-pub(crate) fn amount(text: &str, is_duration: bool) -> Option<f64> {
+pub(super) fn amount(text: &str, is_duration: bool) -> Option<f64> {
     if let Ok(number) = text.parse() {
         return Some(number);
     }
@@ -215,13 +215,13 @@ pub(crate) fn amount(text: &str, is_duration: bool) -> Option<f64> {
 }
 
 /// The tag of an image. A version is its own tag.
-pub(crate) fn tag(text: &str) -> &str {
+pub(super) fn tag(text: &str) -> &str {
     let without_digest = text.split('@').next().unwrap_or(text);
     without_digest.rsplit(['/', ':']).next().unwrap_or(without_digest)
 }
 
 /// The numbers of `v1.2.3`, `POSTGRES_15` or `registry/image:16.2-alpine`. A commit has none.
-pub(crate) fn version(text: &str) -> Option<Vec<u64>> {
+fn version(text: &str) -> Option<Vec<u64>> {
     let name = tag(text);
     if name.len() >= 7 && name.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;

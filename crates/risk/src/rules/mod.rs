@@ -5,7 +5,7 @@ pub(crate) mod baseline;
 mod builtin;
 pub(crate) mod cause;
 pub mod cloud;
-pub(crate) mod compare;
+mod compare;
 mod diff;
 mod embedded;
 mod equivalent;

@@ -183,8 +183,8 @@ mod tests {
     use super::*;
 
     fn node(depth: usize) -> Node {
-        let (class, action, stateful, kind, name, members, number) = Default::default();
-        Node { depth, class, action, stateful, kind, name, members, number }
+        let (class, class_word, action, stateful, kind, name, members, number) = Default::default();
+        Node { depth, class, class_word, action, stateful, kind, name, members, number }
     }
 
     /// Points along a path of the commands `M`, `H` and `C`.
