@@ -32,7 +32,7 @@ fn in_prod(manifests: &[String]) -> Vec<(String, String)> {
 #[test]
 fn an_image_tag_in_six_environments() {
     let files = |tag: &str| {
-        ["dev", "qa", "staging", "prod-ap", "prod-eu", "prod-us"].map(|environment| {
+        ["dev", "preprod", "prod", "qa", "staging", "uat"].map(|environment| {
             let namespace = format!("namespace: shop-{environment}");
             (
                 format!("deploy/{environment}/web.yaml"),

@@ -104,8 +104,8 @@ pub(super) fn of_plan(
         };
         // The gaps and the error of the build tell of these, and they may well stay.
         let is_about_gap = id.is_some_and(|id| unread.contains(id) && !is_unknown_effect(id));
-        let is_build_error =
-            effect.build_errors().any(|error| finding.message.ends_with(&error.message));
+        let is_build_error = rule == Some(AcceptableRule::WillNotApply)
+            && effect.build_errors().any(|error| finding.message.ends_with(&error.message));
         if is_about_gap || is_build_error {
             if severity == Severity::Warning {
                 continue;

@@ -19,6 +19,9 @@ mod text;
 mod totals;
 mod unread;
 
+use std::collections::HashMap;
+use std::hash::Hash;
+
 use countersign_project::custody::masked::Masker;
 
 use self::findings::PolicyFinding;
@@ -90,8 +93,9 @@ impl<'c> ChangeReview<'c> {
     /// Reviews the plans of one change.
     pub fn new(pages: &[Page<'_>], context: ChangeContext<'c>) -> Self {
         let places = Places::new(pages, context.environments_are_guessed);
-        let plans: Vec<PlanChanges<'_>> =
+        let mut plans: Vec<PlanChanges<'_>> =
             pages.iter().map(|page| PlanChanges::new(page, context)).collect();
+        drop_repeated_edits(&mut plans);
         let entries = rows::merge_places(&plans);
         Self {
             context,
@@ -104,6 +108,21 @@ impl<'c> ChangeReview<'c> {
             totals: totals::line(&plans, context),
             unread: places.merge(plans.iter().map(|plan| plan.unread.clone())),
         }
+    }
+}
+
+/// The plan of the edits that no target binds may have an object that the plan of a target has too.
+fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
+    let (of_edits, of_targets): (Vec<_>, Vec<_>) =
+        plans.iter_mut().partition(|plan| plan.page.plan.effect.target.is_edits());
+    for plan in of_edits {
+        plan.objects.retain(|object| {
+            !of_targets.iter().flat_map(|other| &other.objects).any(|told| {
+                told.id.name == object.id.name
+                    && told.id.kind == object.id.kind
+                    && told.description == object.description
+            })
+        });
     }
 }
 
@@ -137,10 +156,8 @@ fn common_folder(paths: &[String]) -> Option<&str> {
 }
 
 /// Groups the values that have equal keys, in the order in which each key first occurs.
-fn group_by<K: std::hash::Hash + Eq, V>(
-    pairs: impl IntoIterator<Item = (K, V)>,
-) -> Vec<(K, Vec<V>)> {
-    let mut groups = std::collections::HashMap::new();
+fn group_by<K: Hash + Eq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups = HashMap::new();
     for (position, (key, value)) in pairs.into_iter().enumerate() {
         groups.entry(key).or_insert_with(|| (position, Vec::new())).1.push(value);
     }

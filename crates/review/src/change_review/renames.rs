@@ -183,6 +183,9 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     if old.change.resource.is_secret() {
         parts.push(Part::Note(vec![Span::text("Hidden values may change.")]));
     }
+    if parts.is_empty() && omitted.is_empty() {
+        parts.push(Part::Note(vec![Span::text("Only names differ.")]));
+    }
 
     let description = &mut old.description;
     let notes = description.parts.drain(..).chain(new.description.parts);
