@@ -9,8 +9,8 @@ use super::diff::without_project;
 use crate::support::cluster::Cluster;
 use crate::support::cluster::client::{APPLY, Client, MERGE, path};
 
-/// A plan records a limited number of errors.
-const EDITS_PER_RUN: usize = 45;
+/// A plan records up to 100 errors, and one edit can have several.
+const EDITS_PER_RUN: usize = 25;
 
 /// One edit of one object.
 struct Edit {
@@ -203,7 +203,9 @@ fn own_refusals(edits: &[Edit], definition: &Value) -> Vec<Option<String>> {
         write(batch, |edit| &edit.after);
         let diff = team.json("cs diff");
         let mut by_name = BTreeMap::new();
-        for error in diff["reviews"][0]["willNotApply"].as_array().unwrap() {
+        let errors = diff["reviews"][0]["willNotApply"].as_array().unwrap();
+        assert!(errors.len() < 100, "some errors may be left out");
+        for error in errors {
             let name = error["subject"].as_str().unwrap().rsplit('/').next().unwrap();
             by_name.entry(name.to_owned()).or_insert(error["message"].to_string());
         }

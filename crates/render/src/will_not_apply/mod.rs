@@ -22,8 +22,9 @@ use crate::{Manifests, RenderError};
 
 /// One is enough for the verdict, and nobody reads more than these.
 const MAX_ERRORS: usize = 100;
-/// Programs may print whole objects.
-const MAX_MESSAGE_CHARS: usize = 500;
+/// Programs may print whole objects. Of a long message, this much is kept at each end: Helm names the
+/// cause first, and Kustomize last.
+const KEPT_CHARS: usize = 250;
 
 /// Kustomize prints memory addresses, which would give the same plan another digest each time.
 static ADDRESS: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new("0x[0-9a-f]{8,}").ok());
@@ -148,8 +149,12 @@ fn tidy(message: &str) -> String {
     if let Some(address) = ADDRESS.as_ref() {
         line = address.replace_all(&line, "0x").into_owned();
     }
-    if let Some((end, _)) = line.char_indices().nth(MAX_MESSAGE_CHARS) {
-        line.replace_range(end.., "...");
+    let head = line.char_indices().nth(KEPT_CHARS);
+    let tail = line.char_indices().nth_back(KEPT_CHARS);
+    if let (Some((start, _)), Some((end, _))) = (head, tail)
+        && start < end
+    {
+        line.replace_range(start..end, " ... ");
     }
     line
 }
