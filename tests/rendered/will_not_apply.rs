@@ -230,3 +230,14 @@ fn a_new_project_denies_it_until_approvers_accept_and_an_older_one_warns() {
     // As before, it gets no plan for an object that its schema refuses.
     older.says("sed -i s/image:/imag:/ manifests/web.yaml; cs plan", 1, "unknown field");
 }
+
+#[test]
+fn a_generated_config_map_is_compared_with_its_earlier_generation() {
+    let team = without_project(&[
+        ("prod/kustomization.yaml", "configMapGenerator: [{name: web, files: [a.json, b.json]}]\n"),
+        ("prod/a.json", "{\n\"a\": 1\n}\n"),
+        ("prod/b.json", "{lenient: true}\n"),
+    ]);
+    assert_finds_nothing(&team, "sed -i s/1/2/ prod/a.json");
+    assert_finds(&team, "sed -i s/1/1,/ prod/a.json", "prod/a.json:2", "not valid JSON");
+}

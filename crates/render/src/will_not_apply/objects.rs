@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{ApplyError, ApplyErrorCause, Change, Effect};
-use countersign_manifest::document::json::text;
+use countersign_manifest::document::json::{all_strings, text};
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::hook;
 use countersign_plan::built::records::Record;
@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::Origin;
 use super::definitions::Definitions;
 use super::sources::{Place, SourceFile, Sources};
-use crate::gitops::{forces_replacement, path_of};
+use crate::gitops::{UNKNOWN, forces_replacement, path_of};
 use crate::schema::{self, Form, Mismatch};
 
 /// Examines the objects of one plan.
@@ -85,9 +85,10 @@ impl Examiner<'_> {
                 if is_patch { Form::Patch } else { Form::Base }
             }
         };
-        let mut refusals = self.refusals(&change.before, object, form)?;
+        let mut refusals = self.refusals(earlier_version(self.effect, change), object, form)?;
         if replace == Consent::Refused && form != Form::Patch && !self.is_recreated(object) {
-            refusals.extend(change.replace_paths.iter().map(immutable_field));
+            let changed = change.replace_paths.iter().filter(|path| is_known_at(object, path));
+            refusals.extend(changed.map(immutable_field));
         }
         for refusal in refusals {
             let place = self.sources.locate_field(object, &refusal.pointer);
@@ -147,12 +148,38 @@ impl Examiner<'_> {
         if is_patch { Form::Patch } else { Form::Base }
     }
 
-    /// Whether the deployer deletes and creates the object, so that no field of it is immutable.
+    /// Whether the old object is deleted before the new one comes, so that no field of it is immutable.
     fn is_recreated(&self, object: &Value) -> bool {
         hook::is_made_anew(object)
+            || object.pointer("/spec/ttlSecondsAfterFinished").is_some()
             || forces_replacement(object)
             || self.origin.report.forced.contains(&path_of(object))
     }
+}
+
+/// The object before the change. A generator names a ConfigMap after its content, so that one has its
+/// earlier version under another suffix.
+fn earlier_version<'e>(effect: &'e Effect, change: &'e Change) -> &'e Value {
+    if !change.before.is_null() || change.id.kind != "ConfigMap" {
+        return &change.before;
+    }
+    let is_predecessor = |old: &&Change| {
+        old.after.is_null()
+            && old.id.kind == change.id.kind
+            && old.id.namespace == change.id.namespace
+            && without_suffix(&old.id.name) == without_suffix(&change.id.name)
+    };
+    &effect.changes.iter().find(is_predecessor).unwrap_or(change).before
+}
+
+fn without_suffix(name: &str) -> &str {
+    name.rsplit_once('-').map_or(name, |(stem, _)| stem)
+}
+
+/// A placeholder of the build can change while the value that it stands for does not.
+fn is_known_at(object: &Value, pointer: &Pointer) -> bool {
+    let value = object.pointer(pointer.as_str()).unwrap_or(&Value::Null);
+    !all_strings(value).iter().any(|text| text.contains(UNKNOWN))
 }
 
 /// Kustomize, its plugins and other tools keep their own settings in the shape of objects.

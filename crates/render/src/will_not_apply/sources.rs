@@ -123,6 +123,11 @@ impl<'o> Sources<'o> {
         if let Some((file, document)) = writer {
             return Some(file.place_of(document, pointer));
         }
+        // A generator makes a key of each file.
+        let key = pointer.segments().last().unwrap_or_default();
+        if let Some(file) = self.files.iter().find(|file| split(&file.path).1 == key) {
+            return file.added_line_with("").or_else(|| Some((file.path.clone(), 0)));
+        }
         // The field comes from a patch, a template or values, or it is missing.
         let scalar = value.filter(|value| !value.is_object() && !value.is_array()).map(to_text);
         let name = pointer.segments().filter(|segment| segment.parse::<usize>().is_err()).last();
