@@ -44,6 +44,39 @@ takes_away if {
 	lib.at_least(change, "outage")
 }
 
+# The object may still come from outside the repository, so this only warns.
+warn contains {"id": "missing_reference", "change": change.id, "msg": msg} if {
+	some edge in input.effect.facts.edges
+	startswith(edge.by, "uses-absent")
+	change := changes_by_id[edge.from]
+	[_, kind, namespace, name] := split(edge.to, "/")
+	missing := lib.label({"resource": {"apiVersion": "", "kind": kind, "namespace": namespace, "name": name}})
+	key := trim_prefix(trim_prefix(edge.by, "uses-absent"), ":")
+	msg := sprintf("%s: %s", [lib.label(change), what_is_missing(missing, key)])
+}
+
+changes_by_id[change.id] := change if some change in input.effect.changes
+
+what_is_missing(missing, "") := sprintf(
+	"depends on %s, which was not found in Git; correct the name, or add the object",
+	[missing],
+)
+
+what_is_missing(missing, key) := sprintf("needs the key %s, which %s lacks", [key, missing]) if key != ""
+
+# Helm ignores a key that no template reads.
+warn contains {"id": "unused_value", "change": change.id, "msg": msg} if {
+	some change in input.effect.changes
+	change.resource.apiVersion == "countersign.invalid/v1"
+	change.resource.kind == "UnusedValues"
+	added := {key | some key in change.after.keys} - {key | some key in change.before.keys}
+	count(added) > 0
+	msg := sprintf(
+		"%s: no template uses the value %s; check its spelling and indentation",
+		[change.after.application, concat(", ", added)],
+	)
+}
+
 # Force takes fields away from whoever manages them.
 warn contains {"id": "force", "change": change.id, "msg": msg} if {
 	some change in input.effect.changes

@@ -23,6 +23,37 @@ test_an_unread_file_is_told if {
 	fixtures.ids(plan.warn) == {"unread"} with input as object.union(unread, {"effect": {"impact": {"delete": 1}}})
 }
 
+with_edge(by) := object.union(fixtures.of_change({}), {"effect": {"facts": {"edges": [{
+	"from": "apps/Deployment/shop/web",
+	"to": "/ConfigMap/shop/flags",
+	"by": by,
+}]}}})
+
+test_a_missing_reference_is_told if {
+	count(plan.warn) == 0 with input as with_edge("config")
+	count(plan.deny) == 0 with input as with_edge("uses-absent")
+	warnings := plan.warn with input as with_edge("uses-absent")
+	some warning in warnings
+	contains(warning.msg, "Deployment shop/web: depends on ConfigMap shop/flags, which was not found")
+}
+
+test_a_missing_key_is_told if {
+	warnings := plan.warn with input as with_edge("uses-absent:beta")
+	some warning in warnings
+	contains(warning.msg, "needs the key beta, which ConfigMap shop/flags lacks")
+}
+
+unused_values(before, after) := fixtures.of_change({
+	"resource": {"apiVersion": "countersign.invalid/v1", "kind": "UnusedValues", "namespace": "", "name": "chart"},
+	"before": {"keys": before},
+	"after": {"application": "chart", "keys": after},
+})
+
+test_only_a_new_unused_value_is_told if {
+	fixtures.ids(plan.warn) == {"unused_value"} with input as unused_values(["old"], ["new", "old"])
+	count(plan.warn) == 0 with input as unused_values(["new", "old"], ["old"])
+}
+
 test_force_is_told if {
 	forced := {"force": [{"path": "/spec/replicas", "manager": "hpa"}]}
 	fixtures.ids(plan.warn) == {"force"} with input as fixtures.of_change(forced)

@@ -80,6 +80,7 @@ impl Fixture {
             cache: state.join("cache"),
             max_bytes: 1 << 30,
             signs_sources: false,
+            reads_more: false,
             progress: Arc::new(|_| {}),
         };
         let engine = Engine::new(setup, scratch).unwrap();

@@ -269,6 +269,14 @@ fn a_cluster_never_gets_a_placeholder() {
     let failure =
         edit(&shop, "overlays/prod/kustomization.yaml", overlay).unwrap().failure.unwrap();
     assert!(failure.reason.contains("comes out differently each time"), "{}", failure.reason);
+
+    sign_sources(&shop);
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {a: 'ENC[a]'}}";
+    shop.write("overlays/prod/a.yaml", secret);
+    let ksops = "{apiVersion: viaduct.ai/v1, kind: ksops, metadata: {name: a}, files: [a.yaml]}";
+    let diff = edit(&shop, "overlays/prod/kustomization.yaml", &format!("generators: ['{ksops}']"));
+    let diff = diff.unwrap();
+    assert!(diff.failure.unwrap().reason.contains("ksops") && diff.after.files.is_empty());
 }
 
 #[test]

@@ -5,10 +5,10 @@ use serde_json::Value;
 use crate::requests::team::Team;
 use crate::support::programs::kubectl;
 
-const CLAIM: &str = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: uploads, namespace: shop}\n\
+pub(super) const CLAIM: &str = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: uploads, namespace: shop}\n\
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}\n";
 const CHART: (&str, &str) = ("chart/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n");
-const FLUX: &str = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\n\
+pub(super) const FLUX: &str = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\n\
     metadata: {name: app, namespace: flux-system}\n\
     spec: {path: ./app, prune: true, sourceRef: {kind: GitRepository, name: flux-system}}\n";
 const ARGO: &str = "apiVersion: argoproj.io/v1alpha1\nkind: Application\n\

@@ -13,6 +13,7 @@ mod new_entry_points;
 mod one_planner;
 mod overlays;
 mod will_not_apply;
+mod partly_read;
 
 use countersign_manifest::document::effect::TargetIdentity;
 

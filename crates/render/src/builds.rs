@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::document::tracking::Release;
-use countersign_project::config::{Config, DirectoryTarget, Gitops, Limits};
+use countersign_project::config::{Config, DirectoryTarget, Edition, Gitops, Limits};
 use countersign_project::files::Scratch;
 use countersign_project::git::{ObjectId, Repository};
 
@@ -185,9 +185,12 @@ impl Builds {
         tree: &ObjectId,
         depth: Depth,
     ) -> Result<Survey, RenderError> {
-        // New projects sign their sources.
-        let setup =
-            Setup { signs_sources: true, ..self.engine_setup(settings, &Limits::default()) };
+        // It builds as a new project does.
+        let setup = Setup {
+            signs_sources: true,
+            reads_more: true,
+            ..self.engine_setup(settings, &Limits::default())
+        };
         // The survey changes the settings of its engine, so no other build can share it.
         self.start_engine(setup, "survey")?.survey(tree, depth)
     }
@@ -228,7 +231,8 @@ impl Builds {
 
     pub(super) fn engine(&self, config: &Config) -> Result<Arc<Engine>, RenderError> {
         let setup = self.engine_setup(&config.gitops, &config.limits);
-        let setup = Setup { signs_sources: config.sign_sources, ..setup };
+        let reads_more = config.sign_sources && config.edition >= Edition::Second;
+        let setup = Setup { signs_sources: config.sign_sources, reads_more, ..setup };
         let mut engines = lock(&self.engines);
         if let Some(engine) = engines.iter().find(|engine| engine.has_settings(&setup)) {
             return Ok(Arc::clone(engine));
@@ -246,6 +250,7 @@ impl Builds {
             cache: self.setup.cache.clone(),
             max_bytes: limits.max_read_bytes(),
             signs_sources: false,
+            reads_more: false,
             progress: Arc::clone(&self.setup.progress),
         }
     }

@@ -72,7 +72,7 @@ impl FolderTarget {
         let printed = engine.print_for_deployer(&self.job, sources)?;
         let mut files = objects::split(printed.text.as_bytes())?;
         files.retain(|_, text| !(self.job.helm.skip_tests && objects::is_helm_test(text)));
-        files.extend(printed.build_inputs);
+        files.extend(printed.records);
         Ok(Manifests { files, hidden_values: printed.hidden_values })
     }
 

@@ -45,7 +45,10 @@ fn record_of(effect: &Effect, change: &Change) -> Option<Record> {
 
 /// Whether a change only binds the inputs of a build. Notes tell of those.
 pub(super) fn is_bookkeeping(effect: &Effect, change: &Change) -> bool {
-    matches!(record_of(effect, change), Some(Record::BuildInputs | Record::RemoteSources))
+    matches!(
+        record_of(effect, change),
+        Some(Record::BuildInputs | Record::RemoteSources | Record::UnusedValues)
+    )
 }
 
 /// Whether the text of a change would mislead: that of a record, or of an object that is only
@@ -156,7 +159,8 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
             };
             item.story = Some(Story::AtRisk { cause, owner, new_owner });
         }
-        (Some(Record::BuildInputs | Record::RemoteSources), _) | (None, None) => {}
+        (Some(Record::BuildInputs | Record::RemoteSources | Record::UnusedValues), _)
+        | (None, None) => {}
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::{Limits, read};
-use countersign_project::config::{Config, DownloadConsent};
+use countersign_project::config::{Config, DownloadConsent, Edition};
 use countersign_project::git::Difference;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::will_not_apply::BuildReport;
@@ -141,6 +141,9 @@ impl ChangeSet {
                 built.files.clear();
             }
             text.add_source_objects(settings.namespace);
+            if config.edition >= Edition::Second {
+                text.drop_sources_of_built_objects();
+            }
             self.texts.push(text);
         }
         self.built.insert(name, built);

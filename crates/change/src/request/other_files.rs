@@ -11,7 +11,7 @@ use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::kustomization::first_document;
 use countersign_manifest::{object, secret_values};
 use countersign_plan::check::directory::{EditedObject, edited_objects};
-use countersign_project::config::Config;
+use countersign_project::config::{Config, Edition};
 use countersign_project::git::Difference;
 
 use super::sources::ChangedSource;
@@ -31,7 +31,7 @@ impl ChangeSet {
         let mut texts = Vec::new();
         for environment in environments {
             let of_entry_points = self.new_entry_point_texts(environment);
-            let others = self.other_files_of(environment, &planned);
+            let others = self.other_files_of(environment, &planned, config);
             let others = others.filter(|others| !others.is_within(&of_entry_points));
             texts.extend(of_entry_points);
             texts.extend(others);
@@ -61,6 +61,7 @@ impl ChangeSet {
         &self,
         environment: &Label,
         planned: &BTreeSet<TargetName>,
+        config: &Config,
     ) -> Option<TextChange> {
         let (mut unbound, mut of_unknown_effect) = (Vec::new(), Vec::new());
         for source in self.sources.values().filter(|one| one.environments.contains(environment)) {
@@ -75,13 +76,13 @@ impl ChangeSet {
                 of_unknown_effect.push(source);
             }
         }
-        let mut objects = readable_objects(&unbound);
+        let mut objects = readable_objects(&unbound, config);
         // Equal builds show that the object stays: what goes is a patch, or a copy that nothing uses.
         objects.retain(|object| !object.after.is_null() || !self.is_explained_by_build(object));
 
         // The plan of the target has the diff of what it cannot build, and no objects for policies.
         let built = self.built_object_names(environment);
-        let mut unbuilt = readable_objects(&of_unknown_effect);
+        let mut unbuilt = readable_objects(&of_unknown_effect, config);
         unbuilt
             .retain(|one| !built.contains(&(one.resource.kind.clone(), one.resource.name.clone())));
         let with_objects: BTreeSet<&String> = unbuilt.iter().flat_map(|one| &one.paths).collect();
@@ -168,13 +169,17 @@ impl TextChange {
 }
 
 /// The objects that the sources change, if they are read as plain manifests.
-pub(super) fn readable_objects(sources: &[&ChangedSource]) -> Vec<EditedObject> {
+pub(super) fn readable_objects(sources: &[&ChangedSource], config: &Config) -> Vec<EditedObject> {
     let mut files: Vec<FileChange> = sources.iter().filter_map(|one| as_manifest(one)).collect();
     // One file that does not parse must not hide the objects of the others.
     files.retain(|file| edited_objects(std::slice::from_ref(file), &Clone::clone).is_ok());
+    // Plans of edition 1 lack the cluster-scoped objects that name a namespace.
+    let place = match config.edition {
+        Edition::First => ResourceRef::clone,
+        Edition::Second => object::without_ignored_namespace,
+    };
     // Read together, an object that moves to another file does not change.
-    let mut objects =
-        edited_objects(&files, &object::without_ignored_namespace).unwrap_or_default();
+    let mut objects = edited_objects(&files, &place).unwrap_or_default();
     objects.retain(|object| object.resource.group() != edited_file::GROUP);
     objects
 }

@@ -33,7 +33,7 @@ impl ChangeSet {
             let worst = known.entry(path).or_insert(state);
             *worst = state.max(*worst);
         }
-        let with_objects = self.unread_paths_with_objects();
+        let with_objects = self.unread_paths_with_objects(config);
         let state_of = |path: &String| match known.get(path) {
             Some(state) => *state,
             None if self.is_not_deployed(path, tree, config) => ReadState::NotDeployed,
@@ -90,9 +90,9 @@ impl ChangeSet {
             || tree.is_exempt(path, config)
     }
 
-    fn unread_paths_with_objects(&self) -> BTreeSet<String> {
+    fn unread_paths_with_objects(&self, config: &Config) -> BTreeSet<String> {
         let unread: Vec<_> =
             self.sources.values().filter(|source| source.readers.is_empty()).collect();
-        readable_objects(&unread).into_iter().flat_map(|object| object.paths).collect()
+        readable_objects(&unread, config).into_iter().flat_map(|object| object.paths).collect()
     }
 }

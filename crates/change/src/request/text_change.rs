@@ -126,19 +126,22 @@ impl TextChange {
     /// Adds the objects that can be read in the source text itself, so that policies see them too.
     pub fn add_source_objects(&mut self, namespace: Option<&Label>) {
         let files = self.files.clone();
-        let built: BTreeSet<ResourceId> = self.changes.keys().cloned().collect();
         if self.add_objects(&files, namespace).is_err() {
             for file in files.chunks(1) {
                 // A file that is no manifest stays bound as text.
                 let _no_objects = self.add_objects(file, namespace);
             }
         }
-        // An overlay often gives a namespace to objects whose files have none.
-        let names: BTreeSet<_> = built.iter().map(|id| (&id.group, &id.kind, &id.name)).collect();
+    }
+
+    /// Drops each source object without a namespace that is also among the built objects with one.
+    pub(super) fn drop_sources_of_built_objects(&mut self) {
+        let placed = self.changes.keys().filter(|id| !id.namespace.is_empty());
+        let names: BTreeSet<[String; 3]> =
+            placed.map(|id| [&id.group, &id.kind, &id.name].map(String::clone)).collect();
         self.changes.retain(|id, _| {
-            built.contains(id)
-                || !id.namespace.is_empty()
-                || !names.contains(&(&id.group, &id.kind, &id.name))
+            !id.namespace.is_empty()
+                || !names.contains(&[&id.group, &id.kind, &id.name].map(String::clone))
         });
     }
 

@@ -269,6 +269,7 @@ fn describe_object(file: &ChangedFile) -> String {
         Some(Record::UnknownEffect) => format!("the unknown effect {}", id.name),
         Some(Record::Ownership) => format!("the owner of {}", id.name),
         Some(Record::BuildInputs) => "the inputs of a chart".to_owned(),
+        Some(Record::UnusedValues) => "the values of a chart".to_owned(),
         Some(Record::RemoteSources) => format!("the downloads of {}", id.name),
     }
 }

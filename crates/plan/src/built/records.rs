@@ -38,6 +38,8 @@ pub enum Record {
     BuildInputs,
     /// Binds what an application downloads.
     RemoteSources,
+    /// Lists the keys in the values of a chart that no template reads.
+    UnusedValues,
 }
 
 impl Record {
@@ -48,6 +50,7 @@ impl Record {
             ("countersign.invalid", "Ownership") => Some(Self::Ownership),
             ("countersign.invalid", "BuildInputs") => Some(Self::BuildInputs),
             ("countersign.invalid", "RemoteSources") => Some(Self::RemoteSources),
+            ("countersign.invalid", "UnusedValues") => Some(Self::UnusedValues),
             _ => None,
         }
     }
@@ -93,6 +96,7 @@ pub(super) fn assess(change: &ChangeView<'_>) -> Option<Assessment> {
             ..certain("gitops.unpinned", "the controller may download others")
         },
         Record::RemoteSources => certain("gitops.pinned", "records what is downloaded"),
+        Record::UnusedValues => certain("gitops.unused-values", "records which values do nothing"),
     })
 }
 

@@ -16,7 +16,6 @@ use super::application::{Application, Kind};
 use super::context::Context;
 use super::engine::{Engine, in_parallel};
 use super::failure::{Built, Failure};
-use super::helm::Release;
 use super::inputs::Inputs;
 use super::kustomize::Place;
 use super::output::Output;
@@ -264,7 +263,7 @@ impl Context<'_> {
             let chart = engine.chart(place, inputs)?;
             let name = Some(split(folder).1).filter(|name| !name.is_empty()).unwrap_or("root");
             let name = entry.helm.release.as_deref().unwrap_or(name);
-            let mut release = Release::new(name, root.namespace(), &entry.helm);
+            let mut release = engine.release(name, root.namespace(), &entry.helm);
             release.values = values?;
             self.add_apis(root, &chart, &mut release, inputs)?;
             return engine.helm(&chart, &release, inputs);

@@ -46,6 +46,10 @@ pub struct Setup {
     /// Whether plans hold the diff of their sources. Digests of a chart then leave out the files
     /// that it does not use; without that, they stay as in the plans that exist.
     pub signs_sources: bool,
+    /// Whether builds go as far as edition 2 with signed sources lets them: past ksops and missing
+    /// downloads, and into the values of charts and SOPS. An audit builds past merges by the edition
+    /// of their time, and must get the objects that their plans have.
+    pub reads_more: bool,
     /// Shows progress.
     pub progress: Arc<dyn Fn(&str) + Send + Sync>,
 }
@@ -105,9 +109,9 @@ impl Engine {
 
     /// Whether it was started with these settings.
     pub(crate) fn has_settings(&self, other: &Setup) -> bool {
-        let Setup { settings, max_bytes, signs_sources, .. } = &self.setup;
-        (settings, max_bytes, signs_sources)
-            == (&other.settings, &other.max_bytes, &other.signs_sources)
+        let Setup { settings, max_bytes, signs_sources, reads_more, .. } = &self.setup;
+        (settings, max_bytes, signs_sources, reads_more)
+            == (&other.settings, &other.max_bytes, &other.signs_sources, &other.reads_more)
     }
 
     /// The names and versions of a renderer's programs, for display.

@@ -30,6 +30,8 @@ pub(super) struct Inputs {
     pub(super) chart: Option<String>,
     /// Whether one cluster stands for all, so that nothing shows which of them a selector takes.
     pub(super) assumes_clusters: bool,
+    /// The keys in the values of its local charts that no template reads.
+    pub(super) unused_values: BTreeSet<String>,
     /// Why parts were left out.
     pub(super) gaps: BTreeSet<Failure>,
     /// What the schemas of its charts refuse in the values.
@@ -67,6 +69,7 @@ impl Inputs {
             apis,
             chart,
             assumes_clusters,
+            unused_values,
             gaps,
             refused_values,
             is_partial,
@@ -85,6 +88,7 @@ impl Inputs {
         self.apis.extend(apis);
         self.chart = self.chart.take().or(chart);
         self.assumes_clusters |= assumes_clusters;
+        self.unused_values.extend(unused_values);
         self.gaps.extend(gaps);
         self.refused_values.extend(refused_values);
         self.is_partial |= is_partial;

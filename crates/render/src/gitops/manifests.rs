@@ -174,6 +174,7 @@ impl Node {
             &inputs.conditional,
             &inputs.downloads,
             &inputs.refused_values,
+            &inputs.unused_values,
         ))
     }
 
@@ -183,7 +184,7 @@ impl Node {
         Vec::from_iter(reasons).join("; ")
     }
 
-    /// The objects that bind what it downloads, and what cannot be built.
+    /// The objects that say what it downloads, what cannot be built, and which values do nothing.
     fn records(&self) -> Vec<Placed> {
         let (id, mut found) = (self.application.id(), Vec::new());
         if !self.inputs.gaps.is_empty() {
@@ -203,8 +204,15 @@ impl Node {
             let fields = json!({"sources": self.inputs.downloads, "output": format!("sha256:{}", output.digest)});
             found.push(record("RemoteSources", &id, &fields));
         }
+        found.extend(record_of_unused_values(&id, &self.inputs.unused_values));
         found
     }
+}
+
+/// The built-in policy `unused_value` warns about the keys that a change adds to this record.
+pub(super) fn record_of_unused_values(about: &str, keys: &BTreeSet<String>) -> Option<Placed> {
+    let fields = json!({"application": about, "keys": keys});
+    (!keys.is_empty()).then(|| record("UnusedValues", about, &fields))
 }
 
 /// An object that exists only in plans.

@@ -54,7 +54,8 @@ impl Engine {
         }
         let digest_of = |path: &String| {
             let is_project = is_within(self.setup.prefix.trim_end_matches('/'), path);
-            let ignores_side_values = node.inputs.ignores_side_values_of(path);
+            let ignores_side_values =
+                self.setup.reads_more && node.inputs.ignores_side_values_of(path);
             let of_folder = || {
                 let all = local.entries(path).filter(|(file, _)| {
                     (!is_project || self.may_be_deployed(file))

@@ -86,6 +86,20 @@ pub struct RelatedObjects {
     pub folder: String,
     /// For a folder, the path of each object's file in it.
     pub files: BTreeMap<ResourceId, String>,
+    /// For a folder, how much of what it deploys is among the objects.
+    pub contents: FolderContents,
+}
+
+/// How much of what a folder deploys can be seen in it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum FolderContents {
+    /// Only some files were read, or kustomizations were not built.
+    #[default]
+    Partial,
+    /// Its own objects, without those of the applications among them.
+    WithoutApplications,
+    /// All that Flux or Argo CD deploys, as far as it can be built.
+    WithApplications,
 }
 
 /// A list of resources needed for classification or the blast radius.

@@ -151,7 +151,10 @@ fn check_edition(config: &Config, findings: &mut Findings) {
         (config.approval_hours.is_some(), "approval-hours = 96"),
         (!config.acceptable_denials.is_empty(), "all acceptable-denials"),
     ];
-    let mut changes = vec!["denies a change that will not apply".to_owned()];
+    let mut changes = vec![
+        "denies a change that will not apply".to_owned(),
+        "builds past ksops and missing downloads".to_owned(),
+    ];
     let unset = implied.into_iter().filter(|(is_set, _)| !is_set);
     changes.extend(unset.map(|(_, key)| format!("implies {key}")));
     let mut fix =

@@ -113,9 +113,6 @@ fn limits_and_identity_are_compared() {
         Value::Null,
     );
     table.says(&lost, "O~", "lose the cloud identity role/web");
-    let misnamed =
-        Trial::shop().tree().update(WEB, &container("envFrom/0/configMapRef/name"), json!("flag"));
-    table.says(&misnamed, "O~", "refers to ConfigMap flag, which was not found");
     table.end();
 }
 
@@ -208,11 +205,6 @@ fn the_references_of_an_unknown_kind_are_followed() {
             json!({"addressPools": ["public"], "tls": {"secretName": "db"}}),
         ))
     };
-    table.says(
-        &pool().update("shop.example/Thing/shop/a", "/spec/addressPools", json!(["other"])),
-        "O~",
-        "AddressPool other, which was not found",
-    );
     let lost = pool().delete("/Secret/shop/db").run();
     table.check(
         "Secret",

@@ -9,6 +9,7 @@ mod routine_edits;
 mod net_effect;
 mod network_storage;
 mod properties;
+mod references;
 mod rows;
 mod sections_cluster;
 mod sections_storage;

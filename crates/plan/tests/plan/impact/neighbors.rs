@@ -116,13 +116,6 @@ fn hosts_services_and_classes_are_looked_up() {
     rival["metadata"]["name"] = json!("other");
     table.says(&folder([]).create(rival), "O~", "claims shop.example/, which Ingress shop serves");
 
-    let at = format!("{POD}/containers/0/env");
-    let address = |host: &str| json!([{"name": "DB_HOST", "value": host}]);
-    let moved =
-        |host: &str| folder([]).live(WEB, &at, address("db")).update(WEB, &at, address(host));
-    table.says(&moved("bd"), "O~", "refers to Service bd, which was not found");
-    table.row("the same Service", &moved("db.shop.svc.cluster.local"), "R!", ".");
-
     let pod =
         json!({"metadata": {"labels": {"app": "db"}}, "spec": {"containers": [{"name": "a"}]}});
     let job = object("batch/v1", "Job", "shop", json!({"spec": {"template": pod}}));

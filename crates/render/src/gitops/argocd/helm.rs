@@ -9,7 +9,6 @@ use super::sources;
 use crate::gitops::application::Application;
 use crate::gitops::context::Context;
 use crate::gitops::failure::{Built, Failure};
-use crate::gitops::helm::Release;
 use crate::gitops::inputs::Inputs;
 use crate::gitops::output::Output;
 use crate::gitops::pattern::{Wildcard, fixed_part, glob};
@@ -22,7 +21,8 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
     let name = start(application.name(), 53);
     let name = options.text_or("releaseName", name.trim_end_matches(['-', '.']));
     let namespace = options.text_or("namespace", application.default_namespace());
-    let mut release = Release::new(name, namespace, &context.entry.helm).with_capabilities(options);
+    let mut release =
+        context.engine.release(name, namespace, &context.entry.helm).with_capabilities(options);
     release.skip_crds = options.is_true("skipCrds");
     release.skips_schema = options.is_true("skipSchemaValidation");
     for entry in options.texts("valueFiles") {

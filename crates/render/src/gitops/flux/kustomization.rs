@@ -103,7 +103,11 @@ fn variables(context: &Context<'_>, by: &Application, inputs: &mut Inputs) -> Op
         };
         for (name, value) in data_of(&object) {
             let is_secret = object.text("kind") == "Secret" || value.starts_with(CIPHERTEXT);
-            let value = if is_secret { secret_placeholder(&name, &value, &object) } else { value };
+            let value = if is_secret {
+                secret_placeholder(context.engine, &name, &value, &object)
+            } else {
+                value
+            };
             found.values.insert(name, value.replace('\n', ""));
         }
     }

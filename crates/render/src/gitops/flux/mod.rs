@@ -12,6 +12,7 @@ mod values;
 
 use serde_json::Value;
 
+use super::engine::Engine;
 use super::output::Object;
 use super::value::{CIPHERTEXT, Fields, digest, start, unknown};
 
@@ -26,9 +27,10 @@ fn set_common_metadata(objects: &mut [Object], common: &Value) {
 }
 
 /// Stands for a value of a Secret in Git, and changes when the value does.
-fn secret_placeholder(key: &str, value: &str, secret: &Value) -> String {
+fn secret_placeholder(engine: &Engine, key: &str, value: &str, secret: &Value) -> String {
     // SOPS keeps the ciphertext of a value that is not edited. The digest of a single value in clear
     // text would be easier to guess than that of its whole Secret.
-    let version = if value.starts_with(CIPHERTEXT) { digest(&value) } else { digest(secret) };
+    let is_encrypted = engine.setup.reads_more && value.starts_with(CIPHERTEXT);
+    let version = if is_encrypted { digest(&value) } else { digest(secret) };
     unknown(&format!("{}-{}", start(key, 24), start(&version, 8)))
 }

@@ -36,7 +36,7 @@ pub(in crate::gitops) fn build(
         skips_schema: ["install", "upgrade"]
             .iter()
             .any(|step| spec.at(step).is_true("disableSchemaValidation")),
-        ..Release::new(&name(application), application.default_namespace(), &context.entry.helm)
+        ..engine.release(&name(application), application.default_namespace(), &context.entry.helm)
     };
     let chart = chart(context, application, inputs)?;
     inputs.chart = Some(plain(engine.chart_file(&chart.files, "Chart.yaml")?.at("name")));

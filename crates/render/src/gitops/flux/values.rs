@@ -6,6 +6,7 @@ use super::secret_placeholder;
 use super::source::not_in_git;
 use crate::gitops::application::Application;
 use crate::gitops::context::{Context, data_of};
+use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::value::{CIPHERTEXT, Fields, merge, parse, strings_mut, unknown};
@@ -21,7 +22,7 @@ pub(super) fn compose(context: &Context<'_>, release: &Application, inputs: &mut
     let mut add_all = |values: &mut Value, references: Vec<&Value>| {
         for reference in references {
             let object = context.lookup(release, reference, inputs);
-            inputs.tolerate(add(values, reference, object.as_deref()));
+            inputs.tolerate(add(context.engine, values, reference, object.as_deref()));
         }
     };
     add_all(&mut values, whole);
@@ -32,7 +33,12 @@ pub(super) fn compose(context: &Context<'_>, release: &Application, inputs: &mut
     values
 }
 
-fn add(values: &mut Value, reference: &Value, object: Option<&Value>) -> Built<()> {
+fn add(
+    engine: &Engine,
+    values: &mut Value,
+    reference: &Value,
+    object: Option<&Value>,
+) -> Built<()> {
     let (key, path) = (reference.text_or("valuesKey", "values.yaml"), reference.text("targetPath"));
     let name = format!("{key} of {} {}", reference.text("kind"), reference.text("name"));
     let invalid = || Failure::new(format!("{name} cannot be set at {path}"));
@@ -50,7 +56,7 @@ fn add(values: &mut Value, reference: &Value, object: Option<&Value>) -> Built<(
     let (is_secret, is_encrypted) = (object.text("kind") == "Secret", text.contains(CIPHERTEXT));
     if !path.is_empty() {
         *locate(values, path).ok_or_else(invalid)? = match is_secret || is_encrypted {
-            true => secret_placeholder(key, &text, object).into(),
+            true => secret_placeholder(engine, key, &text, object).into(),
             false if reference.is_true("literal") => text.into(),
             false => typed(&text).ok_or_else(invalid)?,
         };
@@ -61,7 +67,7 @@ fn add(values: &mut Value, reference: &Value, object: Option<&Value>) -> Built<(
         let mut more = parse(&name, text.as_bytes()).map_err(|failure| failure.because(""))?;
         for text in strings_mut(&mut more).into_iter().filter(|text| is_secret && !text.is_empty())
         {
-            *text = secret_placeholder(reference.text("name"), text, object);
+            *text = secret_placeholder(engine, reference.text("name"), text, object);
         }
         merge(values, &more);
     }

@@ -20,7 +20,7 @@ use super::failure::{Built, Failure};
 use super::helm::{Chart, Release, Variation, is_schema, placeholder, probe};
 use super::inputs::Inputs;
 use super::kustomize::{Overlay, Place};
-use super::manifests::record;
+use super::manifests::{record, record_of_unused_values};
 use super::program::Tool;
 use super::reads::Reads;
 use super::value::digest;
@@ -77,9 +77,9 @@ pub(crate) struct Printed {
     pub(crate) text: String,
     /// The values that were taken out of its Secrets.
     pub(crate) hidden_values: BTreeSet<String>,
-    /// The path and text of an object that binds the inputs, if the deployer may build more from
-    /// them than `text` has.
-    pub(crate) build_inputs: Option<(String, String)>,
+    /// The path and text of the objects that describe the build. One binds the inputs, if the deployer
+    /// may build more from them than `text` has.
+    pub(crate) records: Vec<(String, String)>,
 }
 
 impl FolderSources {
@@ -115,7 +115,8 @@ impl FolderSources {
         match &self.content {
             Ok(Content::Absent) => String::new(),
             Ok(Content::Kustomization(overlay)) => {
-                digest(&(overlay.digest(), &self.inputs.conditional))
+                let Inputs { conditional, unused_values, .. } = &self.inputs;
+                digest(&(overlay.digest(), conditional | unused_values))
             }
             Ok(Content::Chart(chart, release)) => digest(&(chart.digest(), release)),
             Err(reason) => digest(reason),
@@ -148,8 +149,9 @@ impl Engine {
         }
         let mut available = None;
         if !inputs.gaps.is_empty() {
-            available =
-                content.take().filter(|_| job.has_deployer && inputs.has_only_external_gaps());
+            let has_part =
+                self.setup.reads_more && job.has_deployer && inputs.has_only_external_gaps();
+            available = content.take().filter(|_| has_part);
             inputs.widen();
         }
         if inputs.lost_track {
@@ -192,8 +194,8 @@ impl Engine {
         let mut release = Release {
             is_upgrade: job.is_upgrade,
             checks_schema: true,
-            lists_all_apis: job.lists_all_apis,
-            ..Release::new(&job.release, &job.namespace, &job.helm)
+            adds_builtin_apis: self.setup.reads_more && !job.lists_all_apis,
+            ..self.release(&job.release, &job.namespace, &job.helm)
         };
         for entry in &job.helm.values {
             let added = values::add(self, place.tree, entry, &mut release, inputs);
@@ -242,8 +244,10 @@ impl Engine {
     ) -> Result<Printed, RenderError> {
         let key = sources.digest();
         let mut conditional = sources.inputs.conditional.clone();
+        let mut unused_values = sources.inputs.unused_values.clone();
         let (first, second) = match sources.content()? {
             Content::Chart(chart, release) => {
+                unused_values.extend(self.conclude(self.unused_values(chart, release))?);
                 if self.conclude(self.asks_cluster(chart))? {
                     conditional.insert(key.clone());
                 }
@@ -261,7 +265,10 @@ impl Engine {
             let fields = json!({"digest": format!("sha256:{}", digest(&conditional))});
             (BUILD_INPUTS_FILE.to_owned(), record("BuildInputs", "chart", &fields).text)
         });
-        Ok(Printed { text: output.text, hidden_values: output.hidden_values, build_inputs })
+        let unused = record_of_unused_values("chart", &unused_values);
+        let records = build_inputs.into_iter().chain(unused.map(|file| (file.path, file.text)));
+        let records = records.collect();
+        Ok(Printed { text: output.text, hidden_values: output.hidden_values, records })
     }
 
     /// The output of one run, and of a second one if it may differ.

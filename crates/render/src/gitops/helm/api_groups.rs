@@ -47,7 +47,7 @@ impl Engine {
         Ok(groups)
     }
 
-    fn texts(&self, blobs: Vec<&Blob>) -> Built<Vec<String>> {
+    pub(super) fn texts(&self, blobs: Vec<&Blob>) -> Built<Vec<String>> {
         self.load(blobs.iter().copied())?;
         let loaded = blobs.into_iter().filter_map(Blob::loaded);
         Ok(loaded.map(|bytes| String::from_utf8_lossy(bytes).into_owned()).collect())

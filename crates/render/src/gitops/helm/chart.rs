@@ -43,11 +43,13 @@ pub(in crate::gitops) struct Chart {
     pub(super) digest: String,
     /// Whether an empty chart stands in for a dependency that could not be downloaded.
     pub(super) is_partial: bool,
+    /// Whether it is in the repository that is being planned.
+    pub(super) is_local: bool,
 }
 
 impl Chart {
-    fn new(files: Files, is_partial: bool) -> Arc<Self> {
-        Arc::new(Self { digest: digest(&files), files, is_partial })
+    fn with_files(&self, files: Files) -> Arc<Self> {
+        Arc::new(Self { digest: digest(&files), files, ..*self })
     }
 
     pub(in crate::gitops) fn digest(&self) -> &str {
@@ -58,7 +60,7 @@ impl Chart {
     pub(in crate::gitops) fn with_file(&self, name: &str, content: &Value) -> Arc<Self> {
         let mut files = self.files.clone();
         files.insert(name.to_owned(), Blob::new(content.to_string()));
-        Self::new(files, self.is_partial)
+        self.with_files(files)
     }
 }
 
@@ -103,7 +105,12 @@ impl Engine {
             let chart =
                 self.assemble(place, 0, &mut own).and_then(|files| match own.gaps.first() {
                     Some(gap) if !files.keys().any(|path| has_objects(path)) => Err(gap.clone()),
-                    gap => Ok(Chart::new(files, gap.is_some())),
+                    gap => Ok(Arc::new(Chart {
+                        digest: digest(&files),
+                        files,
+                        is_partial: gap.is_some(),
+                        is_local: place.tree.is_local,
+                    })),
                 });
             own.is_partial = chart.as_ref().is_ok_and(|chart| chart.is_partial);
             if let Ok(chart) = &chart
@@ -142,7 +149,7 @@ impl Engine {
         }
         let mut files = chart.files.clone();
         files.retain(|path, _| is_read_by_helm(path));
-        Ok(Some(Chart::new(files, chart.is_partial)))
+        Ok(Some(chart.with_files(files)))
     }
 
     /// A subchart counts too, because a library's templates get the files of its parent.
@@ -244,7 +251,7 @@ impl Engine {
             let to = format!("charts/{}", normalize(&format!("{name}-{version}")));
             match found {
                 Ok(inner) => nest(&mut files, &to, &inner),
-                Err(gap) if gap.is_external() => {
+                Err(gap) if gap.is_external() && self.setup.reads_more => {
                     inputs.gaps.insert(gap);
                     nest(&mut files, &to, &empty_chart(name));
                 }

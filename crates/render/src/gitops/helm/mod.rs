@@ -5,6 +5,7 @@ mod builtin_apis;
 mod chart;
 pub(super) mod probe;
 mod values_schema;
+mod unused_values;
 mod varying;
 
 use std::sync::Arc;
@@ -48,26 +49,15 @@ pub(super) struct Release {
     /// Whether Helm fails for values that the chart's schema refuses.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) checks_schema: bool,
-    /// Whether `api_versions` is the whole list, so that the built-in APIs are not added.
+    /// Whether the chart sees the built-in kinds besides `api_versions`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(super) lists_all_apis: bool,
+    pub(super) adds_builtin_apis: bool,
     /// Whether the controller is told to ignore the schema.
     #[serde(skip)]
     pub(super) skips_schema: bool,
 }
 
 impl Release {
-    /// A release in a cluster with the configured capabilities.
-    pub(super) fn new(name: &str, namespace: &str, cluster: &HelmOptions) -> Self {
-        Self {
-            name: name.to_owned(),
-            namespace: namespace.to_owned(),
-            kube_version: cluster.kube_version.clone(),
-            api_versions: cluster.api_versions.clone(),
-            ..Self::default()
-        }
-    }
-
     /// Takes `kubeVersion` and `apiVersions` from `options`, if it has them.
     pub(super) fn with_capabilities(mut self, options: &Value) -> Self {
         if let Some(version) = options.at("kubeVersion").as_str() {
@@ -75,7 +65,7 @@ impl Release {
         }
         if options.has("apiVersions") {
             self.api_versions = options.texts("apiVersions").into_iter().map(Into::into).collect();
-            self.lists_all_apis = true;
+            self.adds_builtin_apis = false;
         }
         self
     }
@@ -106,7 +96,7 @@ impl Release {
         }
         all.extend(self.kube_version.iter().map(|one| format!("--kube-version={one}")));
         all.extend(self.api_versions.iter().map(|one| format!("--api-versions={one}")));
-        if !self.lists_all_apis {
+        if self.adds_builtin_apis {
             all.push(builtin_apis::argument());
         }
         all.extend((!self.skip_crds).then(|| "--include-crds".to_owned()));
@@ -138,6 +128,18 @@ pub(crate) fn is_test(object: &Value) -> bool {
 }
 
 impl Engine {
+    /// A release in a cluster with the configured capabilities.
+    pub(super) fn release(&self, name: &str, namespace: &str, cluster: &HelmOptions) -> Release {
+        Release {
+            name: name.to_owned(),
+            namespace: namespace.to_owned(),
+            kube_version: cluster.kube_version.clone(),
+            api_versions: cluster.api_versions.clone(),
+            adds_builtin_apis: self.setup.reads_more,
+            ..Release::default()
+        }
+    }
+
     /// Renders a release.
     pub(super) fn helm(
         &self,
@@ -157,6 +159,7 @@ impl Engine {
             result => result?,
         };
         self.record_refused_values(&output, release, inputs)?;
+        inputs.unused_values.extend(self.unused_values(chart, release)?);
         if self.asks_cluster(chart)? {
             inputs.conditional.insert(output.key.clone());
         }

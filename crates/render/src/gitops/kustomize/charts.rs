@@ -56,6 +56,7 @@ impl Rewriter<'_> {
             values: values.into_iter().map(Ok).chain(more).collect::<Built<_>>()?,
             skip_crds: !entry.is_true("includeCRDs"),
             skip_hooks: entry.is_true("skipHooks"),
+            adds_builtin_apis: engine.setup.reads_more,
             ..Release::default()
         };
         let output = engine.helm(&chart, &release.with_capabilities(entry), self.inputs)?;

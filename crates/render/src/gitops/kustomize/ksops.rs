@@ -46,8 +46,7 @@ impl Rewriter<'_> {
     /// The built-in generators that replace a plugin. `None` unless it is ksops, and all that it
     /// makes are Secrets whose names can be read.
     pub(super) fn replace_ksops(&mut self, plugin: &Value) -> Option<Vec<Object>> {
-        // Without signed sources, no plan can change the values of an overlay's Secret.
-        if !self.engine.setup.signs_sources || !runs_ksops(plugin) {
+        if !self.engine.setup.reads_more || !runs_ksops(plugin) {
             return None;
         }
         let generator = Generator::deserialize(plugin).ok()?;

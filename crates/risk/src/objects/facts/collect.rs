@@ -106,7 +106,6 @@ pub(super) fn rule_edges(
     }
     if let Some(node) = graph.node(id).filter(|_| verb != ChangeKind::Create) {
         edges.extend(graph.lost_link(node));
-        edges.extend(graph.dangling_links(node));
     }
     if Workload::is_workload(id) {
         collect_workload_edges(

@@ -11,11 +11,10 @@ use super::declared_links::edge;
 use super::edge_types::{self, edge_label};
 use super::graph::{Graph, Node, Side};
 use super::properties::binding_subjects;
-use super::{Coverage, definitions, references, required_lists};
+use super::{definitions, references, required_lists};
 use crate::objects::assessment::ChangeView;
 use crate::objects::object_fields::{
-    Workload, container_ports, containers, id, isolates, list, members, number, target_port,
-    template, text,
+    container_ports, containers, isolates, list, members, number, target_port, template, text,
 };
 
 const RBAC: &str = "rbac.authorization.k8s.io";
@@ -49,7 +48,6 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut B
             }
             _ if is_update => {
                 lost_target_ports(graph, node, edges);
-                dangling_pod_references(graph, node, edges);
                 edges.extend(definitions.constraints(graph, change));
             }
             _ => {}
@@ -175,58 +173,6 @@ fn variable_readers(graph: &Graph<'_>, change: &ChangeView<'_>, edges: &mut BTre
     if let Some(user) = users.iter().map(|edge| &edge.from).find(|user| takes_all(user)) {
         edges.insert(edge(user, &change.id, edge_types::VARIABLES));
     }
-}
-
-/// Objects and keys that a pod template starts to need, and that the folder lacks. A folder need not
-/// have all objects, so one counts as missing only if it takes the place of one that is there.
-fn dangling_pod_references(graph: &Graph<'_>, node: &Node<'_>, edges: &mut BTreeSet<Edge>) {
-    const NEEDED: [&str; 6] = [
-        edge_types::CONFIG,
-        edge_types::SECRET,
-        edge_types::CLAIM,
-        edge_types::ACCOUNT,
-        edge_types::PRIORITY,
-        edge_types::RUNTIME,
-    ];
-    let (Some(before), Some(after), Coverage::Tree) = (node.before, node.after, graph.coverage)
-    else {
-        return;
-    };
-    if !Workload::is_workload(node.id) {
-        return;
-    }
-    let [old, new] = [before, after].map(|side| -> BTreeSet<_> {
-        let links = references::extract(node.id, side).into_iter();
-        links
-            .filter(|link| NEEDED.contains(&link.edge_type) && !link.optional)
-            .map(|link| (link.to, link.part))
-            .collect()
-    });
-    let node_of = |key| graph.find(key).and_then(|place| graph.nodes.get(place));
-    for (key @ (group, kind, namespace, name), part) in new.difference(&old).copied() {
-        graph.request(|lists| required_lists::for_object(lists, key));
-        let named = id(group, kind, namespace, name);
-        let is_missing = match node_of(key).and_then(|node| node.after) {
-            // The keys of a Secret in Git are often filled in later.
-            Some(object) => kind == "ConfigMap" && !part.is_empty() && !has_key(object, part),
-            None => {
-                let mut dropped =
-                    old.difference(&new).filter(|(other, part)| other.1 == kind && part.is_empty());
-                part.is_empty()
-                    && name != "default"
-                    && !name.starts_with("system-")
-                    && dropped.any(|(other, _)| node_of(*other).is_some())
-                    && !graph.is_provided(&named)
-            }
-        };
-        if is_missing {
-            edges.insert(edge(node.id, &named, &edge_label(edge_types::USES_ABSENT, part)));
-        }
-    }
-}
-
-fn has_key(config: &Value, key: &str) -> bool {
-    members(config, "/data").chain(members(config, "/binaryData")).any(|(own, _)| own == key)
 }
 
 /// Whether one change may give the rights that another takes away.

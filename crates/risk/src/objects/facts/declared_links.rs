@@ -56,8 +56,8 @@ impl LinkIndex {
                         add(name, named.optional, false);
                     }
                 }
-                for service in host_names::services(node.id, object) {
-                    add(service, false, false);
+                for address in host_names::addresses(node.id, object) {
+                    add(address.service, false, false);
                 }
                 if created.is_empty() {
                     continue;
@@ -85,17 +85,21 @@ impl<'a> Graph<'a> {
         is_operator_kind(id) && !self.rules.names(&type_name(id))
     }
 
-    /// The objects that an object names, by reference. Where no rule file declares the references of
-    /// an operator's kind, they are guessed.
-    fn references(
+    /// Where no rule file declares the references of an operator's kind, they are guessed.
+    pub(super) fn guesses_references(id: &ResourceId, resources: &[&Resource]) -> bool {
+        let is_described =
+            resources.iter().any(|one| !one.refers.is_empty() || !one.embeds.is_empty());
+        is_operator_kind(id) && !is_described
+    }
+
+    /// The objects that an object names, by reference.
+    pub(super) fn references(
         &self,
         id: &ResourceId,
         resources: &[&Resource],
         object: &Value,
     ) -> BTreeMap<String, Vec<Named>> {
-        let is_described =
-            resources.iter().any(|one| !one.refers.is_empty() || !one.embeds.is_empty());
-        if is_operator_kind(id) && !is_described {
+        if Self::guesses_references(id, resources) {
             return guessed_links::references(id, object, &self.kinds_of_group(&id.group));
         }
         let declared = resources.iter().flat_map(|resource| &resource.refers).enumerate();
@@ -228,40 +232,12 @@ impl<'a> Graph<'a> {
         Some(edge(needing.map(|user| &user.id).min()?, node.id, edge_types::USES_LOST))
     }
 
-    /// Edges to missing objects that an update starts to name. A folder need not have all objects,
-    /// so one counts as missing only if the same field named an object of the folder before.
-    pub(super) fn dangling_links(&self, node: &Node<'_>) -> Vec<Edge> {
-        let (Some(before), Some(after), Coverage::Tree) = (node.before, node.after, self.coverage)
-        else {
-            return Vec::new();
-        };
-        let mut edges = Vec::new();
-        if self.is_unknown_kind(node.id) && before.get("spec") != after.get("spec") {
-            self.request(|lists| required_lists::add_kind(lists, (&node.id.group, "*"), ""));
-        }
-        let resources = self.resources(node.id);
-        let [earlier, later] =
-            [before, after].map(|side| self.references(node.id, &resources, side));
-        for (field, new) in &later {
-            let old = earlier.get(field).map_or(&[][..], Vec::as_slice);
-            for named in new.iter().filter(|named| !named.optional && !old.contains(named)) {
-                if !self.exists(named, Side::After)
-                    && old.iter().any(|old| self.exists(old, Side::Before))
-                {
-                    let name = named.candidates.first();
-                    edges.extend(name.map(|name| edge(node.id, name, edge_types::USES_ABSENT)));
-                }
-            }
-        }
-        edges
-    }
-
-    fn exists(&self, named: &Named, side: Side) -> bool {
-        named.candidates.iter().any(|name| {
+    /// Whether a folder has an object with one of these ids, or a controller creates one.
+    pub(super) fn exists(&self, candidates: &[ResourceId], side: Side) -> bool {
+        candidates.iter().any(|name| {
             self.request(|lists| required_lists::add_kind(lists, (&name.group, &name.kind), ""));
-            let is_provided = self.is_provided(name);
             let node = self.node(name).or_else(|| self.node(&without_namespace(name)));
-            node.is_some_and(|node| node.on(side).is_some()) || is_provided
+            node.is_some_and(|node| node.on(side).is_some()) || self.is_provided(name)
         })
     }
 }

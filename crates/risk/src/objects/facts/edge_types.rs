@@ -55,6 +55,7 @@ pub(crate) const BINDS: &str = "binds";
 pub(crate) const USES: &str = "uses";
 /// The same, to something that the plan takes away.
 pub(crate) const USES_LOST: &str = "uses-lost";
+/// A new reference to an object that nothing provides, or to the key in the part.
 pub(crate) const USES_ABSENT: &str = "uses-absent";
 /// An operator's policy applies to the workload.
 pub(crate) const APPLIES: &str = "applies";

@@ -13,9 +13,7 @@ use super::edge_types::{self, edge_label};
 use super::graph::{Graph, Node, Side};
 use super::lost_matches::LostMatches;
 use super::properties::binding_subjects;
-use super::{
-    actual_users, capacity, evidence, host_names, kept_grants, pod_security_levels, required_lists,
-};
+use super::{actual_users, capacity, evidence, kept_grants, pod_security_levels, required_lists};
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::{ingress_class, is_made_redundant, may_be_redundant};
 use crate::objects::label_selector::map_matches;
@@ -43,7 +41,6 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut B
         }
         edges.extend(lost_matches.edges(graph, node));
         edges.extend(actual_users::permitted(graph, change));
-        edges.extend(missing_service(graph, change));
         edges.extend(unused_binding(graph, change));
         edges.extend(pod_security_levels::compare(graph, change));
         edges.extend(fixed_size_class(graph, change));
@@ -76,24 +73,6 @@ fn rival_ingress(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
         let (_, place) = kept.intersection(&claimed).next()?;
         Some(edge(&change.id, other.id, &edge_label(edge_types::RIVAL, place)))
     })
-}
-
-/// A Service that a setting starts to name, and that the folder lacks, in place of one that it has.
-fn missing_service(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
-    let [old, new] = [change.before, change.after]
-        .map(|side| BTreeSet::from_iter(host_names::services(&change.id, side)));
-    if old.is_subset(&new) || new.is_subset(&old) {
-        return None;
-    }
-    graph.request(|lists| required_lists::add_kind(lists, ("", "Service"), ""));
-    let exists = |id: &ResourceId| graph.node(id).is_some_and(|node| node.after.is_some());
-    let dropped = old.difference(&new).find(|id| exists(id))?;
-    // `db.example` may be a name outside the cluster, and an operator may create `db-rw`.
-    let is_missing = |id: &&ResourceId| {
-        let is_local = id.namespace == dropped.namespace || id.namespace == change.id.namespace;
-        is_local && !exists(id) && !graph.is_provided(id)
-    };
-    Some(edge(&change.id, new.difference(&old).find(is_missing)?, edge_types::USES_ABSENT))
 }
 
 /// A binding whose rights the pods can no longer use, because their token is no longer mounted.

@@ -13,8 +13,15 @@ const ADDRESS_WORDS: [&str; 7] =
 /// Longer values are files, not variables.
 const MAX_VALUE_BYTES: usize = 1024;
 
+/// A host name that may be that of a Service.
+pub(super) struct Address {
+    pub(super) service: ResourceId,
+    /// Whether it has `.svc`, so that it can be nothing else.
+    pub(super) is_in_cluster: bool,
+}
+
 /// The Services that an object may call. Most of them do not exist.
-pub(super) fn services(own: &ResourceId, object: &Value) -> Vec<ResourceId> {
+pub(super) fn addresses(own: &ResourceId, object: &Value) -> Vec<Address> {
     let pods = template(&own.group, &own.kind, object).into_iter().flat_map(containers);
     let variables = pods.flat_map(|container| list(container, "/env"));
     let variables = variables.map(|variable| (text(variable, "/name"), text(variable, "/value")));
@@ -22,9 +29,14 @@ pub(super) fn services(own: &ResourceId, object: &Value) -> Vec<ResourceId> {
     variables
         .chain(data.filter_map(|(name, value)| Some((name, value.as_str()?))))
         .filter(|(_, value)| value.len() <= MAX_VALUE_BYTES)
-        .flat_map(|(name, value)| value.split([',', ' ', ';']).filter_map(move |v| host(name, v)))
-        .filter_map(|host| service_of(host, &own.namespace))
-        .map(|(name, namespace)| id("", "Service", namespace, name))
+        .flat_map(|(name, value)| {
+            value.split([',', ' ', ';', '\n', '"']).filter_map(move |v| host(name, v))
+        })
+        .filter_map(|host| {
+            let (name, namespace) = service_of(host, &own.namespace)?;
+            let service = id("", "Service", namespace, name);
+            Some(Address { service, is_in_cluster: host.split('.').nth(2) == Some("svc") })
+        })
         .collect()
 }
 

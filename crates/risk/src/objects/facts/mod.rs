@@ -12,6 +12,7 @@ mod graph;
 mod guessed_links;
 mod kept_grants;
 mod lost_matches;
+mod missing_references;
 mod pod_security_levels;
 mod selected_by;
 pub(crate) mod references;
@@ -97,6 +98,7 @@ impl RuleFacts {
         compared::collect(graph, cases, &mut edges);
         if graph.coverage == Coverage::Tree {
             expectations::collect(graph, cases, &mut edges);
+            missing_references::collect(graph, cases, &mut edges);
         }
         Self { facts: collect::properties(graph, cases, &edges), edges, needed }
     }

@@ -39,7 +39,7 @@ use countersign_plan::check::directory::{FILE_GUARD, PatchBudget, is_manifest_or
 use countersign_plan::check::{FileTexts, Observed};
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::secrets::manifest_files;
-use countersign_risk::objects::observed::{ObservedChange, RelatedObjects};
+use countersign_risk::objects::observed::{FolderContents, ObservedChange, RelatedObjects};
 
 use layout::Layout;
 use locator::ObjectLocator;
@@ -107,6 +107,11 @@ fn observation(
         namespace: target.namespace.clone(),
         render: target.render,
     };
+    let contents = match target.render {
+        Some(renderer) if renderer.is_controller() => FolderContents::WithApplications,
+        None if related.has_kustomizations() => FolderContents::Partial,
+        _ => FolderContents::WithoutApplications,
+    };
     let objects = related.take_parsed();
     Observed {
         proposal,
@@ -114,7 +119,13 @@ fn observation(
         changes,
         content: Content::Files(texts),
         masking: String::new(),
-        other_objects: RelatedObjects { objects, unread_files, folder, ..Default::default() },
+        other_objects: RelatedObjects {
+            objects,
+            unread_files,
+            folder,
+            contents,
+            ..Default::default()
+        },
         related: Some(Box::new(related)),
     }
 }

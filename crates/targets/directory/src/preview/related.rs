@@ -43,6 +43,10 @@ impl LazyObjects {
         Self { tree, changed, returned: BTreeSet::new(), files: BTreeMap::new() }
     }
 
+    pub(super) fn has_kustomizations(&self) -> bool {
+        !self.tree.kustomizations.is_empty()
+    }
+
     /// Takes the objects parsed since the last call. For duplicates, the file nearest to the
     /// changed files wins.
     pub fn take_parsed(&mut self) -> BTreeMap<ResourceId, Value> {

@@ -134,17 +134,4 @@ pub(in crate::objects::class) fn evaluate(context: &RuleContext<'_>, out: &mut F
         );
         out.add(OUTAGE, POSSIBLE, "reference.lost", says);
     }
-    if let Some(edge) = context.outgoing(edge_types::USES_ABSENT).next() {
-        let says = match edge_types::part(&edge.by) {
-            "" => format!("refers to {}, which was not found", quote::object(&edge.to)),
-            key => {
-                format!(
-                    "needs the key {}, which {} lacks",
-                    quote::name(key),
-                    quote::object(&edge.to)
-                )
-            }
-        };
-        out.add(OUTAGE, POSSIBLE, "reference.absent", says);
-    }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::ResourceId;
-use countersign_manifest::document::effect::{Flag, Known};
+use countersign_manifest::document::effect::{Flag, Known, PreviewState};
 use serde_json::Value;
 
 use crate::objects::class::aliases::{CERTAIN, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
@@ -107,6 +107,8 @@ fn check_backends(context: &RuleContext<'_>, out: &mut Findings) {
                     format!("leads to Service {}, which is not there", quote::name(&service.name));
                 out.add(OUTAGE, POSSIBLE, rule, says);
             }
+            // A folder need not have the Service. The check of references warns if it should.
+            Known::Unread if context.case.preview.state == PreviewState::Local => {}
             Known::Unread => {
                 out.add(OUTAGE, UNKNOWN, rule, "may lead to a Service that is not there")
             }

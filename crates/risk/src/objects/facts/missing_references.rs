@@ -1,0 +1,319 @@
+//! Finds what a created or changed object starts to refer to, although nothing in its folder provides
+//! it. The built-in policy `missing_reference` warns about each.
+//!
+//! A folder need not have all objects of its cluster: people, operators and charts that were not built
+//! create some. So a name is not reported if the folder used it before, or if the folder gives no reason
+//! to expect the object in it.
+
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::edited_file::is_unknown_effect;
+use countersign_manifest::document::effect::Edge;
+use countersign_manifest::object::is_cluster_scoped;
+use serde_json::Value;
+
+use super::declared_links::edge;
+use super::edge_types::{self, edge_label};
+use super::graph::{Graph, Node, Side};
+use super::{host_names, references, required_lists};
+use crate::objects::assessment::ChangeView;
+use crate::objects::object_fields::{id, members, text};
+use crate::objects::observed::FolderContents;
+
+/// The references of built-in kinds that must resolve. cert-manager creates the Secrets for TLS.
+const REQUIRED: [&str; 13] = [
+    edge_types::CONFIG,
+    edge_types::SECRET,
+    edge_types::CLAIM,
+    edge_types::ACCOUNT,
+    edge_types::PRIORITY,
+    edge_types::RUNTIME,
+    edge_types::STORAGE_CLASS,
+    edge_types::CLASS,
+    edge_types::BACKEND,
+    edge_types::PARENT,
+    edge_types::CALLBACK,
+    edge_types::GRANTS,
+    edge_types::SCALES,
+];
+
+/// What Kubernetes and the installers of Flux and Argo CD create, by kind and name.
+const PREINSTALLED: [(&str, &str); 10] = [
+    ("AppProject", "default"),
+    ("ClusterRole", "admin"),
+    ("ClusterRole", "cluster-admin"),
+    ("ClusterRole", "edit"),
+    ("ClusterRole", "view"),
+    ("ConfigMap", "kube-root-ca.crt"),
+    ("GitRepository", "flux-system"),
+    ("Role", "extension-apiserver-authentication-reader"),
+    ("Service", "kubernetes"),
+    ("ServiceAccount", "default"),
+];
+
+/// The groups and kinds of the objects that deploy others.
+const APPLICATIONS: [(&str, &str); 3] = [
+    ("argoproj.io", "Application"),
+    ("helm.toolkit.fluxcd.io", "HelmRelease"),
+    ("kustomize.toolkit.fluxcd.io", "Kustomization"),
+];
+
+/// The fields of an application after which its objects are named.
+const NAME_FIELDS: [&str; 6] = [
+    "/metadata/name",
+    "/spec/releaseName",
+    "/spec/chart/spec/chart",
+    "/spec/source/chart",
+    "/spec/values/fullnameOverride",
+    "/spec/values/nameOverride",
+];
+
+/// Starts the part of a name that a build could not know.
+const PLACEHOLDER: &str = "unknown--";
+
+/// Each takes a search of the folder, and nobody reads more warnings.
+const MAX_SEARCHES: usize = 100;
+
+/// What one field names.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Reference {
+    /// Equal for the fields that serve the same purpose.
+    field: String,
+    /// The ids that the object may have.
+    candidates: Vec<ResourceId>,
+    /// The key of a ConfigMap or Secret; empty for the whole object.
+    key: String,
+    /// Whether the field may also name something that no folder would have.
+    is_doubtful: bool,
+}
+
+/// Checks the changes of one plan.
+struct Check<'g, 'a> {
+    graph: &'g Graph<'a>,
+    /// All that the folder referred to before the plan.
+    named_before: OnceCell<BTreeSet<ResourceId>>,
+    searches: usize,
+}
+
+/// An edge to each missing object, and to each ConfigMap that lacks a key.
+pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut BTreeSet<Edge>) {
+    let mut check = Check { graph, named_before: OnceCell::new(), searches: 0 };
+    for change in cases.iter().filter(|case| !case.actions.is_empty() && !case.after.is_null()) {
+        if graph.is_unknown_kind(&change.id) && change.differs("/spec") {
+            // Its references are guessed from the kinds of its group.
+            graph.request(|lists| required_lists::add_kind(lists, (&change.id.group, "*"), ""));
+        }
+        let old = references_of(graph, &change.id, change.before);
+        let new = references_of(graph, &change.id, change.after);
+        let dropped: Vec<&Reference> = old.difference(&new).collect();
+        for added in new.difference(&old) {
+            let Some(name) = added.candidates.first() else { continue };
+            if check.is_missing(&change.id, added, &dropped) {
+                let by = edge_label(edge_types::USES_ABSENT, &added.key);
+                edges.insert(Edge { before: false, ..edge(&change.id, &as_stored(name), &by) });
+            }
+        }
+    }
+}
+
+/// The references of an object that are not optional.
+fn references_of(graph: &Graph<'_>, own: &ResourceId, object: &Value) -> BTreeSet<Reference> {
+    let mut all = BTreeSet::new();
+    for link in references::extract(own, object) {
+        if REQUIRED.contains(&link.edge_type) && !link.optional {
+            let (group, kind, namespace, name) = link.to;
+            all.insert(Reference {
+                field: link.edge_type.to_owned(),
+                candidates: vec![id(group, kind, namespace, name)],
+                key: link.part.to_owned(),
+                // Classes and cluster roles mostly come with the cluster. And other objects without a
+                // namespace cannot be told apart.
+                is_doubtful: namespace.is_empty(),
+            });
+        }
+    }
+    let resources = graph.resources(own);
+    let is_doubtful = Graph::guesses_references(own, &resources);
+    for (field, named) in graph.references(own, &resources, object) {
+        all.extend(named.into_iter().filter(|named| !named.optional).map(|named| Reference {
+            field: field.clone(),
+            candidates: named.candidates,
+            key: String::new(),
+            is_doubtful,
+        }));
+    }
+    all.extend(host_names::addresses(own, object).into_iter().map(|address| Reference {
+        field: "host".to_owned(),
+        candidates: vec![address.service],
+        key: String::new(),
+        is_doubtful: !address.is_in_cluster,
+    }));
+    all
+}
+
+/// A reference does not say whether its object is cluster-scoped, but the name of a kind often does.
+fn as_stored(name: &ResourceId) -> ResourceId {
+    let by_convention = name.kind.starts_with("Cluster") && name.kind != "Cluster";
+    if is_cluster_scoped(&name.group, &name.kind).unwrap_or(by_convention) {
+        return id(&name.group, &name.kind, "", &name.name);
+    }
+    name.clone()
+}
+
+fn is_outside_git(name: &ResourceId) -> bool {
+    PREINSTALLED.contains(&(name.kind.as_str(), name.name.as_str()))
+        || (name.kind == "PriorityClass" && name.name.starts_with("system-"))
+        || name.name.starts_with("system:")
+        || name.name.contains(PLACEHOLDER)
+        || name.namespace.contains(PLACEHOLDER)
+}
+
+impl Check<'_, '_> {
+    fn is_missing(&mut self, user: &ResourceId, added: &Reference, dropped: &[&Reference]) -> bool {
+        let (graph, names) = (self.graph, &added.candidates);
+        if !added.key.is_empty() {
+            return names.iter().any(|name| self.lacks_key(name, &added.key));
+        }
+        if names.iter().any(is_outside_git) || graph.exists(names, Side::After) {
+            return false;
+        }
+        let is_expected =
+            self.replaces_existing(user, added, dropped) || self.belongs_in_folder(user, added);
+        if !is_expected || self.searches == MAX_SEARCHES {
+            return false;
+        }
+        self.searches += 1;
+        !names.iter().any(|name| self.may_be_created(user, name) || self.was_named_before(name))
+    }
+
+    /// The keys of a Secret in Git are often filled in later, so only a ConfigMap counts.
+    fn lacks_key(&self, name: &ResourceId, key: &str) -> bool {
+        if name.kind != "ConfigMap" {
+            return false;
+        }
+        self.graph.request(|lists| required_lists::for_object(lists, references::key(name)));
+        let Some(config) = self.graph.node(name).and_then(|node| node.after) else { return false };
+        !members(config, "/data").chain(members(config, "/binaryData")).any(|(own, _)| own == key)
+    }
+
+    /// Whether the same field named an object of the folder before.
+    fn replaces_existing(
+        &self,
+        user: &ResourceId,
+        added: &Reference,
+        dropped: &[&Reference],
+    ) -> bool {
+        // The host name `db.example` may be outside the cluster.
+        let is_nearby = |old: &Reference| {
+            added.candidates.iter().any(|new| {
+                new.namespace == user.namespace
+                    || old.candidates.iter().any(|old| old.namespace == new.namespace)
+            })
+        };
+        dropped.iter().any(|old| {
+            old.field == added.field
+                && (!added.is_doubtful || is_nearby(old))
+                && self.graph.exists(&old.candidates, Side::Before)
+        })
+    }
+
+    /// Whether the object would be beside its user, or the folder has others of its kind.
+    fn belongs_in_folder(&self, user: &ResourceId, added: &Reference) -> bool {
+        if added.is_doubtful || self.graph.related.contents == FolderContents::Partial {
+            return false;
+        }
+        added.candidates.iter().any(|name| {
+            if name.group.is_empty() && name.namespace == user.namespace {
+                return !name.namespace.is_empty();
+            }
+            let mut peers = self.graph.of_kind(&name.group, &name.kind);
+            peers.any(|(_, peer)| {
+                let is_beside =
+                    peer.id.namespace == name.namespace && peer.id.namespace == user.namespace;
+                peer.id != user && (peer.before.is_some() || is_beside)
+            })
+        })
+    }
+
+    /// If the folder worked with a name, then the cluster gets the object in another way.
+    fn was_named_before(&self, name: &ResourceId) -> bool {
+        let graph = self.graph;
+        graph.request(|lists| required_lists::mentions(lists, &name.name));
+        let named = self.named_before.get_or_init(|| {
+            let old = graph.nodes.iter().filter_map(|node| Some((node.id, node.before?)));
+            let references = old.flat_map(|(id, object)| references_of(graph, id, object));
+            references.flat_map(|reference| reference.candidates).map(|id| as_stored(&id)).collect()
+        });
+        named.contains(&as_stored(name))
+    }
+
+    /// Whether something whose objects are unknown may create it. Charts and operators name their
+    /// objects after the release or the custom resource.
+    fn may_be_created(&self, user: &ResourceId, name: &ResourceId) -> bool {
+        let graph = self.graph;
+        if APPLICATIONS.contains(&(name.group.as_str(), name.kind.as_str())) {
+            return false;
+        }
+        graph.request(|lists| {
+            required_lists::contents(lists, &name.namespace);
+            required_lists::add_kind(lists, ("countersign.invalid", "UnknownEffect"), "");
+            for kind in APPLICATIONS {
+                required_lists::add_kind(lists, kind, "");
+            }
+        });
+        let is_by_operator = graph.in_namespace(&name.namespace).any(|node| {
+            let has_unknown_objects = graph.is_unknown_kind(node.id)
+                || (node.id.kind == "StatefulSet" && name.kind == "PersistentVolumeClaim");
+            has_unknown_objects
+                && node.id != user
+                && node.after.is_some_and(|object| {
+                    name.name.contains(&node.id.name)
+                        || object.get("spec").is_some_and(|spec| has_text(spec, &name.name))
+                })
+        });
+        let mut applications =
+            APPLICATIONS.into_iter().flat_map(|(group, kind)| graph.of_kind(group, kind));
+        is_by_operator
+            || applications.any(|(_, application)| {
+                application.id != user
+                    && may_deploy(application, name)
+                    && self.is_unbuilt(application.id)
+            })
+    }
+
+    fn is_unbuilt(&self, application: &ResourceId) -> bool {
+        if self.graph.related.contents != FolderContents::WithApplications {
+            return true;
+        }
+        // The reason of such a record starts with its application.
+        let label = format!("{} {}/{}", application.kind, application.namespace, application.name);
+        let mut records = self.graph.nodes.iter().filter(|node| is_unknown_effect(node.id));
+        records.any(|record| {
+            let rest = record.after.and_then(|record| text(record, "/reason").strip_prefix(&label));
+            rest.is_some_and(|rest| rest.starts_with([':', ' ']))
+        })
+    }
+}
+
+/// Whether an application deploys to the namespace of an object, and is a part of its name.
+fn may_deploy(application: &Node<'_>, name: &ResourceId) -> bool {
+    let Some(object) = application.after else { return false };
+    let field = |pointer: &&str| Some(text(object, pointer)).filter(|text| !text.is_empty());
+    let stated = ["/spec/targetNamespace", "/spec/destination/namespace"].iter().find_map(field);
+    let own = (application.id.kind == "HelmRelease").then_some(application.id.namespace.as_str());
+    let namespace = stated.or(own);
+    namespace.is_none_or(|namespace| namespace == name.namespace || as_stored(name) != *name)
+        && NAME_FIELDS.iter().filter_map(field).any(|part| name.name.contains(part))
+}
+
+/// Recursion is bounded by the depth limit that applies when the document is parsed.
+fn has_text(value: &Value, wanted: &str) -> bool {
+    match value {
+        Value::String(text) => text == wanted,
+        Value::Array(items) => items.iter().any(|item| has_text(item, wanted)),
+        Value::Object(members) => members.values().any(|member| has_text(member, wanted)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
+}
