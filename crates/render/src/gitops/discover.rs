@@ -270,15 +270,10 @@ impl Context<'_> {
         }
         if entry.controller == Renderer::Flux {
             let tree = &flux::source::artifact(engine, tree, &Value::Null, inputs)?;
-            return flux::kustomization::kustomize(
-                self,
-                Place { tree, folder },
-                &Value::Null,
-                inputs,
-            );
+            return flux::kustomization::kustomize(self, root, Place { tree, folder }, inputs);
         }
         match tree.kustomization(folder) {
-            Some(_) => self.kustomize(place, engine.kustomization(place, inputs)?, inputs),
+            Some(_) => self.kustomize(root, place, engine.kustomization(place, inputs)?, inputs),
             None => argocd::directory::build(engine, place, &Value::Null, inputs),
         }
     }

@@ -131,6 +131,14 @@ impl Deployment {
         (!works && root.inputs.unavailable.is_empty()).then(|| reason.to_owned())
     }
 
+    /// The URLs of the objects from which Flux downloads.
+    fn urls_of_sources(&self) -> impl Iterator<Item = &str> {
+        let outputs = self.nodes.iter().filter_map(|node| node.output.as_ref());
+        outputs
+            .flat_map(|output| &output.controls)
+            .filter_map(|source| source.at("spec/url").as_str())
+    }
+
     /// `None` if all of it builds.
     fn as_unbuilt(&self, folder: &str, reason: &str) -> Option<UnbuiltEntryPoint> {
         if self.nodes.iter().all(|node| node.inputs.gaps.is_empty()) {
@@ -146,7 +154,7 @@ impl Deployment {
 
 impl Engine {
     /// Finds and builds the entry points. `settings.repositories` are guesses, such as the URL of
-    /// the remote `origin`. An outline counts skipped applications as built, and omits their sources.
+    /// the remote `origin`. An outline counts skipped applications as built.
     ///
     /// # Errors
     /// [`RenderError`].
@@ -193,6 +201,11 @@ impl Engine {
         for (entry, deployment, _) in chosen {
             let urls = deployment.nodes.iter().flat_map(|node| &node.inputs.unavailable);
             survey.sources.extend(urls.filter_map(|url| address::owner_prefix(url)));
+            if depth == Depth::Outline {
+                // A release that was skipped has not asked for its source.
+                let urls = deployment.urls_of_sources();
+                survey.sources.extend(urls.filter_map(address::owner_prefix));
+            }
             survey
                 .reached
                 .extend(deployment.nodes.iter().flat_map(|node| node.inputs.paths.clone()));

@@ -12,7 +12,7 @@ use regex::bytes::Regex;
 use serde_json::Value;
 
 use super::RenderError;
-use super::application::Application;
+use super::application::{Application, Kind};
 use super::context::Context;
 use super::discover::{Deployment, EntryPoint, Node};
 use super::engine::Engine;
@@ -141,12 +141,15 @@ impl Context<'_> {
     /// Builds `kustomization` as if it were the file in that folder, unless an outline can skip it.
     pub(super) fn kustomize(
         &self,
+        application: &Application,
         place: Place<'_>,
         kustomization: Value,
         inputs: &mut Inputs,
     ) -> Built<Arc<Output>> {
         let overlay = self.engine.rewrite(place, kustomization, inputs);
+        // The releases of the entry point itself tell a survey that it is one.
         if let Some(outline) = self.outline
+            && application.kind != Kind::EntryPoint
             && !outline.needs(self.engine, &overlay.all_files())?
         {
             return self.skip(inputs);

@@ -55,7 +55,7 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
             file.slot("components").push(component);
         }
     }
-    source.context.kustomize(place, file, inputs)
+    source.context.kustomize(source.application, place, file, inputs)
 }
 
 /// Sets `[OLD=]NAME[:TAG][@DIGEST]`. A part that is `*` stays as it is.

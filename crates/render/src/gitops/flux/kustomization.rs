@@ -27,8 +27,12 @@ pub(in crate::gitops) fn build(
     let variables = variables(context, application, inputs);
     let path = locate("", spec.text("path").trim_start_matches('/'))?;
     let tree = &source::files(context, application, spec.at("sourceRef"), &path, inputs)?;
-    let built =
-        kustomize(context, Place { tree, folder: &tree.follow(&path, inputs)? }, spec, inputs)?;
+    let built = kustomize(
+        context,
+        application,
+        Place { tree, folder: &tree.follow(&path, inputs)? },
+        inputs,
+    )?;
     if inputs.is_skipped {
         return Ok(built);
     }
@@ -118,13 +122,14 @@ fn variables(context: &Context<'_>, by: &Application, inputs: &mut Inputs) -> Op
     (always || found.is_incomplete || !found.values.is_empty()).then_some(found)
 }
 
-/// Builds a folder with the settings that `spec` adds to its kustomization.
+/// Builds a folder with the settings that an application adds to its kustomization.
 pub(in crate::gitops) fn kustomize(
     context: &Context<'_>,
+    application: &Application,
     place: Place<'_>,
-    spec: &Value,
     inputs: &mut Inputs,
 ) -> Built<Arc<Output>> {
+    let spec = application.spec();
     let Place { tree, folder } = place;
     let mut file = match tree.kustomization(folder) {
         Some(_) => context.engine.kustomization(place, inputs)?,
@@ -146,7 +151,7 @@ pub(in crate::gitops) fn kustomize(
         }
     }
     add_patches(&mut file, spec);
-    context.kustomize(place, file, inputs)
+    context.kustomize(application, place, file, inputs)
 }
 
 /// Adds `patches`, their older forms, and `images`.
