@@ -196,15 +196,21 @@ pub(super) fn object(
         line.extend(pointers(&change.without_effect, detail));
         notes.push(line);
     }
+    notes.extend(unknown_values(change, &Vec::from_iter(fields), detail));
+    notes
+}
+
+/// Names the values that are known only after the apply, and that none of the `fields` shows.
+pub(super) fn unknown_values(
+    change: &Change,
+    fields: &[&FieldView],
+    detail: Detail,
+) -> Option<Line> {
     let is_shown = |path: &&Pointer| fields.iter().any(|field| path.is_within(&field.path));
     let unknown: Vec<&Pointer> = change.unknown.iter().filter(|path| !is_shown(path)).collect();
-    if !unknown.is_empty() {
-        let mut line = vec![Span::text(UNKNOWN_VALUES)];
-        let name = |path: &&Pointer| Span::name(path.segments().collect::<Vec<_>>().join("."));
-        line.extend(comma_list(&unknown, detail, name));
-        notes.push(line);
-    }
-    notes
+    let name = |path: &&Pointer| Span::name(path.segments().collect::<Vec<_>>().join("."));
+    let names = comma_list(&unknown, detail, name);
+    (!unknown.is_empty()).then(|| [vec![Span::text(UNKNOWN_VALUES)], names].concat())
 }
 
 /// One note for each field manager that loses fields.

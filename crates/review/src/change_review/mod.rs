@@ -97,6 +97,11 @@ impl<'c> ChangeReview<'c> {
             pages.iter().map(|page| PlanChanges::new(page, context)).collect();
         drop_repeated_edits(&mut plans);
         let entries = rows::merge_places(&plans);
+        let mut notes = places.merge(plans.iter().map(|plan| plan.notes.clone()));
+        if context.masker.is_some_and(|masker| masker.count() > 0) {
+            let text = "What looks like a secret is hidden here; equal numbers mean equal values.";
+            notes.push(Placed { item: Part::Note(vec![Span::text(text)]), places: Line::new() });
+        }
         Self {
             context,
             headline: headline::headline(&plans, &entries, &places, context),
@@ -104,7 +109,7 @@ impl<'c> ChangeReview<'c> {
             omitted: noise::omitted_line(&entries),
             origin: origin(context).filter(|_| !pages.is_empty()),
             findings: findings::merge(&plans, &places),
-            notes: places.merge(plans.iter().map(|plan| plan.notes.clone())),
+            notes,
             totals: totals::line(&plans, context),
             unread: places.merge(plans.iter().map(|plan| plan.unread.clone())),
         }

@@ -3,6 +3,7 @@
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::json::text;
+use countersign_risk::objects::class::dangerous_parts;
 use serde_json::{Map, Value};
 
 use super::group_by;
@@ -80,8 +81,9 @@ pub(super) fn essentials(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>
             added(name, values.join(", "))
         })
         .collect();
-    for cause in causes {
-        let name = cause.segments().last().unwrap_or_default();
+    for cause in causes.iter().chain(&dangerous_parts(&change.id, &change.after)) {
+        let members = cause.segments().filter(|segment| segment.parse::<usize>().is_err());
+        let name = members.last().unwrap_or_default();
         let value =
             object.pointer(cause.as_str()).filter(|value| count_values(value) <= MAX_SMALL_VALUES);
         if let Some(value) =

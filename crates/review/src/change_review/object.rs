@@ -61,6 +61,12 @@ pub(super) enum Part {
     Quote(Quote),
 }
 
+impl Part {
+    pub(super) fn field(&self) -> Option<&FieldView> {
+        if let Self::Field(field) = self { Some(field) } else { None }
+    }
+}
+
 /// How serious a change is.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Risk {
@@ -157,10 +163,7 @@ pub(super) struct ObjectChange {
 
 impl Description {
     pub(super) fn fields(&self) -> impl Iterator<Item = &FieldView> {
-        self.parts.iter().filter_map(|part| match part {
-            Part::Field(field) => Some(field),
-            Part::Note(_) | Part::Quote(_) => None,
-        })
+        self.parts.iter().filter_map(Part::field)
     }
 
     /// Whether there is nothing to say about it.

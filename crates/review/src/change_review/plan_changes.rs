@@ -117,6 +117,8 @@ impl Describer<'_> {
         let change = self.shown_change(original);
 
         let (mut parts, omitted) = self.content(item, &change);
+        let unknown_values = self.unknown_values(&change, &parts);
+        parts.extend(unknown_values.map(Part::Note));
         parts.extend(self.secret_note(original).map(Part::Note));
         parts.extend(self.notes(item).into_iter().map(Part::Note));
         parts.extend(item.quotes.iter().cloned().map(Part::Quote));
@@ -224,6 +226,15 @@ impl Describer<'_> {
         })
     }
 
+    /// Names the values that the target decides and that no field shows. Every new object has some.
+    fn unknown_values(&self, change: &Change, parts: &[Part]) -> Option<Line> {
+        if change.before.is_null() && !self.is_full() {
+            return None;
+        }
+        let fields: Vec<&FieldView> = parts.iter().filter_map(Part::field).collect();
+        change_notes::unknown_values(change, &fields, self.context.detail)
+    }
+
     /// A built Secret has only a digest of its values, which also covers its other fields.
     fn secret_note(&self, change: &Change) -> Option<Line> {
         if !secrets::may_differ(&change.before, &change.after) {
@@ -247,16 +258,16 @@ impl Describer<'_> {
 
     fn notes(&self, item: &ChangeItem) -> Vec<Line> {
         let mut notes = item.notes.clone();
-        // The fields show which values are known only after the apply.
-        notes.retain(|note| self.is_full() || !change_notes::is_about_unknown_values(note));
-        if item.class >= Class::Outage || self.context.is_verbose {
-            let is_named =
-                |id: &ResourceId| item.cascade.contains(id) || item.names(id, usize::MAX);
-            let users: Vec<&ResourceId> =
-                item.dependents.iter().filter(|id| !is_named(id)).collect();
-            let deleted = Vec::from_iter(&item.cascade);
-            notes.extend(change_notes::dependents(&deleted, &users, self.context.detail));
-        }
+        // It was made without the fields, so it also names those that are shown.
+        notes.retain(|note| !change_notes::is_about_unknown_values(note));
+
+        // Nearly every workload has a Service, which a restart does not interrupt.
+        let names_users = item.class >= Class::Outage || self.context.is_verbose;
+        let is_named = |id: &ResourceId| item.cascade.contains(id) || item.names(id, usize::MAX);
+        let users: Vec<&ResourceId> =
+            item.dependents.iter().filter(|id| names_users && !is_named(id)).collect();
+        let deleted = Vec::from_iter(&item.cascade);
+        notes.extend(change_notes::dependents(&deleted, &users, self.context.detail));
         if self.context.is_verbose {
             notes.extend(
                 item.reasons

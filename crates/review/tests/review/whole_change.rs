@@ -162,6 +162,34 @@ fn a_rename_hides_names_but_never_an_image_or_an_account() {
 }
 
 #[test]
+fn a_value_that_is_known_only_after_the_apply_is_named() {
+    let groups = |groups: Value| json!({"groups": groups});
+    let mut instance = update(
+        "opentofu/aws_instance//aws_instance.web",
+        groups(json!(["a"])),
+        groups(json!(["a", null])),
+    );
+    instance["unknown"] = json!(["/groups/1"]);
+    assert!(text_of(&[instance]).contains("Known after apply: groups.1"));
+}
+
+#[test]
+fn a_large_new_object_shows_what_makes_it_dangerous() {
+    let pod = json!({"hostPID": true, "containers": [{"name": "main", "image": "agent:1", "args": vec!["-v"; 10]}]});
+    let object =
+        json!({"apiVersion": "apps/v1", "kind": "DaemonSet", "spec": {"template": {"spec": pod}}});
+    let text = text_of(&[change(
+        "apps/DaemonSet/shop/agent",
+        json!(["create"]),
+        "additive",
+        json!(null),
+        object,
+    )]);
+    assert!(text.contains("+ hostPID  true") && text.contains("+ image  agent:1"), "{text}");
+    assert!(text.contains("the rest of 1 new object"), "{text}");
+}
+
+#[test]
 fn one_of_everything_is_one_table() {
     let [text, markdown] = print(&[drop_pg()], ChangeContext::default());
     assert_snapshot!(format!("{text}\n{markdown}"));
