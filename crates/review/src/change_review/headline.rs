@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_manifest::document::effect::Class;
+use countersign_manifest::document::effect::{Certainty, Class};
 use countersign_manifest::document::json::text;
 use unicode_width::UnicodeWidthStr as _;
 
@@ -79,9 +79,18 @@ pub(super) fn headline(
     let alarm = alarm.map(|(word, _)| word);
     let gap = gap_sentence(plans, context).unwrap_or_default();
     let fixed_width = alarm.as_ref().map_or(0, String::len) + gap.len();
-    for sentence in [restarts(&entries), others(&entries, &told)].into_iter().flatten() {
-        if fixed_width + plain(&line, Detail::Folded).width() + sentence.len() <= MAX_COLUMNS {
-            line.push(Span::text(sentence));
+    let mut sentences: Vec<Line> = Vec::new();
+    if let Some(upgrade) = chart_upgrade(plans, &entries).filter(|_| alarm.is_some()) {
+        sentences.push(
+            [vec![Span::text(" ")], capitalize(upgrade.action), vec![Span::text(".")]].concat(),
+        );
+    }
+    let counts = [restarts(&entries), others(&entries, &told)];
+    sentences.extend(counts.into_iter().flatten().map(|count| vec![Span::text(count)]));
+    for sentence in sentences {
+        let width = plain(&line, Detail::Folded).width() + plain(&sentence, Detail::Folded).width();
+        if fixed_width + width <= MAX_COLUMNS {
+            line.extend(sentence);
         }
     }
     line.push(Span::text(gap));
@@ -94,7 +103,11 @@ fn plans_where(plans: &[PlanChanges<'_>], holds: impl Fn(&PlanChanges<'_>) -> bo
 
 /// The word for the worst danger, and the position of the entry that has it.
 fn alarm(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<(String, usize)> {
-    let risk = &entries.first()?.first.description.risk;
+    let worst = entries.first()?.first;
+    let risk = &worst.description.risk;
+    if risk.class == Class::Outage && worst.change.certainty == Certainty::Possible {
+        return Some(("OUTAGE (possible)".to_owned(), 0));
+    }
     if let Some(word) = risk.word.filter(|_| risk.class >= Class::Outage) {
         return Some((word.to_owned(), 0));
     }

@@ -37,8 +37,8 @@ const OPTIONAL_COLLECTIONS: [&str; 15] = [
     "volumes",
 ];
 
-/// A definition with more additions to its schema than this has them counted.
-const MAX_SCHEMA_ADDITIONS: usize = 5;
+/// If the additions to the schema of a definition have more lines than this, they are counted.
+const MAX_SCHEMA_LINES: usize = 5;
 
 /// A kind of thing that only `--full` shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -169,19 +169,31 @@ fn is_definition(change: &Change) -> bool {
     change.id.group == "apiextensions.k8s.io" && change.id.kind == "CustomResourceDefinition"
 }
 
-/// Takes new properties and descriptions out of the fields of a definition, if there are many, and
-/// returns the note that counts them. What can make an existing object invalid stays.
-pub(super) fn count_schema_additions(change: &Change, fields: &mut Vec<FieldView>) -> Option<Line> {
+/// Labels the fields of a definition by the properties that they describe. If there are many new
+/// properties and descriptions, it takes them out and returns the note that counts them. What can
+/// make an existing object invalid stays.
+pub(super) fn shorten_schema(change: &Change, fields: &mut Vec<FieldView>) -> Option<Line> {
+    if !is_definition(change) {
+        return None;
+    }
+    for field in fields.iter_mut() {
+        field.label = field
+            .label
+            .replace(".schema.openAPIV3Schema.properties.", ".")
+            .replace(".properties.", ".");
+    }
     let is_addition = |field: &FieldView| {
         let parent = field.path.as_str().rsplit('/').nth(1);
         field.is_description() || (field.before.is_none() && parent == Some("properties"))
     };
-    let count = fields.iter().filter(|field| is_addition(field)).count();
-    if !is_definition(change) || count <= MAX_SCHEMA_ADDITIONS {
+    let additions: Vec<&FieldView> = fields.iter().filter(|field| is_addition(field)).collect();
+    let lines = additions.iter().flat_map(|field| field.after.as_deref().unwrap_or("-").lines());
+    if lines.count() <= MAX_SCHEMA_LINES {
         return None;
     }
+    let count = additions.len();
     fields.retain(|field| !is_addition(field));
-    let text = format!("{count} new properties or changed descriptions (--full shows them)");
+    let text = format!("New properties and changed descriptions: {count} (--full shows them)");
     Some(vec![Span::text(text)])
 }
 

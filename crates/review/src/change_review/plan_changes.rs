@@ -194,7 +194,7 @@ impl Describer<'_> {
             return (changed_fields(change).into_iter().map(Part::Field).collect(), Omitted::new());
         }
         let (mut fields, omitted) = self.noise.fields(change);
-        let schema_note = noise::count_schema_additions(change, &mut fields);
+        let schema_note = noise::shorten_schema(change, &mut fields);
         let parts = fields.into_iter().map(Part::Field).chain(schema_note.map(Part::Note));
         (parts.collect(), omitted)
     }

@@ -190,6 +190,18 @@ fn a_large_new_object_shows_what_makes_it_dangerous() {
 }
 
 #[test]
+fn new_properties_of_a_definition_are_counted_and_a_new_constraint_is_shown() {
+    let definition = |properties: Value| json!({"spec": {"versions": [{"name": "v1", "schema": {"openAPIV3Schema": {"properties": properties}}}]}});
+    let mut properties: Value =
+        (0..9).map(|number| (format!("new{number}"), json!({"type": "string"}))).collect();
+    properties["size"] = json!({"maximum": 5});
+    let id = "apiextensions.k8s.io/CustomResourceDefinition//shelves.example";
+    let text = text_of(&[update(id, definition(json!({"size": {}})), definition(properties))]);
+    assert!(text.contains("+ versions[v1].size.maximum  5"), "{text}");
+    assert!(text.contains("descriptions: 9 ") && !text.contains("new0"), "{text}");
+}
+
+#[test]
 fn one_of_everything_is_one_table() {
     let [text, markdown] = print(&[drop_pg()], ChangeContext::default());
     assert_snapshot!(format!("{text}\n{markdown}"));
