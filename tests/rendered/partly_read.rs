@@ -50,7 +50,9 @@ fn warnings(diff: &Value) -> String {
 
 #[track_caller]
 fn assert_no_yes(team: &Team) {
-    team.says(&with_programs("cs diff --fail-on data-loss"), 1, "");
+    // The code is 2 if what was read reaches the threshold by itself.
+    let (code, said) = team.run(&with_programs("cs diff --fail-on data-loss"));
+    assert!(matches!(code, 1 | 2), "{said}");
 }
 
 #[test]
@@ -173,7 +175,7 @@ fn a_guessed_entry_point_that_does_not_build_has_only_its_own_files() {
     let unrelated = diff(&team, "sed -i s/one/two/ app/a.yaml");
     assert_eq!(changes(&unrelated), ["update ConfigMap/shop/a"]);
     let own = diff(&team, "save; sed -i s/wiki/chat/ parked/app/release.yaml");
-    assert_eq!(own["notUnderstood"], json!(["parked/app/release.yaml"]));
+    assert_eq!(own["paths"], json!({"parked/app/release.yaml": "not-understood"}));
     assert_no_yes(&team);
 
     // The flag takes the highest quorum.
