@@ -203,7 +203,10 @@ pub(super) fn cases() -> Vec<Case> {
         {"name": "db", "key": "password"}}}]});
     let balanced =
         merge(&resource("v1", "Service", "shop", "web"), json!({"spec": {"type": "LoadBalancer"}}));
-    let selector = merge(&web(), json!({"spec": {"selector": {"matchLabels": {"app": "other"}}}}));
+    let tier = json!({"tier": "front"});
+    let relabelled =
+        json!({"selector": {"matchLabels": tier}, "template": {"metadata": {"labels": tier}}});
+    let selector = merge(&web(), json!({"spec": relabelled}));
     let grown = merge(&claim, json!({"spec": {"resources": {"requests": {"storage": "40Gi"}}}}));
     let image = |image: &str| pod_of_web(&json!({"image": image}));
     let unpinned = json!({"spec": {"template": {"spec": {"containers": [{"name": "main", "image": "web:2"}]}}}});
@@ -391,7 +394,9 @@ fn every_builtin_rule_has_a_test_case() {
     for rule in rules {
         let known = tried.contains(rule.as_str())
             || OF_CLUSTERS.contains(&rule.as_str())
-            || OF_MODULES.contains(&rule.as_str());
+            || OF_MODULES.contains(&rule.as_str())
+            // Only the planner finds this, so `tests/rendered/will_not_apply.rs` tries it.
+            || rule == "plan.will_not_apply";
         assert!(known, "{rule}");
     }
 }

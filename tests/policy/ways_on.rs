@@ -104,8 +104,13 @@ fn approve_and_apply(project: &Project, rule: &str, more: &[&str]) {
 
 #[test]
 fn the_printed_option_accepts_each_denial_about_risk_or_size() {
+    // No setting is advised for this denial, because the usual remedy is to correct the edit.
+    let bad_key = json!({"apiVersion": "countersign/v1", "kind": "Proposal", "name": "change", "operations": [{
+        "apply": {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "new", "namespace": "shop"}, "data": {"a b": "c"}},
+    }]});
+    let will_not_apply = ("plan.will_not_apply", bad_key.to_string(), json!({}));
     let mut accepted = BTreeSet::new();
-    for (rule, proposal, settings) in denied_proposals() {
+    for (rule, proposal, settings) in denied_proposals().into_iter().chain([will_not_apply]) {
         let Some(acceptable) = AcceptableRule::of_finding(&format!("countersign.{rule}")) else {
             continue;
         };
