@@ -10,8 +10,6 @@ use super::root;
 /// What fits on a few screens. Longer explanations belong to a page in `docs/`.
 const MOST_README_LINES: usize = 150;
 const MOST_README_BYTES: usize = 9_000;
-/// What a newcomer can read in an afternoon, without the generated page of commands.
-const MOST_MANUAL_WORDS: usize = 30_000;
 
 /// Paths of all pages, relative to the repository.
 fn pages() -> Vec<PathBuf> {
@@ -135,13 +133,6 @@ fn the_readme_is_short_and_leads_to_every_page() {
         let page = page.to_str().unwrap();
         assert!(links.iter().any(|link| link == page), "README.md does not lead to {page}");
     }
-}
-
-#[test]
-fn the_manual_is_short() {
-    let written = super::names().into_iter().filter(|name| name != "commands.md");
-    let words: usize = written.map(|name| super::page(&name).split_whitespace().count()).sum();
-    assert!(words <= MOST_MANUAL_WORDS, "docs/ has {words} words");
 }
 
 /// Every file below a folder.

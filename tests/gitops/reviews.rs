@@ -102,8 +102,8 @@ fn values_are_not_examined_where_the_objects_are_not_known() {
     let roots = stream(&[object("HelmRelease", "web", values)]);
     let edit = "sed -i 's/enabled: true/enabled: off/; s/enabled: false/enabled: true/; s/enabled: off/enabled: false/' cluster/all.yaml";
     let asks = "{{ if .Capabilities.APIVersions.Has \"db.example/v1\" }}{{ end }}";
-    for (template, class) in
-        [("", "mutating"), (asks, "disruptive"), ("{{ fail \"always\" }}", "disruptive")]
+    for (template, certainty) in
+        [("", "certain"), (asks, "unknown"), ("{{ fail \"always\" }}", "unknown")]
     {
         let template = deployment("web") + template;
         let files = [
@@ -114,7 +114,9 @@ fn values_are_not_examined_where_the_objects_are_not_known() {
         let review = review(&team("flux", "", &files), edit);
         let mut changes = review["changes"].as_array().unwrap().iter();
         let release = changes.find(|change| change["id"].to_string().contains("/HelmRelease/"));
-        assert_eq!(release.unwrap()["class"], class, "{review}");
+        let release = release.unwrap();
+        assert_eq!(release["class"], "mutating", "{review}");
+        assert_eq!(release["certainty"], certainty, "{review}");
     }
 }
 

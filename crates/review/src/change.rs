@@ -225,12 +225,7 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
                 index,
                 id: change.id.clone(),
                 class: change.class,
-                class_word: match assessment {
-                    Some(assessment) if assessment.is_unexamined_deletion() => {
-                        labels::UNEXAMINED_DELETION
-                    }
-                    Some(_) | None => labels::class(change.class),
-                },
+                class_word: labels::class_of(change.class, assessment),
                 certainty: change.certainty,
                 flags: change.flags.iter().copied().collect(),
                 action: labels::action(&change.actions),

@@ -79,8 +79,8 @@ pub(super) fn origin(planned: &PlannedChange) -> Vec<Line> {
 pub(super) fn reasons(judgement: &Assessment) -> Vec<Line> {
     let told = |reason: &Reason| {
         let Reason { rule, class, certainty, path, says } = reason;
-        let mut line =
-            vec![Span::text(format!("{} by rule ", labels::class(*class))), Span::name(rule)];
+        let word = labels::class_of(*class, Some(judgement));
+        let mut line = vec![Span::text(format!("{word} by rule ")), Span::name(rule)];
         line.extend(labels::certainty(*certainty).map(|word| Span::text(format!(", {word}"))));
         if !path.as_str().is_empty() {
             line.extend([Span::text(", at "), Span::name(path.to_string())]);

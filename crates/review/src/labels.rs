@@ -3,6 +3,7 @@
 use countersign_core::document::statement::{Fate, Outcome};
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, PreviewState, Step};
 use countersign_manifest::document::operation::Propagation;
+use countersign_risk::objects::assessment::Assessment;
 
 use super::span::MAX_NAMES;
 use super::wrap::Tone;
@@ -21,6 +22,15 @@ pub(super) fn class(class: Class) -> &'static str {
 
 /// In place of `DATA-LOSS`, for the deletion of a type that no rule knows.
 pub(super) const UNEXAMINED_DELETION: &str = "UNEXAMINED";
+
+/// What a review calls a class of one change.
+pub(super) fn class_of(own: Class, assessment: Option<&Assessment>) -> &'static str {
+    if own == Class::DataLoss && assessment.is_some_and(Assessment::is_unexamined_deletion) {
+        UNEXAMINED_DELETION
+    } else {
+        class(own)
+    }
+}
 
 /// The qualifier for an uncertain class.
 pub(super) fn certainty(certainty: Certainty) -> Option<&'static str> {

@@ -10,7 +10,7 @@ use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::{InitialRoot, TrustRoot};
 use countersign_core::trust::sign::Sign as _;
 use countersign_policy::input::PolicyInput;
-use countersign_project::config::{Config, DirectoryTarget, DownloadConsent, Target};
+use countersign_project::config::{Config, DirectoryTarget, DownloadConsent};
 use countersign_project::custody::key_file::SecretKey;
 use countersign_project::custody::random;
 use countersign_project::files;
@@ -232,7 +232,7 @@ fn add_command_target(
     let name = name.ok_or_else(|| {
         WorkflowError::new(Code::Error, "no name is left for the target of --render")
     })?;
-    targets.insert(name, Target::Directory(command.clone()));
+    targets.insert(name, command.clone().into());
     Ok(())
 }
 

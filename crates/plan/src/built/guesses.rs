@@ -82,3 +82,23 @@ pub(super) fn drop_guesses(change: &ChangeView<'_>, listed: Listed, assessment: 
         assessment.reasons.push(least);
     }
 }
+
+/// Gives no more than the least class to the values and sources of an application that no rule
+/// examined. What they do is in the plan's other changes, or in a record of an unknown effect.
+pub(super) fn lower_unexamined_inputs(change: &ChangeView<'_>, assessment: &mut Assessment) {
+    let edits_only_inputs = change.difference.changed.iter().all(|field| {
+        field.pointer.as_str().starts_with("/metadata/")
+            || is_built(&change.id.kind, &field.pointer)
+    });
+    let unexamined = assessment.reasons.iter().position(|reason| reason.rule == UNKNOWN_FIELD_RULE);
+    let Some(position) = unexamined.filter(|_| edits_only_inputs) else { return };
+    let mut lowered = assessment.reasons.remove(position);
+    lowered.class = Class::Mutating;
+    lowered.says.clear();
+    let worst = assessment.reasons.iter().map(|reason| reason.class).max();
+    if worst <= Some(Class::Mutating) {
+        assessment.class = Class::Mutating;
+        assessment.certainty = Certainty::Unknown;
+    }
+    assessment.reasons.push(lowered);
+}

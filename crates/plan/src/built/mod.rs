@@ -38,6 +38,7 @@ pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &
             Some(listed) => guesses::drop_guesses(change, listed, assessment),
             None => {}
         }
+        guesses::lower_unexamined_inputs(change, assessment);
         match Cause::of(change.before) {
             Some(cause) if change.after.is_null() => explain_deletion(cause, assessment),
             Some(cause) => recreated.push((change, cause, assessment)),

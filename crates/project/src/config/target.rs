@@ -7,6 +7,12 @@ use countersign_manifest::document::root_module::MODULE_GROUP;
 
 use super::{DirectoryTarget, Ledger, Target, TargetPath};
 
+impl From<DirectoryTarget> for Target {
+    fn from(target: DirectoryTarget) -> Self {
+        Self::Directory(target)
+    }
+}
+
 impl Target {
     /// The project folder that contains the target's manifests, if any. `None` for rendered
     /// manifests.
