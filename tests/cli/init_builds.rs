@@ -3,6 +3,7 @@
 use countersign_project::config::Config;
 
 use super::shop::Shop;
+use crate::support::git::git;
 
 const CLAIM: &str = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: uploads}\n\
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}\n";
@@ -176,6 +177,10 @@ fn project_without_render() -> Shop {
 #[test]
 fn the_lines_that_doctor_prints_end_its_findings_about_render() {
     let shop = project_without_render();
+    // Entry points without a target are looked for among the files of a repository.
+    git(&shop.path("shop"), &["init", "--quiet", "--initial-branch", "main"]);
+    git(&shop.path("shop"), &["add", "--all"]);
+    git(&shop.path("shop"), &["commit", "--quiet", "--message", "Start"]);
     let about_render = || {
         let findings = shop.run(&["doctor", "-o", "json"]).json();
         let mut findings = findings.as_array().unwrap().clone();
@@ -184,7 +189,7 @@ fn the_lines_that_doctor_prints_end_its_findings_about_render() {
     };
     let findings = about_render();
     let states: Vec<_> = findings.iter().map(|finding| &finding["state"]).collect();
-    assert_eq!(states, ["problem", "advice", "problem"], "{findings:#?}");
+    assert_eq!(states, ["advice", "problem", "problem"], "{findings:#?}");
     let text = shop.run(&["doctor"]).exits(1).stdout;
     assert!(text.contains("problem  prod/prod has no `render`"), "{text}");
     assert!(text.contains("\n           render = \"kustomize\"\n"), "{text}");
