@@ -68,7 +68,7 @@ fn diff_reviews_what_a_command_prints_without_a_project() {
         "PersistentVolumeClaim shop/uploads",
     );
     assert!(!text.contains("Not understood"), "{text}");
-    team.says("save; cs diff HEAD --render 'cd app; sh render' --input app", 0, "shop/files");
+    team.says("save; cs diff HEAD --render 'cd app; sh render' --input app", 0, "uploads -> files");
 
     // What the command cannot see is not reviewed by it.
     team.says(
@@ -160,12 +160,8 @@ fn only_fetch_has_network_and_it_runs_for_each_side() {
     );
     team.write("app/download", &download);
     team.ok(&format!("save; {NEW_TAG}"));
-    let text = team.says(
-        "cd app; cs diff --fetch 'bash download' --render 'sh render'",
-        0,
-        "web:from-server-2",
-    );
-    assert!(text.contains("from-server-1"), "{text}");
+    let fetched = "cd app; cs diff --fetch 'bash download' --render 'sh render'";
+    team.says(fetched, 0, "from-server-1 -> from-server-2");
     team.says(
         "cd app; cs diff --render 'bash download; sh render' --fail-on deny",
         1,
