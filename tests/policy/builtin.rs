@@ -396,7 +396,10 @@ fn every_builtin_rule_has_a_test_case() {
             || OF_CLUSTERS.contains(&rule.as_str())
             || OF_MODULES.contains(&rule.as_str())
             // Only the planner finds this, so `tests/rendered/will_not_apply.rs` tries it.
-            || rule == "plan.will_not_apply";
+            || rule == "plan.will_not_apply"
+            // These need a build, so `tests/rendered/partly_read.rs` tries them.
+            || rule == "plan.missing_reference"
+            || rule == "plan.unused_value";
         assert!(known, "{rule}");
     }
 }

@@ -108,6 +108,6 @@ fn an_overlay_that_cannot_be_built_fails_every_threshold() {
     let overlay = |files: &str| format!("resources: [{files}, 'https://127.0.0.1:1/base.yaml']\n");
     shop.write("shop/k8s/kustomization.yaml", overlay("web.yaml, claim.yaml"));
     commit(&shop, "Use a remote base");
-    shop.write("shop/k8s/kustomization.yaml", overlay("web.yaml"));
+    shop.write("shop/k8s/web.yaml", web(3, "1.0"));
     shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
 }
