@@ -262,6 +262,7 @@ fn compare_current(
                 session.note("No target reads the uncommitted edits.");
                 let unread = edits.not_understood().into_iter();
                 diff.paths.extend(unread.map(|path| (path, ReadState::NotUnderstood)));
+                diff.of_not_understood.extend(edits.of_not_understood);
             }
             Ok((range.description, diff))
         }

@@ -3,7 +3,6 @@
 use countersign_project::config::Config;
 
 use super::shop::Shop;
-use crate::support::git::git;
 
 const CLAIM: &str = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: uploads}\n\
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}\n";
@@ -177,10 +176,6 @@ fn project_without_render() -> Shop {
 #[test]
 fn the_lines_that_doctor_prints_end_its_findings_about_render() {
     let shop = project_without_render();
-    // Entry points without a target are looked for among the files of a repository.
-    git(&shop.path("shop"), &["init", "--quiet", "--initial-branch", "main"]);
-    git(&shop.path("shop"), &["add", "--all"]);
-    git(&shop.path("shop"), &["commit", "--quiet", "--message", "Start"]);
     let about_render = || {
         let findings = shop.run(&["doctor", "-o", "json"]).json();
         let mut findings = findings.as_array().unwrap().clone();

@@ -15,6 +15,14 @@ fn flux(site: &str) -> String {
     )
 }
 
+/// Alice makes the edits, so that bob and carol can both approve them.
+fn need_two_for_data_loss(team: &Team) {
+    team.ok(
+        "git config --global user.name Alice; git config --global user.email alice@example.com",
+    );
+    rewrite_rules(team, "cs trust quorum prod --from data-loss --require approver=2");
+}
+
 /// Two clusters with the same bases, of which only `eu` is a target. Data loss needs two approvers.
 fn two_clusters() -> Team {
     let both = "resources: [../base/web, ../base/uploads]\n";
@@ -31,7 +39,7 @@ fn two_clusters() -> Team {
             ("apps/base/uploads/kustomization.yaml", "resources: [all.yaml]\n"),
         ],
     );
-    rewrite_rules(&team, "cs trust quorum prod --from data-loss --require approver=2");
+    need_two_for_data_loss(&team);
     team
 }
 
@@ -55,7 +63,7 @@ fn a_plan_that_leaves_out_the_new_cluster_does_not_pass() {
         cp -r ../trusted ../own; sed -i 's|^]|\"/clusters/\"]|' ../own/countersign.toml
         cs plan --trusted ../own; approve bob"
     ));
-    team.says("cs verify --request --trusted ../trusted", 11, "no plan of prod has it");
+    team.says("cs verify --request --trusted ../trusted", 13, "no plan of prod has it");
 }
 
 #[test]
@@ -75,7 +83,7 @@ fn a_deleted_cluster_is_assessed_too() {
 
 fn with_overlay(kustomization: &str) -> Team {
     let team = Team::new("", &[("us/kustomization.yaml", kustomization), ("us/claim.yaml", CLAIM)]);
-    rewrite_rules(&team, "cs trust quorum prod --from data-loss --require approver=2");
+    need_two_for_data_loss(&team);
     team
 }
 

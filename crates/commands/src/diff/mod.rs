@@ -64,9 +64,9 @@ pub struct Diff {
     pub modules: BTreeSet<String>,
     /// How much is known about each changed path, from the repository root.
     pub paths: BTreeMap<String, ReadState>,
-    /// The files that were not understood, as changes of unknown effect. It is no part of `drafts`,
+    /// The files that were not understood, as changes of unknown effect. They are no part of `drafts`,
     /// because their class would be a guess.
-    pub of_not_understood: Option<Draft>,
+    pub of_not_understood: Vec<Draft>,
     /// Names the entry points that change although no target declares them. Untrusted text.
     pub new_entry_points: Option<String>,
     /// The actions and deferred changes of a Terraform plan, by address. Untrusted text.

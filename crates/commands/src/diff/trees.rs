@@ -66,7 +66,8 @@ impl<'c> TreeComparer<'c> {
         let (trusted, mut diff) = (&self.rules.trusted, Diff::default());
         let mut changes = ChangeSet::between(self.tree, &range.before, &range.after, trusted)?;
         let set_aside = plain_folder::make_plannable(&mut changes, self.rules);
-        let of_other_environments = self.skip_untouched(&mut changes)?;
+        let mut of_other_environments = self.skip_untouched(&mut changes)?;
+        of_other_environments.extend(self.inputs_of_other_modules(&changes));
         self.build(&mut changes, &mut diff, session)?;
         if self.rules.is_project() && changes.not_built.is_empty() {
             changes.build_new_entry_points(self.tree, &self.builds, trusted)?;
@@ -133,6 +134,16 @@ impl<'c> TreeComparer<'c> {
         Ok(of_other_environments)
     }
 
+    /// The changed paths that only root modules of environments read which `--env` leaves out.
+    fn inputs_of_other_modules(&self, changes: &ChangeSet) -> BTreeSet<String> {
+        let modules = changes.modules.iter().map(|module| &module.text);
+        let (included, others): (Vec<&TextChange>, Vec<_>) =
+            modules.partition(|text| self.rules.includes(&text.environment));
+        let inputs = others.iter().flat_map(|text| &text.paths);
+        let is_included = |path: &String| included.iter().any(|text| text.paths.contains(path));
+        inputs.filter(|path| !is_included(path)).cloned().collect()
+    }
+
     /// Builds all targets. One that fails, as for lack of Helm, does not stop the others.
     fn build(
         &self,
@@ -166,12 +177,12 @@ impl<'c> TreeComparer<'c> {
         range: &Range,
         diff: &Diff,
         session: &Session<'_>,
-    ) -> Result<Option<Draft>, WorkflowError> {
+    ) -> Result<Vec<Draft>, WorkflowError> {
         let not_understood = diff.not_understood();
         let mut files = self.tree.repository().differences(&range.before, &range.after)?;
         files.retain(|file| not_understood.contains(&file.path));
         if files.is_empty() {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         let config = self.rules.config();
         let first = config.environments.keys().next().cloned();
@@ -182,7 +193,7 @@ impl<'c> TreeComparer<'c> {
         let planned = plan_text(names, &text, Intent::default(), &self.rules.trusted)?;
         let mut judged = Diff::default();
         judged.judge(vec![planned.into()], DraftOf::Target, self.rules, session)?;
-        Ok(judged.drafts.pop())
+        Ok(judged.drafts)
     }
 
     /// Names what the drafts do not show.

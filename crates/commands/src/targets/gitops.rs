@@ -59,17 +59,25 @@ fn survey_project(
     survey_checkout(settings, &tree, &files, Depth::Full, session)
 }
 
-/// The entry points in the work tree that no target declares; none outside Git.
+/// The entry points among the project's files that no target declares.
 pub fn undeclared_entry_points(
     config: &Config,
     session: &mut Session<'_>,
 ) -> Result<Vec<DirectoryTarget>, WorkflowError> {
-    if files::git_work_tree_above(&session.project()?).is_ok_and(|top| top.is_none()) {
-        return Ok(Vec::new());
+    let (project, environment) = (session.project()?, git_environment(GIT_TIMEOUT, session));
+    let scratch = checkout::temp_folder("render", session)?;
+    let (repository, prefix, files);
+    if files::git_work_tree_above(&project).is_ok_and(|top| top.is_none()) {
+        repository = Repository::create_bare(scratch.path(), environment)?;
+        prefix = String::new();
+        files = repository.import_folder(&project)?;
+    } else {
+        let tree = WorkTree::discover(&project, &environment)?;
+        repository = tree.repository().clone();
+        prefix = tree.prefix().to_owned();
+        files = repository.snapshot_work_tree(&scratch)?;
     }
-    let tree = checkout::open(GIT_TIMEOUT, session)?;
-    let files = checkout::snapshot(&tree, session)?;
-    let builds = builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?;
+    let builds = builds::start(repository, prefix, session)?;
     Ok(builds.undeclared_entry_points(config, &files).map_err(WorkflowError::general)?.targets)
 }
 
