@@ -386,8 +386,12 @@ fn only_what_an_edit_reaches_is_built_again() {
     };
     shop.write("apps/base/README.md", "Not deployed.");
     assert_eq!(summary(&plan(&shop)), "");
-    let known = builds();
+    // The first edit of a cluster fills the cache with its applications.
     shop.project.edit("apps/base/web.yaml", "web:1", "web:2");
+    assert_eq!(summary(&plan(&shop)), "update Deployment");
+    std::fs::remove_dir_all(shop.project.file("plans")).unwrap();
+    let known = builds();
+    shop.project.edit("apps/base/web.yaml", "web:2", "web:3");
     assert_eq!(summary(&plan(&shop)), "update Deployment");
     assert_eq!(builds().iter().filter(|one| !known.contains(one)).count(), 1);
 }
