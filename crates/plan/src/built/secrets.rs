@@ -72,3 +72,26 @@ fn digests_of_key<'o>(object: &'o Value, key: &str) -> Vec<&'o str> {
         annotation(object, KEY_DIGESTS).split(' ').filter_map(|entry| entry.split_once('/'));
     entries.filter(|(_, own_key)| *own_key == key).map(|(digest, _)| digest).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_emptied_value_reads_as_hidden_and_only_in_a_secret() {
+        let built = |kind: &str| {
+            let metadata = json!({"name": "mail", "annotations": {DIGEST: "sha256:1"}});
+            json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, "data": {"login": ""}})
+        };
+        let mut secret = built("Secret");
+        label_hidden_values(&mut secret);
+        assert_eq!(secret["data"], json!({"login": HIDDEN}));
+        assert_eq!(secret["metadata"], json!({"name": "mail"}));
+
+        let mut settings = built("ConfigMap");
+        label_hidden_values(&mut settings);
+        assert_eq!(settings, built("ConfigMap"));
+    }
+}

@@ -202,6 +202,17 @@ fn new_properties_of_a_definition_are_counted_and_a_new_constraint_is_shown() {
 }
 
 #[test]
+fn a_built_secret_names_its_keys_and_not_its_digest() {
+    let secret = |digest: &str| {
+        let metadata = json!({"annotations": {"countersign.invalid/digest": digest}});
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"a": "", "b": ""}})
+    };
+    let text = text_of(&[update("/Secret/shop/mail", secret("sha256:1"), secret("sha256:2"))]);
+    assert!(text.contains("A hidden value changes, among: a, b"), "{text}");
+    assert!(!text.contains("countersign.invalid"), "{text}");
+}
+
+#[test]
 fn one_of_everything_is_one_table() {
     let [text, markdown] = print(&[drop_pg()], ChangeContext::default());
     assert_snapshot!(format!("{text}\n{markdown}"));
