@@ -140,6 +140,8 @@ pub(super) struct Description {
     pub(super) verb: &'static str,
     pub(super) risk: Risk,
     pub(super) restart: Restart,
+    /// Whether it is about a file that holds no object.
+    pub(super) is_file: bool,
     /// What the rules say that it does, the worst first.
     pub(super) effects: Vec<Line>,
     pub(super) parts: Vec<Part>,

@@ -123,12 +123,15 @@ impl Describer<'_> {
         parts.extend(self.notes(item).into_iter().map(Part::Note));
         parts.extend(item.quotes.iter().cloned().map(Part::Quote));
 
+        // A rule could only say again that nothing happens.
+        let is_only_noise = item.class == Class::None && parts.is_empty() && !omitted.is_empty();
         let description = Description {
             mark: Mark::of(item),
             verb: item.verb,
             risk: Risk::of(item, self.context.is_verbose),
             restart: Restart::of(assessment),
-            effects: assessment.map(object::effects).unwrap_or_default(),
+            is_file: item.id.group == edited_file::GROUP,
+            effects: assessment.filter(|_| !is_only_noise).map(object::effects).unwrap_or_default(),
             parts,
         };
         Some(ObjectChange {

@@ -76,10 +76,11 @@ fn without_namespace(id: &ResourceId) -> ResourceId {
     IdParts { namespace: String::new(), ..IdParts::clone(id) }.into()
 }
 
-/// Among equally serious changes, a new image comes first.
+/// Objects come before files. Among equally serious changes, a new image comes first.
 fn rank(description: &Description) -> impl Ord + use<> {
     let has_image = description.fields().any(FieldView::is_image);
-    (description.risk.rank(), !has_image)
+    let is_ordinary_file = description.is_file && !description.risk.is_dangerous();
+    (is_ordinary_file, description.risk.rank(), !has_image)
 }
 
 /// The rows of the review, the worst first.
@@ -176,6 +177,7 @@ fn describe_shared(members: &[&Entry<'_>], fields: &[&FieldView]) -> Option<Desc
         verb: "update",
         risk,
         restart: Restart::None,
+        is_file: false,
         effects,
         parts: parts.collect(),
     })
