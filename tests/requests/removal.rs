@@ -24,7 +24,8 @@ fn only_one_of_two_open_requests_removes_a_plan_so_both_merge() {
     let third = propose(&team, "three", "sed -i 's/replicas: 2/replicas: 3/' base/web.yaml");
     assert!(!third.contains("Removed"), "{third}");
     team.ok("land; git switch -q two; land");
-    assert_eq!(plans(&team), "three-overlay two-overlay");
+    // The overlay `staging` has no target, and is built from the edited base too.
+    assert_eq!(plans(&team), "three-overlay three-staging two-overlay");
     team.says("cs audit", 0, "one-overlay");
     team.says("cs log", 0, "one-overlay");
 
