@@ -199,7 +199,11 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
         description.risk.class = new.description.risk.class;
         description.risk.word = new.description.risk.word;
     }
-    description.effects.extend(new.description.effects);
+    for effect in new.description.effects {
+        if !description.effects.contains(&effect) {
+            description.effects.push(effect);
+        }
+    }
     old.is_unexamined |= new.is_unexamined;
     old.omitted = omitted;
     old.renamed_to = Some(new.id);
