@@ -190,7 +190,13 @@ impl Builds {
             let old = before_builds.then_some(diff.before);
             let new = after_builds.then_some(diff.after);
             let old = self.or_available_part(old, engine, folder, &old_sources)?;
-            let new = self.or_available_part(new, engine, folder, &new_sources)?;
+            // A download that the change adds may be a patch that deletes objects. So the objects of
+            // a build that worked count as deleted, until the new side builds as a whole.
+            let new = if before_builds {
+                new
+            } else {
+                self.or_available_part(new, engine, folder, &new_sources)?
+            };
             (diff.before, diff.after) = match (old, new) {
                 (Some(old), Some(new)) => (old, new),
                 (Some(old), None) if before_builds => (old, Manifests::default()),
