@@ -203,7 +203,7 @@ fn a_cluster_that_an_edit_does_not_touch_is_not_built() {
 #[test]
 fn a_folder_of_releases_is_an_entry_point() {
     let team = without_project(&[("clusters/prod/web.yaml", RELEASE)]);
-    let edited = diff(&team, "sed -i 's/chart: chart/chart: other/' clusters/prod/web.yaml");
+    let edited = diff(&team, "sed -i 's/^spec: {/&interval: 5m, /' clusters/prod/web.yaml");
     assert_eq!(edited["reviews"][0]["target"]["identity"]["render"], "flux");
 }
 
