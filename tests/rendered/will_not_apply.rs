@@ -133,6 +133,10 @@ fn applications_are_checked_with_their_paths_values_and_objects() {
         "echo '    other: 1\n  install: {disableSchemaValidation: true}' >> app/release.yaml",
     );
 
+    // What a program says may quote a Secret, so the plan has only the line.
+    let fails = r#"echo '{{ fail (b64dec "bWFybWFsYWRl") }}' > chart/templates/hello.yaml"#;
+    assert_eq!(errors(&team, fails, ""), ["chart/templates/hello.yaml:1 Helm cannot build it"]);
+
     assert_finds(
         &team,
         "sed -i 's/app: web/app: shop/' app/web.yaml",

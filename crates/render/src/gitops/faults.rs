@@ -28,18 +28,22 @@ pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> B
         if lacks_values && earlier.is_none_or(|earlier| earlier.output.is_none()) {
             faults.retain(|failure| failure.blame != Blame::Program);
         }
-        let messages =
-            faults.into_iter().map(|failure| (ApplyErrorCause::Build, failure.describe()));
-        let is_new =
-            |refusal: &&String| before.is_none_or(|old| !old.refused_values.contains(*refusal));
-        let refusals = node.inputs.refused_values.iter().filter(is_new).map(|refusal| {
-            (ApplyErrorCause::Values, format!("the chart's values.schema.json refuses: {refusal}"))
-        });
-        report.faults.extend(messages.chain(refusals).map(|(cause, message)| BuildFault {
-            cause,
+        report.faults.extend(faults.into_iter().map(|failure| BuildFault {
+            cause: ApplyErrorCause::Build,
             application: application.clone(),
-            message,
+            message: failure.reason.clone(),
+            full_message: failure.describe(),
         }));
+        for refusal in &node.inputs.refused_values {
+            if before.is_none_or(|old| !old.refused_values.contains(refusal)) {
+                report.faults.push(BuildFault {
+                    cause: ApplyErrorCause::Values,
+                    application: application.clone(),
+                    message: format!("the chart's values.schema.json refuses: {refusal}"),
+                    full_message: refusal.clone(),
+                });
+            }
+        }
         report.has_gaps |= !node.inputs.gaps.is_empty();
     }
     let forced =

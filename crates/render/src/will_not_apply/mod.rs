@@ -7,14 +7,13 @@ mod git_files;
 mod sources;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use countersign_manifest::document::effect::{ApplyError, ApplyErrorCause, Effect};
 use countersign_manifest::document::operation::Consent;
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::Difference;
 use countersign_project::workflow_error::WorkflowError;
-use regex::Regex;
 
 pub use self::git_files::GitFiles;
 use self::sources::Sources;
@@ -25,9 +24,6 @@ const MAX_ERRORS: usize = 100;
 /// Programs may print whole objects. Of a long message, this much is kept at each end: Helm names the
 /// cause first, and Kustomize last.
 const KEPT_CHARS: usize = 250;
-
-/// Kustomize prints memory addresses, which would give the same plan another digest each time.
-static ADDRESS: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new("0x[0-9a-f]{8,}").ok());
 
 /// What the two builds of a target know beyond their objects.
 #[derive(Clone, Debug, Default)]
@@ -52,6 +48,9 @@ pub(crate) struct BuildFault {
     pub(crate) application: String,
     /// Untrusted text.
     pub(crate) message: String,
+    /// The message with all that a program said, which helps to find the line. It stays out of the
+    /// plan: it may quote a Secret, whose values a failed build cannot tell.
+    pub(crate) full_message: String,
 }
 
 /// Where the objects of a plan come from. The default is for objects that are not in Git.
@@ -83,6 +82,8 @@ impl BuildReport {
         let faults = messages.into_iter().map(|message| BuildFault {
             cause: ApplyErrorCause::Build,
             application: String::new(),
+            // The plan of such a target has this text anyway, as its reason.
+            full_message: message.clone(),
             message,
         });
         Self { faults: faults.collect(), ..Self::default() }
@@ -119,8 +120,8 @@ pub fn find(
     }
     let sources = Sources::read(origin)?;
     let mut errors = Vec::new();
-    for BuildFault { cause, application, message } in &origin.report.faults {
-        let (file, line) = sources.locate_message(message)?.unwrap_or_default();
+    for BuildFault { cause, application, message, full_message } in &origin.report.faults {
+        let (file, line) = sources.locate_message(full_message)?.unwrap_or_default();
         let (subject, message) = (application.clone(), message.clone());
         errors.push(ApplyError {
             cause: *cause,
@@ -143,12 +144,9 @@ pub fn find(
     Ok(errors)
 }
 
-/// Makes one short line of a message that is the same in every run.
+/// Makes one short line of a message.
 fn tidy(message: &str) -> String {
     let mut line = Vec::from_iter(message.split_whitespace()).join(" ");
-    if let Some(address) = ADDRESS.as_ref() {
-        line = address.replace_all(&line, "0x").into_owned();
-    }
     let head = line.char_indices().nth(KEPT_CHARS);
     let tail = line.char_indices().nth_back(KEPT_CHARS);
     if let (Some((start, _)), Some((end, _))) = (head, tail)

@@ -167,13 +167,14 @@ fn earlier_version<'e>(effect: &'e Effect, change: &'e Change) -> &'e Value {
         old.after.is_null()
             && old.id.kind == change.id.kind
             && old.id.namespace == change.id.namespace
-            && without_suffix(&old.id.name) == without_suffix(&change.id.name)
+            && without_hash(&old.id.name) == without_hash(&change.id.name)
     };
     &effect.changes.iter().find(is_predecessor).unwrap_or(change).before
 }
 
-fn without_suffix(name: &str) -> &str {
-    name.rsplit_once('-').map_or(name, |(stem, _)| stem)
+/// Kustomize appends ten characters.
+fn without_hash(name: &str) -> &str {
+    name.rsplit_once('-').filter(|(_, hash)| hash.len() == 10).map_or(name, |(stem, _)| stem)
 }
 
 /// A placeholder of the build can change while the value that it stands for does not.

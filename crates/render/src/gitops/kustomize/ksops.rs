@@ -52,7 +52,9 @@ impl Rewriter<'_> {
         let generator = Generator::deserialize(plugin).ok()?;
         let mut secrets = Vec::new();
         for path in &generator.files {
-            let file = self.file(path).ok()?;
+            // The plugin fails for a missing file too.
+            let file = self.file(path);
+            let file = self.inputs.tolerate(file)?;
             let documents = parse_documents(path, self.engine.bytes(&file).ok()?).ok()?;
             secrets.extend(documents.into_iter().map(|document| document.value));
         }
