@@ -192,6 +192,15 @@ fn renamed_access_is_no_escalation_unless_somebody_gains_a_right() {
         table.of(case, &trial, &binding, "A!", "escalation privilege");
     }
 
+    let [_, mut labelled, _] = access("new", "shop", "get");
+    labelled["metadata"]["labels"] = json!({"rbac.example/to-guests": "true"});
+    let [_, built_in, _] = access("view", "shop", "get");
+    for (case, new) in [("a new label", labelled), ("the name of a built-in role", built_in)] {
+        let [_, old, _] = access("old", "shop", "get");
+        let trial = Trial::shop().tree().with(old).create(new).delete(&of("ClusterRole", "old"));
+        table.row(case, &trial, "A!", "escalation privilege");
+    }
+
     let [account, role, binding] = access("old", "shop", "get");
     let [_, new_role, _] = access("new", "shop", "get");
     let moved = Trial::shop().tree().with(account).with(role).with(binding);

@@ -53,6 +53,7 @@ fn rights_only_on<'c>(cases: &'c [ChangeView<'_>], side: Side) -> BTreeMap<&'c R
     let lone = || present().filter(move |case| case.on(side.other()).is_null());
     let roles: BTreeMap<&ResourceId, String> = lone()
         .filter(|case| case.id.group == RBAC && case.id.kind.ends_with("Role"))
+        .filter(|case| !is_built_in_role(&case.id.name))
         .map(|case| (&case.id, describe_role(&case.id, case.on(side))))
         .collect_map();
     // The account `default` is always there, whether or not it has a manifest.
@@ -81,9 +82,22 @@ fn rights_only_on<'c>(cases: &'c [ChangeView<'_>], side: Side) -> BTreeMap<&'c R
     rights
 }
 
+/// Every cluster has bindings to these names, which no plan shows.
+fn is_built_in_role(name: &str) -> bool {
+    matches!(name, "admin" | "cluster-admin" | "edit" | "view") || name.starts_with("system:")
+}
+
 fn describe_role(id: &ResourceId, role: &Value) -> String {
     let rules: BTreeSet<String> = list(role, "/rules").iter().map(Value::to_string).collect();
-    let aggregated_into: Vec<_> =
-        members(role, "/metadata/labels").filter(|(key, _)| key.contains("aggregate")).collect();
-    json!([id.kind, id.namespace, rules, role.get("aggregationRule"), aggregated_into]).to_string()
+    // Another role may aggregate this one by any label, except those that follow its name.
+    let labels: Vec<_> =
+        members(role, "/metadata/labels").filter(|(key, _)| !follows_name(key)).collect();
+    json!([id.kind, id.namespace, rules, role.get("aggregationRule"), labels]).to_string()
+}
+
+/// Whether a label has the name of an object, of its release or of its chart.
+fn follows_name(label: &str) -> bool {
+    matches!(label, "app" | "chart" | "helm.sh/chart" | "name" | "release")
+        || label.starts_with("app.kubernetes.io/")
+        || label.starts_with("countersign")
 }
