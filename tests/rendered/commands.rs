@@ -345,6 +345,14 @@ fn a_chart_among_the_inputs_is_no_entry_point_without_a_target() {
 }
 
 #[test]
+fn a_new_overlay_among_the_inputs_is_still_assessed() {
+    let team = project(&target("sh render"));
+    team.write("app/us/kustomization.yaml", "namePrefix: us-\nresources: [web.yaml]\n");
+    team.write("app/us/web.yaml", &deployment("web"));
+    team.says("cs diff", 0, "The change affects what app/us deploys");
+}
+
+#[test]
 fn the_pipeline_installs_the_sandbox_for_the_check() {
     let team = project(&target("sh render"));
     team.says(

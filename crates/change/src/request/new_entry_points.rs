@@ -204,7 +204,13 @@ impl Search<'_> {
             .paths()
             .filter(|path| is_within(path, folder.trim_end_matches('/')))
             .collect();
-        let mut declared = self.changes.built.values().filter_map(|built| built.reads.as_ref());
+        // A command may read any of its inputs, which does not show that it deploys them.
+        let is_followed = |(environment, name): &TargetName| {
+            let target = self.config.target(environment, name);
+            target.is_ok_and(|target| target.render_command().is_none())
+        };
+        let followed = self.changes.built.iter().filter(|(name, _)| is_followed(name));
+        let mut declared = followed.filter_map(|(_, built)| built.reads.as_ref());
         !own_paths.is_empty()
             && declared.any(|reads| own_paths.iter().all(|path| reads.reads(path)))
     }
