@@ -67,6 +67,25 @@ fn a_plan_that_leaves_out_the_new_cluster_does_not_pass() {
 }
 
 #[test]
+fn nor_does_it_pass_beside_an_edit_of_a_plain_folder_that_the_new_overlay_reads() {
+    let team = Team::new(
+        "",
+        &[
+            ("manifests/kustomization.yaml", "resources: [a.yaml]\n"),
+            ("us/kustomization.yaml", "namePrefix: us-\nresources: [../manifests, ../parts]\n"),
+            ("parts/kustomization.yaml", "resources: [web.yaml, claim.yaml]\n"),
+            ("parts/web.yaml", &deployment("web")),
+            ("parts/claim.yaml", CLAIM),
+        ],
+    );
+    team.ok("git worktree add -q --detach ../trusted main
+        sed -i s/one/two/ manifests/a.yaml; echo 'resources: [web.yaml]' > parts/kustomization.yaml
+        cp -r ../trusted ../own; sed -i 's|^]|\"/us/\"]|' ../own/countersign.toml
+        cs plan --trusted ../own; approve bob");
+    team.says("cs verify --request --trusted ../trusted", 13, "no plan of prod has it");
+}
+
+#[test]
 fn an_edit_of_a_shared_base_is_assessed_in_both_clusters() {
     let team = two_clusters();
     team.ok("sed -i s/1.0/1.1/ apps/base/web/all.yaml; check || true");

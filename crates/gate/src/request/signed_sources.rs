@@ -89,7 +89,11 @@ pub(super) fn account(
     for text in other_files.iter().filter(|_| changes.not_built.is_empty()) {
         let Some(signed) = signed.get(&text.environment) else { continue };
         let documents: Vec<_> = signed.plans.iter().map(|one| one.plan.document()).collect();
-        let is_reported = text.paths.iter().any(|path| !signed.by_path.contains_key(path.as_str()));
+        // A path that a plan binds by its whole text has no diff either, and is no reason to refuse.
+        let is_reported = text.paths.iter().any(|path| {
+            !signed.by_path.contains_key(path.as_str())
+                && coverage.states.get(path) == Some(&PathState::Uncovered)
+        });
         let Some(id) = text.object_missing_from(&documents).filter(|_| !is_reported) else {
             continue;
         };
