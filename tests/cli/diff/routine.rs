@@ -12,9 +12,9 @@ fn size_limits_only_warn_without_a_project() {
             "---\n{{apiVersion: v1, kind: ConfigMap, metadata: {{name: m{number}, namespace: shop}}}}\n"
         )
     };
-    shop.write("shop/k8s/maps.yaml", &(0..7).map(map).collect::<String>());
+    shop.write("shop/k8s/maps.yaml", (0..7).map(map).collect::<String>());
     commit(&shop, "Add maps");
-    shop.write("shop/k8s/maps.yaml", &map(0));
+    shop.write("shop/k8s/maps.yaml", map(0));
     let report = shop.run(&["diff", "--fail-on", "deny", "-o", "json"]).exits(0).json();
     let warning = &report["reviews"][0]["verdict"]["warn"][0];
     assert_eq!(warning["rule"], "countersign.blast_radius.too_many_deletes");
@@ -52,12 +52,12 @@ fn a_written_default_and_a_version_label_are_not_denied_in_kube_system() {
              roleRef: {{apiGroup: rbac.authorization.k8s.io, kind: Role, name: reader}}\n"
         )
     };
-    shop.write("shop/k8s/binding.yaml", &binding("metrics-1"));
+    shop.write("shop/k8s/binding.yaml", binding("metrics-1"));
     commit(&shop, "Add a binding");
-    shop.write("shop/k8s/binding.yaml", &binding("metrics-2"));
+    shop.write("shop/k8s/binding.yaml", binding("metrics-2"));
     shop.write(
         "shop/k8s/claim.yaml",
-        &super::CLAIM.replace("spec: {", "spec: {volumeMode: Filesystem, "),
+        super::CLAIM.replace("spec: {", "spec: {volumeMode: Filesystem, "),
     );
     let report = shop.run(&["diff", "--fail-on", "deny", "-o", "json"]).exits(0).json();
     assert_eq!(report["class"], "mutating");

@@ -51,7 +51,8 @@ pub(super) fn essentials(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>
     let is_manifest = object.get("apiVersion").is_some() && object.get("kind").is_some();
     let mut body = object.as_object().cloned().unwrap_or_default();
     body.retain(|name, value| {
-        !field_change::is_blank(Some(value)) && !(is_manifest && IDENTITY.contains(&name.as_str()))
+        let is_identity = is_manifest && IDENTITY.contains(&name.as_str());
+        !is_identity && !field_change::is_blank(Some(value))
     });
 
     let has_data = matches!(change.id.kind.as_str(), "ConfigMap" | "Secret");
