@@ -42,7 +42,7 @@ fn a_review_tells_imports_moves_outside_changes_and_unknown_values_by_address() 
     let review = |more: &[&str]| world.run(&[&["review", &place], more].concat()).exits(0).stdout;
     let text = review(&[]).replace("> ", " ").split_whitespace().collect::<Vec<_>>().join(" ");
     for part in [
-        "DATA-LOSS: Deletes shelf_file.gone",
+        "UNEXAMINED: Deletes shelf_file.gone",
         "\"destroy_allowed\": [\"shelf_file.gone\"]",
         "move shelf_file.new",
         "Moved from shelf_file.old.",
