@@ -1,6 +1,6 @@
 //! Finds what the API server would refuse in one object.
 //!
-//! [`mismatches`] validates a built-in kind against its schema. [`refusals`] adds custom kinds, the
+//! [`mismatches`] validates a built-in kind against its schema. `refusals` adds custom kinds, the
 //! rules that no schema states, and the syntax of embedded files.
 
 mod builtin;
