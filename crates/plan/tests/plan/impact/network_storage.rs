@@ -103,7 +103,7 @@ fn policies_and_ingresses() {
     let lost =
         shop().update(INGRESS, "/spec/rules/0/http/paths/0/backend/service/name", json!("gone"));
     table.row("50 backend", &lost, "O~", "exposure");
-    table.row("50 backend in a tree", &lost.tree(), "M!", "exposure");
+    table.row("50 backend in a tree", &lost.tree(), "R?", "exposure");
     table.end();
 }
 
