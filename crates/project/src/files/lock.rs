@@ -11,7 +11,15 @@ use super::{FileError, check_entry_name};
 /// An exclusive file lock, released on drop.
 #[derive(Debug)]
 pub struct FileLock {
-    _file: std::fs::File,
+    file: std::fs::File,
+}
+
+impl Drop for FileLock {
+    fn drop(&mut self) {
+        // Closing is not enough. A child that another thread is just starting has a copy of every
+        // open file, and that copy would keep the lock until the child runs its program.
+        let _closed_anyway = self.file.unlock();
+    }
 }
 
 impl Folder {
@@ -23,7 +31,7 @@ impl Folder {
     pub fn lock(&self, name: &str) -> Result<FileLock, FileError> {
         let file = self.open_lock_file(name)?;
         file.lock().map_err(|source| self.io_error(name, "locked", source))?;
-        Ok(FileLock { _file: file })
+        Ok(FileLock { file })
     }
 
     /// Like [`Folder::lock`], but returns `None` instead of blocking.
@@ -33,7 +41,7 @@ impl Folder {
     pub fn try_lock(&self, name: &str) -> Result<Option<FileLock>, FileError> {
         let file = self.open_lock_file(name)?;
         match file.try_lock() {
-            Ok(()) => Ok(Some(FileLock { _file: file })),
+            Ok(()) => Ok(Some(FileLock { file })),
             Err(TryLockError::WouldBlock) => Ok(None),
             Err(TryLockError::Error(source)) => Err(self.io_error(name, "locked", source)),
         }

@@ -216,6 +216,21 @@ fn a_file_lock_is_exclusive() {
 }
 
 #[test]
+fn a_child_that_is_being_started_keeps_no_lock() {
+    let (_kept, folder) = folder();
+    std::thread::scope(|scope| {
+        let children = scope.spawn(|| {
+            for _ in 0..200 {
+                std::process::Command::new("true").status().unwrap();
+            }
+        });
+        while !children.is_finished() {
+            assert!(folder.try_lock("x").unwrap().is_some());
+        }
+    });
+}
+
+#[test]
 fn a_tagged_temporary_file_is_removed_by_its_tag_alone() {
     let (kept, folder) = folder();
     for name in [".countersign-a.tmp", ".countersign-b.tmp", ".countersign-a.yaml", "a.tmp"] {
