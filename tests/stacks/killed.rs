@@ -81,6 +81,29 @@ fn killed_at(number: usize, proxy: &Proxy, reaches: bool, start: impl Fn() -> Ch
     reached
 }
 
+/// Brings an interrupted apply to its end, as its messages advise. On a busy machine the emulator
+/// may answer later than the short lease allows, which interrupts the apply again.
+fn finish(project: &Project, stack: &str) {
+    let mut options: &[&str] = &["--resume"];
+    let mut may_have_ended = false;
+    for _ in 0..10 {
+        let run = project.apply(stack, options);
+        let says = |text: &str| run.stdout.contains(text) || run.stderr.contains(text);
+        match run.code {
+            Some(0) => return,
+            Some(12) if may_have_ended && says("was already used") => return,
+            // Nothing had been spent yet.
+            _ if says("no apply of this plan") => options = &[],
+            Some(18 | 20 | 21 | 25) if says("the ledger") || says("its lease ended") => {
+                options = &["--resume"];
+                may_have_ended = true;
+            }
+            _ => panic!("{run:#?}"),
+        }
+    }
+    panic!("the ledger never answers in time");
+}
+
 /// Kills applies at each request in turn, and goes on. Gives how many were reached.
 fn each(done: Done, reaches: bool) -> usize {
     let project = Project::shared();
@@ -88,15 +111,12 @@ fn each(done: Done, reaches: bool) -> usize {
     for number in 1..=MOST {
         let stack = format!("shop-{number}");
         let (before, known) = done.approved(&project, &stack);
-        if !killed_at(number, &proxy, reaches, || project.applying(&stack)) {
+        let was_killed = killed_at(number, &proxy, reaches, || project.applying(&stack));
+        // An apply also ends early if the ledger is too slow.
+        if !was_killed && project.account.status(&known) == done.status() {
             return number - 1;
         }
-        let again = project.apply_at_last(&stack, &["--resume"]);
-        if again.code != Some(0) {
-            // Nothing had been spent yet.
-            again.says(&["no apply of this plan"]);
-            project.apply_at_last(&stack, &[]).exits(0);
-        }
+        finish(&project, &stack);
         assert_eq!(project.account.status(&known), done.status(), "{done:?} {number}");
         let operations = project.account.operations(&known);
         assert_eq!(operations, before + 1, "{done:?} {number}: it is done once");

@@ -160,13 +160,6 @@ impl Project {
         self.shop.run(&[&["apply", &plan, "--trusted", "."], more].concat())
     }
 
-    /// As [`Project::apply`]; a ledger that gives no answer in time is asked again.
-    pub(super) fn apply_at_last(&self, stack: &str, more: &[&str]) -> Run {
-        let slow = |run: &Run| run.code == Some(18);
-        let mut runs = std::iter::repeat_with(|| self.apply(stack, more)).take(10);
-        runs.find(|run| !slow(run)).expect("the ledger gives no answer")
-    }
-
     /// An apply that goes on beside the test.
     pub(super) fn applying(&self, stack: &str) -> Child {
         let plan = format!("plans/{stack}");
