@@ -114,7 +114,7 @@ pub(super) struct PlanArgs {
     /// Require the plan to equal the committed one, and write nothing
     #[arg(help_heading = "Result", long)]
     locked: bool,
-    /// Show all changes and diffs, without folding or truncation
+    /// Also show noise, and the whole text of new and deleted objects
     #[arg(help_heading = "Result", long)]
     full: bool,
     /// Exit with 2 if the plan changes something

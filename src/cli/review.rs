@@ -20,7 +20,7 @@ pub(super) struct ReviewArgs {
     /// The plans' folders, or their plan.json
     #[arg(value_name = "PLAN", required = true)]
     plan: Vec<PathBuf>,
-    /// Show all changes and diffs, without folding or truncation
+    /// Also show noise, and the whole text of new and deleted objects
     #[arg(long)]
     full: bool,
 }
@@ -64,7 +64,7 @@ pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Co
         session.print(&render_html(&pages, detail, &rules));
         return Ok(Code::Ok);
     }
-    let style = Style { detail, ..session.style() };
+    let style = Style { detail, ..session.review_style() };
     let text = session.render_pages(&pages, style);
     session.page(&text);
     Ok(Code::Ok)
@@ -77,16 +77,11 @@ fn render_html(pages: &[Page<'_>], detail: Detail, rules: &PolicySources) -> Str
 }
 
 /// Renders each page as a part of one HTML document.
-pub(super) fn html_articles(
-    pages: &[Page<'_>],
-    detail: Detail,
-    rules: &PolicySources,
-) -> Vec<Html> {
+fn html_articles(pages: &[Page<'_>], detail: Detail, rules: &PolicySources) -> Vec<Html> {
     let several = pages.len() > 1;
     let article = |(at, page): (usize, &Page<'_>)| {
         let id = if several { format!("{}-", at + 1) } else { String::new() };
-        let extras =
-            HtmlOptions { id: &id, rules, actions: &Html::default(), more: None, state: None };
+        let extras = HtmlOptions { id: &id, rules, actions: &Html::default(), state: None };
         countersign_review::html::article(page, detail, &extras)
     };
     pages.iter().enumerate().map(article).collect()

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use countersign_commands::review::view::{PageData, rule_texts};
@@ -13,10 +13,9 @@ use countersign_commands::session::keys;
 use countersign_commands::status::list_plans;
 use countersign_commands::{Context, PlanState, PlanStatus, Session};
 use countersign_core::document::ids::Label;
-use countersign_manifest::document::effect::Effect;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::html::{ChangeList, Html, PolicySources};
+use countersign_review::html::{Html, PolicySources};
 use countersign_review::{Page, Style};
 
 use super::Server;
@@ -32,8 +31,6 @@ pub(super) struct CachedPlan {
     /// Fingerprints of the plan's folder and of the project files outside `plans/`.
     fingerprints: (u64, u64),
     loaded_at: Instant,
-    /// Its changes, for pages that show some of them.
-    change_list: OnceLock<ChangeList>,
     /// Rendered pages, by name.
     pages: Mutex<BTreeMap<String, Html>>,
 }
@@ -69,13 +66,6 @@ impl CachedPlan {
         let mut pages = self.pages.lock().unwrap_or_else(PoisonError::into_inner);
         pages.insert(name.to_owned(), page.clone());
         page
-    }
-
-    /// The plan's changes; `None` if the plan is invalid.
-    pub(super) fn change_list(&self) -> Option<(&ChangeList, &Effect)> {
-        let examined = self.status.examined.as_deref()?;
-        let listed = || self.with_page(PageData::new(examined), ChangeList::new);
-        Some((self.change_list.get_or_init(listed), &examined.plan().document().effect))
     }
 
     /// Calls `show` with the plan's page. Once its approvals are used, nothing is left to decide.
@@ -183,7 +173,6 @@ fn load_snapshot(
                 status,
                 fingerprints: mark,
                 loaded_at: Instant::now(),
-                change_list: OnceLock::new(),
                 pages,
             }));
         }

@@ -12,7 +12,7 @@ use countersign_core::document::ids::Label;
 use countersign_core::instant::Instant;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::html::{self, ChangeFilter, Html, HtmlOptions};
+use countersign_review::html::{self, Html, HtmlOptions};
 use countersign_review::{Detail, Page};
 
 use super::Server;
@@ -273,76 +273,13 @@ pub(super) fn show_plan(
             ),
             applies: server.applies.is_some() && status.state == PlanState::Ready,
         });
-        let more = format!("{root}/plans/{plan}/changes");
         let state = Some((status.label(), tone(status)));
-        let options = HtmlOptions {
-            id: "",
-            rules: &found.rules,
-            actions: &actions,
-            more: Some(&more),
-            state,
-        };
+        let options = HtmlOptions { id: "", rules: &found.rules, actions: &actions, state };
         let detail = if full { Detail::Full } else { Detail::Folded };
         let view = PageData::for_review(examined, &server.context());
         known.with_page(view, |page| html::article(page, detail, &options))
     });
     Ok(Reply::new(plan.as_str(), Tab::Plans, body).with_live_reload(version(server, &found)))
-}
-
-/// The details of one change, which a large page leaves out.
-pub(super) fn change(
-    server: &Arc<Server>,
-    plan: &Label,
-    number: usize,
-) -> Result<Reply, WorkflowError> {
-    let found = PlanCache::snapshot(server)?;
-    let known = find(&found, plan)?;
-    let body = known.change_list().and_then(|(listed, effect)| listed.change(effect, number));
-    let body = body.ok_or_else(|| {
-        WorkflowError::new(Code::Error, format!("plan {plan} has no change {number}"))
-    })?;
-    #[derive(Template)]
-    #[template(path = "web/templates/change.html")]
-    struct SingleChangePage<'a> {
-        root: &'a str,
-        plan: &'a Label,
-        number: usize,
-        body: Html,
-    }
-    let page =
-        Html::from_template(&SingleChangePage { root: server.login.root(), plan, number, body });
-    Ok(Reply::new(format!("{plan} [{number}]"), Tab::Plans, page))
-}
-
-/// Lists part of a large plan: one group of changes, or those that match a search.
-pub(super) fn changes(
-    server: &Arc<Server>,
-    plan: &Label,
-    fields: &Fields,
-) -> Result<Reply, WorkflowError> {
-    let found = PlanCache::snapshot(server)?;
-    let known = find(&found, plan)?;
-    let root = server.login.root();
-    let wanted = match field(fields, "group").parse() {
-        Ok(group) => ChangeFilter::Group(group),
-        Err(_) => ChangeFilter::Text(field(fields, "text")),
-    };
-    let from = field(fields, "from").parse().unwrap_or_default();
-    let more = format!("{root}/plans/{plan}/changes");
-    let rows =
-        known.change_list().map(|(listed, effect)| listed.render_rows(effect, wanted, from, &more));
-    #[derive(Template)]
-    #[template(path = "web/templates/changes.html")]
-    struct ChangeListPage<'s> {
-        root: &'s str,
-        plan: &'s Label,
-        text: &'s str,
-        rows: Html,
-    }
-    let text = field(fields, "text");
-    let page =
-        Html::from_template(&ChangeListPage { root, plan, text, rows: rows.unwrap_or_default() });
-    Ok(Reply::new(format!("Changes of {plan}"), Tab::Plans, page))
 }
 
 impl ActionsTemplate<'_> {

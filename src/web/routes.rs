@@ -51,8 +51,6 @@ pub(super) fn router(server: &Arc<Server>) -> Router {
         .route(&at("/page.js"), text("text/javascript", SCRIPT))
         .route(&at("/icon.svg"), text("image/svg+xml", ICON))
         .route(&of_plan(""), show(plans::show_plan))
-        .route(&of_plan("/changes"), show(plans::changes))
-        .route(&of_plan("/changes/{number}"), get(change))
         .route(&of_plan("/approve"), show(decide::approval_form).merge(submit(decide::approve)))
         .route(&of_plan("/reject"), show(decide::rejection_form).merge(submit(decide::reject)))
         .route(&of_plan("/apply"), get(follow_apply).merge(submit(apply::start)))
@@ -171,13 +169,6 @@ async fn version(State(server): ServerState, Query(fields): Query<Fields>) -> Re
         Some(Err(fault)) => countersign_review::error_text(&fault, None).into_response(),
         None => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
-}
-
-async fn change(
-    State(server): ServerState,
-    Path((plan, number)): Path<(Label, usize)>,
-) -> Response {
-    page(server, move |server| plans::change(server, &plan, number)).await
 }
 
 async fn follow_apply(State(server): ServerState, Path(plan): Path<Label>) -> Response {

@@ -82,11 +82,11 @@ fn progress_is_shown_only_for_slow_work() {
     let line = ["plan", "-f", "many.yaml", "--name", "many"];
     let long = shop.run(&line).exits(0);
     assert!(long.stderr.lines().any(|line| line.ends_with(" ...")), "{}", long.stderr);
-    assert!(long.stdout.lines().count() <= 200, "{}", long.stdout);
-    // Every change is named where that is asked for.
+    assert!(long.stdout.contains("+ 2000 ConfigMaps"), "{}", long.stdout);
+    // Each has a row with its text where that is asked for.
     let full = shop.run(&["review", "plans/many", "--full"]).exits(0);
     let named: BTreeSet<&str> =
-        full.stdout.split("create   ConfigMap shop/").skip(1).filter_map(first_word).collect();
+        full.stdout.split("  + ConfigMap shop/").skip(1).filter_map(first_word).collect();
     assert_eq!(named.len(), 2_000);
     fs::remove_dir_all(shop.path("shop/plans")).unwrap();
     let mut quiet = line.to_vec();
@@ -110,11 +110,8 @@ fn an_image_update_takes_at_most_fifteen_lines() {
             .exits(0);
         let lines: Vec<&str> = run.stdout.lines().collect();
         assert!(lines.len() <= 15, "{}", run.stdout);
-        assert_eq!(
-            lines[1..3].concat(),
-            "DISRUPTIVE: Changes image of Deployment shop/web from 1.4.2 to 2.0.0: restarts  its pods."
-        );
-        assert_eq!(lines[3], "Requested by alice. Approvals: 0 of 1. Missing: 1 approver (alice).");
-        assert_eq!(run.stdout.matches("web:2.0.0").count(), 1, "{}", run.stdout);
+        assert_eq!(lines[0], "Image web 1.4.2 -> 2.0.0 in prod. 1 workload restarts.");
+        assert!(lines.contains(&"Approvals: 0 of 1."), "{}", run.stdout);
+        assert_eq!(run.stdout.matches("shop/web: 1.4.2 -> 2.0.0").count(), 1, "{}", run.stdout);
     }
 }

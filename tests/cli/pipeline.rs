@@ -74,7 +74,7 @@ fn a_review_needs_no_project_no_home_and_no_state() {
     let shop = Shop::planned();
     copy(&shop.path("shop/plans/scale-web"), &shop.path("alone/scale-web"));
     let changes = |page: String| {
-        let (_, rest) = page.split_once("\n\n[1] ").unwrap();
+        let (_, rest) = page.split_once("\n\n").unwrap();
         rest.split_once("\n\n").unwrap().0.to_owned()
     };
     let here = changes(shop.run(&["review", "plans/scale-web"]).exits(0).stdout);

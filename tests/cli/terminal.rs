@@ -79,9 +79,9 @@ fn data_loss_is_confirmed_by_typing_the_name() {
             .collect();
         shop.write("shop/delete.yaml", format!("apiVersion: countersign/v1\nkind: Proposal\nname: {plan}\nenvironment: prod\ntarget: manifests\noperations:\n{operations}"));
         let run = shop.run(&["plan", "-f", "delete.yaml"]).exits(0);
-        let (_, changes) = run.stdout.split_once("] DATA-LOSS ").unwrap();
-        assert!(names.iter().all(|name| changes.contains(&format!("shop/{name}"))), "{changes}");
-        assert!(!changes.contains("] OUTAGE ") && !changes.contains("] DISRUPTIVE "), "{changes}");
+        let (_, changes) = run.stdout.split_once("\n  - ").unwrap();
+        assert!(changes.contains("DATA-LOSS") && !changes.contains("OUTAGE"), "{changes}");
+        assert!(names.iter().all(|name| changes.contains(name)), "{changes}");
         shop.digest(plan)
     };
     let digest = delete("few", &["one", "two"]);

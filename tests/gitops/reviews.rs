@@ -75,8 +75,12 @@ fn a_build_that_fails_is_denied_and_does_not_read_like_a_deletion() {
     assert_eq!(broken["verdict"]["deny"][0]["rule"], "countersign.destruction.data_loss");
     let next = broken["next"].as_str().unwrap();
     assert!(next.starts_with("fix the build of Kustomization flux-system/db"), "{next}");
-    let text = team.says("cs review plans/two* --full || true", 0, "in case it is deleted");
-    assert!(text.contains("BROKEN: db/claim.yaml"), "{text}");
+    let text = team.says(
+        "cs review plans/two* --full || true",
+        0,
+        "in case what was not built is deleted",
+    );
+    assert!(text.contains("BROKEN in prod") && text.contains(" in db/claim.yaml"), "{text}");
     for misleading in ["Deleted: ", "-kind: Deployment", "destroy_allowed"] {
         assert!(!text.contains(misleading), "{misleading}: {text}");
     }
@@ -91,7 +95,7 @@ fn only_missing_values_of_the_target_suggest_removing_it() {
     let breaks_template = "echo '{{ fail \"does not exist\" }}' > charts/echo/templates/web.yaml";
     for (edit, is_missing) in [("git rm -q prod.yaml", true), (breaks_template, false)] {
         review(&team, edit);
-        let text = team.says("cs review plans/two* || true", 0, "BROKEN: ");
+        let text = team.says("cs review plans/two* || true", 0, "BROKEN in prod");
         assert_eq!(text.contains("If nothing deploys it any more"), is_missing, "{text}");
     }
 }

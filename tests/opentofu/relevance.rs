@@ -54,7 +54,7 @@ fn ignore_shows_an_edit_and_lets_its_old_value_move() {
     world.edit("infra/main.tf", "monday", "never");
     let plan = world.approved();
     let text = review(&world, &plan);
-    assert!(text.contains("MUTATING") && text.contains("input.seen monday -> never"), "{text}");
+    assert!(text.contains("input.seen monday -> never"), "{text}");
     edit_state(&world, "monday", "tuesday");
     world.apply(&plan, &[]).exits(0);
 }

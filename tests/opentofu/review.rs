@@ -42,11 +42,11 @@ fn a_review_tells_imports_moves_outside_changes_and_unknown_values_by_address() 
     let review = |more: &[&str]| world.run(&[&["review", &place], more].concat()).exits(0).stdout;
     let text = review(&[]).replace("> ", " ").split_whitespace().collect::<Vec<_>>().join(" ");
     for part in [
-        "UNEXAMINED: Deletes shelf_file.gone",
+        "- shelf_file.gone UNEXAMINED",
         "\"destroy_allowed\": [\"shelf_file.gone\"]",
-        "move shelf_file.new",
+        "~ shelf_file.new",
         "Moved from shelf_file.old.",
-        "import shelf_file.found",
+        "~ shelf_file.found",
         "Imported: it exists already, as found.",
         "changed outside of this module: content",
         "it was deleted outside of this module",

@@ -51,7 +51,8 @@ fn plan(project: &Project, rule: &str, proposal: &str, settings: &Value) -> Stri
     project.run_ok(&["trust", "quorum", "prod", "--require", "approver=1"]);
     std::fs::write(project.root().join("proposal.json"), proposal).unwrap();
     let review = one_line(&project.run(&["plan", "-f", "../proposal.json"]));
-    assert!(review.contains(&format!("DENY countersign.{rule}")), "{review}");
+    let name = rule.rsplit('.').next().unwrap();
+    assert!(review.contains(&format!("DENIED by policy {name}")), "{review}");
     review
 }
 

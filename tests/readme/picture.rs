@@ -13,7 +13,7 @@ const SET_UP: &str = "rm -r manifests *.md *.yaml *.pub && cp -r FIXTURES/chart 
     && git init -q -b main && git add -A && git commit -qm Shop \
     && git switch -qc rename && sed -i 's/name: shop/name: store/' chart/values.yaml";
 const COMMANDS: [&str; 2] =
-    ["git diff -U0 | tail -n 2", "countersign plan --requested-by alice | sed -n 1,19p"];
+    ["git diff -U0 | tail -n 2", "countersign plan --requested-by alice"];
 /// Both programs colour their output as they do on a terminal.
 const ENVIRONMENT: &str = "countersign() { command countersign --color always \"$@\" 2>/dev/null; }\n\
                            git() { command git -c color.ui=always \"$@\"; }\n";
@@ -68,7 +68,7 @@ fn the_picture_of_the_readme_is_what_the_program_prints() {
     std::fs::write(tools.join("environment"), ENVIRONMENT).unwrap();
     let screen =
         COMMANDS.map(|line| format!("\u{1b}[2m$ {line}\n{}", run(line, &home, &tools))).concat();
-    assert!(screen.contains("Deletes PersistentVolumeClaim shop/shop-uploads"), "{screen}");
+    assert!(screen.contains("deletes PersistentVolumeClaim shop/shop-uploads"), "{screen}");
     let file = root.join("docs/review.svg");
     if std::env::var("COUNTERSIGN_README").is_ok_and(|value| value == "write") {
         std::fs::write(&file, draw(&screen)).unwrap();

@@ -27,7 +27,7 @@ fn an_overlay_hides_neither_a_lost_claim_nor_a_denied_field_nor_a_file_that_it_r
         (
             "echo 'namePrefix: eu-' >> prod/kustomization.yaml".to_owned(),
             10,
-            "Deletes PersistentVolumeClaim shop/uploads",
+            "PersistentVolumeClaim shop/uploads",
         ),
         (format!("echo '{host_pid}' >> prod/kustomization.yaml"), 10, "hostPID"),
         ("echo HOST=two > settings/app.env".to_owned(), 11, "is not approved"),

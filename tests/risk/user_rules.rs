@@ -31,16 +31,16 @@ fn a_rule_classifies_the_change_and_the_review_names_it() {
     let project = planned("spec: {keep: 12h}");
     let review = project.run(&["review", "-v", PLAN]).out;
     assert!(review.contains("DATA-LOSS by rule shop.retention-cut"), "{review}");
-    assert!(!review.contains("not examined"), "{review}");
+    assert!(!review.contains("No risk rule knows"), "{review}");
     project.with_approvals().apply().assert_code(Code::Ok);
 }
 
 #[test]
 fn a_harmless_field_does_not_hide_one_that_no_rule_examined() {
-    let review = |spec| planned(spec).run(&["review", PLAN]).out;
-    assert!(review("spec: {keep: 60d}").contains("[1] MUTATING "));
+    let review = |spec| planned(spec).run(&["review", "-v", PLAN]).out;
+    assert!(review("spec: {keep: 60d}").contains("flags   MUTATING"));
     let both = review("spec: {keep: 60d, mode: x}");
-    assert!(both.contains("not examined") && both.contains("[1] DISRUPTIVE "), "{both}");
+    assert!(both.contains("No risk rule knows") && both.contains("flags   DISRUPTIVE"), "{both}");
 }
 
 #[test]

@@ -43,12 +43,7 @@ def mouse(page, folder):
     page.click("text=spring-release")
     page.wait_for_selector("article.plan")
     picture("plan")
-    # A change is shown by its fields or as text, never as both.
-    shown = lambda: [page.locator(f"#change-2 {part}").first.is_visible() for part in (".field", ".as-text")]
-    assert shown() == [True, False]
-    page.check("input[value=unified]")
-    assert shown() == [False, True]
-    page.check("input[value=fields]")
+    assert page.locator("details.change .field").first.is_visible()
     start = digits(page)
     page.click("text=Approve…")
     page.fill("#answer-1", "report-archiv")
@@ -163,9 +158,6 @@ def large(page, folder):
         loads.append(round(time.monotonic() - began, 3))
     page.screenshot(path=folder / "large.png")
     elements = page.locator("*").count()
-    group = page.locator("details.group").last
-    group.locator(".fetch a").click()
-    group.locator("details.change").nth(199).wait_for(state="attached")
     frames = page.evaluate(
         """() => new Promise(done => {
             const times = []; let last = performance.now();
@@ -180,13 +172,8 @@ def large(page, folder):
     frames.sort()
     began = time.monotonic()
     page.fill(".filter", "-4999")
-    page.wait_for_function("() => document.querySelector('.found').textContent === '1 found'")
+    page.wait_for_function("() => document.querySelector('.found').textContent.startsWith('1 of ')")
     found = time.monotonic() - began
-    # Details that the page left out come when they are opened.
-    row = page.locator(".results details.change")
-    row.locator("summary").first.click()
-    row.locator("details.text > summary").first.click()
-    row.locator(".text .diff").first.wait_for()
     print(json.dumps({"first": loads[0], "loaded": min(loads), "frame": round(frames[len(frames) // 2], 1),
                       "slow": round(frames[int(len(frames) * 0.95)], 1), "found": round(found, 3), "elements": elements}))
 

@@ -43,9 +43,7 @@ fn elements(page: &str) -> Vec<String> {
 fn text_of_a_plan_is_only_text_in_every_page() {
     let shop = planned();
     let web = Web::of(&shop, &["--apply"]);
-    for path in
-        ["/", "/plans/hostile", "/plans/hostile/changes/1", "/plans/hostile/approve", "/history"]
-    {
+    for path in ["/", "/plans/hostile", "/plans/hostile/approve", "/history"] {
         let page = web.get(path).has(200, &[]);
         let policy = page.head.lines().find(|line| line.starts_with("content-security-policy: "));
         let policy = policy.unwrap();

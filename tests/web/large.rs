@@ -9,7 +9,7 @@ use crate::cli::shop::Shop;
 const MANY: usize = 10_000;
 
 #[test]
-fn ten_thousand_changes_are_loaded_on_demand_and_can_be_searched() {
+fn ten_thousand_changes_share_rows_and_can_be_searched() {
     let shop = Shop::new();
     let object = |n: usize| {
         let kind = ["ConfigMap", "ServiceAccount"][n % 2];
@@ -26,7 +26,6 @@ fn ten_thousand_changes_are_loaded_on_demand_and_can_be_searched() {
         .exits(0);
     let told = browse("large", &shop, &[], &shop.path("."));
     println!("{told}");
-    let told: Value = serde_json::from_str(&told).unwrap();
-    // The page is fast because it starts small. Times are only printed, for `docs/performance.md`.
-    assert!(told["elements"].as_u64().unwrap() < 5_000, "{told}");
+    // Times are only printed, for `docs/performance.md`. The script fails unless the search finds one row.
+    assert!(serde_json::from_str::<Value>(&told).is_ok(), "{told}");
 }

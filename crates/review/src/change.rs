@@ -10,7 +10,6 @@ use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, Ste
 use countersign_manifest::document::root_module::PlannedChange;
 use countersign_manifest::parallel;
 use countersign_plan::built::marks::Cause;
-use countersign_policy::verdict::Finding;
 use countersign_risk::objects::assessment::Assessment;
 use countersign_risk::objects::object_fields::is_workload;
 
@@ -18,7 +17,7 @@ use super::built::{self, Story};
 use super::field_change::{self, FieldView};
 use super::lost_comments::LostComments;
 use super::span::{Line, Span};
-use super::view_model::{FindingView, Page, Quote};
+use super::view_model::{Page, Quote};
 use super::{Detail, change_notes, dependency_paths, labels};
 
 /// One change, prepared for display.
@@ -46,8 +45,6 @@ pub struct ChangeItem {
     pub story: Option<Story>,
     /// What the rules say that it does, the worst first: a span each.
     pub effects: Vec<Span>,
-    /// What qualifies the change, such as an image without a digest: a span each.
-    pub caveats: Vec<Span>,
     /// `BLOCKED`, `NO PREVIEW`, `DEFERRED`.
     pub state: Option<&'static str>,
     /// Sentences, in order.
@@ -58,8 +55,8 @@ pub struct ChangeItem {
     pub fields: Vec<FieldView>,
     /// The paths that rules are about, or that force a replacement.
     pub causes: Vec<Pointer>,
-    /// Policy findings, denials first.
-    pub said: Vec<FindingView>,
+    /// Whether a policy denies it.
+    pub is_denied: bool,
     /// Quoted untrusted text.
     pub quotes: Vec<Quote>,
     /// Unchanged objects that depend directly on this one.
@@ -76,14 +73,9 @@ impl ChangeItem {
         self.state.is_some_and(|state| state != "DEFERRED")
     }
 
-    /// Whether a policy denies it.
-    pub(super) fn is_denied(&self) -> bool {
-        self.said.iter().any(|finding| finding.word == "DENY")
-    }
-
     /// Whether it keeps the plan from being applied.
     pub fn blocks_apply(&self) -> bool {
-        self.is_blocked() || self.is_denied()
+        self.is_blocked() || self.is_denied
     }
 
     /// Whether it loses data, causes an outage, or has a flag that is as serious.
@@ -123,11 +115,6 @@ impl ChangeItem {
         id.namespace == self.id.namespace
             && effects.any(|effect| matches!(effect, Span::Text(text) if has_name(text)))
     }
-
-    /// Whether it must be named even in a large plan.
-    pub(super) fn is_critical(&self) -> bool {
-        self.class >= Class::Outage || !self.flags.is_empty() || self.blocks_apply()
-    }
 }
 
 /// A sort key that grows with danger: data loss, outages, serious flags, and then the class.
@@ -139,12 +126,27 @@ pub(super) fn danger(change: &Change) -> impl Ord + use<> {
 
 /// Every change of a plan, the most dangerous first.
 pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> Vec<ChangeItem> {
+    let fields = parallel::map(&page.plan.effect.changes, field_change::changed_fields);
+    items_with(page, fields, losses, detail)
+}
+
+/// The same for a caller that compares the objects itself, or needs no fields.
+pub(super) fn items_without_fields(
+    page: &Page<'_>,
+    losses: &LostComments,
+    detail: Detail,
+) -> Vec<ChangeItem> {
+    items_with(page, vec![Vec::new(); page.plan.effect.changes.len()], losses, detail)
+}
+
+fn items_with(
+    page: &Page<'_>,
+    fields: Vec<Vec<FieldView>>,
+    losses: &LostComments,
+    detail: Detail,
+) -> Vec<ChangeItem> {
     let Page { plan, assessments, verdict, .. } = *page;
     let effect = &plan.effect;
-    let fields = match page.prerendered() {
-        Some(drawn) => drawn.fields.clone(),
-        None => parallel::map(&effect.changes, field_change::changed_fields),
-    };
     let mut order: Vec<_> = effect.changes.iter().zip(fields).enumerate().collect();
     order.retain(|(_, (change, _))| !built::is_bookkeeping(effect, change));
     order.sort_by_cached_key(|(index, (change, fields))| {
@@ -167,15 +169,8 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
             is_more_than_labels,
         ))
     });
-    let numbers: BTreeMap<&ResourceId, usize> =
-        order.iter().zip(1..).map(|((_, (change, _)), number)| (&change.id, number)).collect_map();
-    let mut findings: BTreeMap<&str, Vec<(&'static str, &Finding)>> = BTreeMap::new();
-    for (word, all) in verdict
-        .into_iter()
-        .flat_map(|one| [("DENY", &one.deny), ("ACCEPTED", &one.accepted), ("WARN", &one.warn)])
-    {
-        all.iter().for_each(|one| findings.entry(&one.change).or_default().push((word, one)));
-    }
+    let denials = verdict.into_iter().flat_map(|verdict| &verdict.deny);
+    let denied: BTreeSet<&str> = denials.map(|finding| finding.change.as_str()).collect();
     let operations = plan.proposal.operations.iter();
     let given: BTreeMap<&Label, &str> =
         operations.map(|one| (&one.id, one.reason.as_str())).collect_map();
@@ -204,7 +199,7 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
                 let is_annotation = field.path.as_str().starts_with("/metadata/annotations");
                 (is_minor, is_annotation && cause != Some(0), cause.unwrap_or(usize::MAX))
             });
-            let mut notes = change_notes::preview(change, &numbers);
+            let mut notes = change_notes::preview(change);
             notes.extend(planned.into_iter().flat_map(change_notes::origin));
             notes.extend(change_notes::object(change, &fields, in_tree, detail));
             let comments_lost = losses.objects.get(&change.id).copied().unwrap_or_default();
@@ -218,8 +213,6 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
                 true => BTreeSet::new(),
                 false => dependency_paths::cascading_deletes(effect, change),
             };
-            let findings = findings.get(change.id.to_string().as_str()).into_iter().flatten();
-            let [effects, caveats] = change_notes::explanations(assessment);
             let mut item = ChangeItem {
                 number,
                 index,
@@ -231,16 +224,13 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
                 action: labels::action(&change.actions),
                 verb: verb(change, planned),
                 story: None,
-                effects,
-                caveats,
+                effects: change_notes::explanations(assessment),
                 state: labels::preview(change.preview.state),
                 notes,
                 reasons: assessment.map(change_notes::reasons).unwrap_or_default(),
                 fields,
                 causes,
-                said: findings
-                    .map(|(word, one)| FindingView::about(word, one, &change.id))
-                    .collect(),
+                is_denied: denied.contains(change.id.to_string().as_str()),
                 quotes: change_notes::quotes(&given, change, detail),
                 cascade: dependents.iter().filter(|id| cascade.contains(id)).cloned().collect(),
                 dependents,

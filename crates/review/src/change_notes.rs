@@ -30,22 +30,17 @@ const UNKNOWN_VALUES: &str = "Known after apply: ";
 /// Rules that [`origin`] says better.
 const ORIGIN_RULES: [&str; 3] = ["module.moved", "module.moved-from", "module.imported"];
 
-/// What the rules say that the change does, the worst first, and then their caveats.
-pub(super) fn explanations(assessment: Option<&Assessment>) -> [Vec<Span>; 2] {
-    let (mut effects, mut caveats) = (Vec::new(), Vec::new());
-    for Reason { rule, says, .. } in assessment.into_iter().flat_map(|one| &one.reasons) {
-        let all = if CAVEAT_RULES.contains(&rule.as_str()) { &mut caveats } else { &mut effects };
-        let span = Span::explanation(says);
-        if !says.is_empty() && !ORIGIN_RULES.contains(&rule.as_str()) && !all.contains(&span) {
-            all.push(span);
+/// What the rules say that the change does, the worst first.
+pub(super) fn explanations(assessment: Option<&Assessment>) -> Vec<Span> {
+    let mut effects = Vec::new();
+    let reasons = assessment.into_iter().flat_map(|assessment| &assessment.reasons);
+    for reason in reasons.filter(|reason| is_effect(reason)) {
+        let span = Span::explanation(&reason.says);
+        if !effects.contains(&span) {
+            effects.push(span);
         }
     }
-    let says_so =
-        |one: &Assessment| one.reasons.iter().any(|reason| reason.says.contains("no rule"));
-    if assessment.is_some_and(|one| one.unexamined && !says_so(one)) {
-        caveats.push(Span::text("not examined by a risk rule"));
-    }
-    [effects, caveats]
+    effects
 }
 
 /// Whether a reason says what the change does.
@@ -94,9 +89,9 @@ pub(super) fn reasons(judgement: &Assessment) -> Vec<Line> {
 }
 
 /// Notes on a blocked, deferred or unavailable preview.
-pub(super) fn preview(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -> Vec<Line> {
-    if let Some(text) = describe_deferral(change, numbers) {
-        return vec![vec![Span::Text(text)]];
+pub(super) fn preview(change: &Change) -> Vec<Line> {
+    if let Some(line) = describe_deferral(change) {
+        return vec![line];
     }
     let because = Span::prose(change.preview.because.as_str());
     let told = match change.preview.state {
@@ -107,11 +102,7 @@ pub(super) fn preview(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -
         PreviewState::Blocked => "Blocked".to_owned(),
         PreviewState::Unpreviewable => "The target cannot preview this".to_owned(),
         PreviewState::Deferred => {
-            let by = change.preview.by.parse::<ResourceId>().ok();
-            match by.and_then(|id| numbers.get(&id).copied()) {
-                Some(number) => format!("Shown as requested; evaluated once [{number}] is made"),
-                None => "Shown as requested; evaluated once what it needs is made".to_owned(),
-            }
+            "Shown as requested; evaluated once what it needs is made".to_owned()
         }
     };
     if change.preview.because.is_empty() {
@@ -121,14 +112,14 @@ pub(super) fn preview(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -
 }
 
 /// Explains what a deferred preview waits for, if the cause is a known one.
-fn describe_deferral(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) -> Option<String> {
+fn describe_deferral(change: &Change) -> Option<Line> {
     if change.preview.state != PreviewState::Deferred {
         return None;
     }
     let by = change.preview.by.parse::<ResourceId>().ok()?;
     if by == change.id {
         let told = "Shown as requested; what the target adds is known once the old one is gone.";
-        return Some(told.to_owned());
+        return Some(vec![Span::text(told)]);
     }
     let what = match &change.preview.because {
         Because::Namespace => "its namespace",
@@ -139,10 +130,12 @@ fn describe_deferral(change: &Change, numbers: &BTreeMap<&ResourceId, usize>) ->
         | Because::AbsentFromChangeSet
         | Because::Text(_) => return None,
     };
-    let number = numbers.get(&by)?;
-    Some(format!(
-        "Shown as requested; what the target adds is known once [{number}] has created {what}."
-    ))
+    Some(vec![
+        Span::text("Shown as requested; what the target adds is known once "),
+        Span::text(format!("{what}, ")),
+        Span::Object(by),
+        Span::text(", is created."),
+    ])
 }
 
 /// Notes on replacement, deletion, field ownership and server-generated fields.

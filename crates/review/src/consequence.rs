@@ -26,8 +26,6 @@ pub struct Consequence {
     pub is_dangerous: bool,
     /// The sentence.
     pub line: Line,
-    /// The number of the first change.
-    pub number: usize,
     /// How many changes it is about.
     pub count: usize,
 }
@@ -72,8 +70,8 @@ pub(super) fn describe(group: &[&ChangeItem]) -> Option<Consequence> {
         flag.filter(|_| first.class < Class::Outage)
     };
     let word = leading_flag.map_or(first.class_word, labels::flag_name).to_uppercase();
-    let (class, number, count) = (first.class, first.number, group.len());
-    Some(Consequence { word, class, is_dangerous: first.is_dangerous(), line, number, count })
+    let is_dangerous = first.is_dangerous();
+    Some(Consequence { word, class: first.class, is_dangerous, line, count: group.len() })
 }
 
 /// `: restarts its pods`. If no rule explains a serious flag, its meaning does.

@@ -122,7 +122,7 @@ fn without_changes(plan: &PlanDocument) -> Consequence {
             ("EDIT", Class::None, edits_without_known_effect(&first.path, others.len()))
         }
     };
-    Consequence { word: word.to_owned(), class, is_dangerous: false, line, number: 0, count: 0 }
+    Consequence { word: word.to_owned(), class, is_dangerous: false, line, count: 0 }
 }
 
 /// A build that shows no change does not prove that there is none, so this does not claim it.

@@ -11,7 +11,7 @@ use super::{Detail, built, first_sentence, span};
 /// Builds a document of kind `Review`. It contains untrusted text verbatim, so print it with
 /// [`super::escape::json`].
 pub fn json(page: &Page<'_>) -> Value {
-    let (items, _, brief) = page.changes(Detail::Full);
+    let (items, brief) = page.changes(Detail::Full);
     let PlanDocument { api_version, kind: _, rules, proposal, effect } = page.plan;
     let changes: Vec<Value> = items
         .iter()

@@ -3,7 +3,6 @@
 //! An internal crate of the `countersign` program: any release may change its interface.
 
 pub mod approvals;
-mod blocks;
 pub mod broken;
 mod built;
 pub mod change;
@@ -13,29 +12,23 @@ pub mod comment;
 mod consequence;
 mod cost;
 mod dependency_paths;
-mod entries;
 pub mod escape;
 mod excerpt;
 pub mod field_change;
 mod first_sentence;
-mod fit;
-mod fold;
 pub mod html;
-mod identical;
 mod json;
 mod labels;
 pub mod log;
 pub mod lost_comments;
-mod markdown;
 mod masking;
 mod message;
 mod module_code;
 mod notes;
-mod overview;
-mod plan_texts;
-mod prerender;
+mod policy_summary;
 mod readiness;
 pub mod sanitize;
+mod saved_plans;
 pub mod source_diffs;
 mod span;
 pub mod status;
@@ -54,25 +47,24 @@ pub use approvals::{ApprovalsView, IgnoredApproval};
 pub use change_review::{ChangeContext, ChangeReview, Gap};
 pub use json::json;
 pub use log::receipts;
-pub use markdown::{markdown, markdown_of_check};
-pub use masking::{mask_file, masked_pages, masked_text};
+pub use masking::mask_file;
 pub use message::{error_entry, error_text, listing, message};
-pub use prerender::Prerendered;
-pub use terminal::{
-    TerminalPage, critical_changes, file_diffs, status, terminal, terminal_for_signing,
-    terminal_pages, verdict,
+pub use saved_plans::{
+    TerminalPage, markdown, markdown_of_check, masked_pages, masked_text, terminal,
+    terminal_for_signing, terminal_pages,
 };
+pub use terminal::{critical_changes, file_diffs, status, verdict};
 pub use untrusted::{Untrusted, shell_quote};
 pub use view_model::{DraftOf, Lead, Page};
 pub use wrap::Style;
 
 /// Identifies the renderer in approvals. The version changes when plans are presented differently.
-pub const RENDERER: &str = "countersign-text/3";
+pub const RENDERER: &str = "countersign-text/4";
 
-/// How much is shown of a large plan.
+/// How much a review shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Detail {
-    /// The worst changes in full, and the rest by name or count.
+    /// Every changed field but noise, and the essentials of new objects.
     #[default]
     Folded,
     /// Everything.

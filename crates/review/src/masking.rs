@@ -9,30 +9,13 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Change, Effect, FileChange};
 use countersign_manifest::span::{Node, NodeKind};
 use countersign_manifest::{Limits, parallel, read};
-use countersign_project::custody::masked::{Masked, Masker};
+use countersign_project::custody::masked::Masker;
 use countersign_project::secrets::{Field, values};
 use serde_json::Value;
 
-use super::field_change::{FieldView, changed_fields};
 use super::span::{Line, Span};
 use super::untrusted::Untrusted;
-use super::view_model::{FindingView, PageContent, Quote};
-use super::{Page, Prerendered, Style, terminal_pages};
-
-/// Renders a page as text, without its secrets.
-pub fn masked_text(page: &Page<'_>, style: Style, masker: &Masker) -> Masked {
-    masked_pages(std::slice::from_ref(page), style, masker)
-}
-
-/// Renders several pages as one text, without their secrets.
-pub fn masked_pages(pages: &[Page<'_>], style: Style, masker: &Masker) -> Masked {
-    let masked: Vec<Prerendered> =
-        pages.iter().map(|page| Prerendered::masked(page.plan, style.detail, masker)).collect();
-    let pages: Vec<Page<'_>> = std::iter::zip(pages, &masked)
-        .map(|(page, masked)| Page { prerendered: Some(masked), ..*page })
-        .collect();
-    masker.mask_rendered(&terminal_pages(&pages, style))
-}
+use super::view_model::Quote;
 
 /// The maskers for one plan.
 #[derive(Debug)]
@@ -66,41 +49,8 @@ impl PageMasker {
         Change { before, after, ..change.clone() }
     }
 
-    pub(super) fn fields(&self, change: &Change) -> Vec<FieldView> {
-        // A creation or deletion lists none.
-        match change.before.is_null() || change.after.is_null() {
-            true => Vec::new(),
-            false => changed_fields(&self.change(change)),
-        }
-    }
-
     pub(super) fn file(&self, file: &FileChange) -> FileChange {
         mask_file(file, &self.data)
-    }
-
-    /// Masks everything but the fields and diffs.
-    pub(super) fn content(&self, content: &mut PageContent) {
-        let PageContent { brief, findings, changes, remarks, quotes, background, .. } = content;
-        let lines =
-            brief.status_lines.iter_mut().chain(&mut brief.extra_lines).chain(&mut *remarks);
-        lines.chain(background).for_each(|line| self.line(line));
-        self.statements(findings, quotes);
-        for change in changes {
-            let lines = change.notes.iter_mut().chain(&mut change.reasons);
-            lines
-                .chain([&mut change.effects, &mut change.caveats])
-                .for_each(|line| self.line(line));
-            self.statements(&mut change.said, &mut change.quotes);
-        }
-        if self.data.count() > 0 {
-            let text = "What looks like a secret is hidden here; equal numbers mean equal values. Approvers see the text of the plan.";
-            remarks.push(vec![Span::text(text)]);
-        }
-    }
-
-    fn statements(&self, findings: &mut [FindingView], quotes: &mut [Quote]) {
-        findings.iter_mut().for_each(|finding| self.line(&mut finding.message));
-        quotes.iter_mut().for_each(|quote| self.quote(quote));
     }
 
     pub(super) fn quote(&self, quote: &mut Quote) {

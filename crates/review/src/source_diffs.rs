@@ -3,21 +3,43 @@
 use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceKind, SourceLine};
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::check;
 
 use super::Detail;
 use super::masking::PageMasker;
 use super::span::Span;
 use super::text_diff::{self, DiffLine, FileDiff};
 
+/// The diffs of all files that people have edited: the sources that a plan binds, and its own files
+/// unless a build has made them.
+pub(super) fn of_plan(
+    plan: &PlanDocument,
+    detail: Detail,
+    masker: Option<&PageMasker>,
+) -> Vec<FileDiff> {
+    let mut diffs: Vec<FileDiff> =
+        plan.proposal.sources.iter().map(|edit| diff(edit, detail, masker)).collect();
+    let target = &plan.effect.target;
+    if !check::of(target).has_built_files(target) {
+        for file in plan.effect.files() {
+            let masked = masker.map(|masker| masker.file(file));
+            let name = Span::name(&file.path);
+            diffs.push(text_diff::diff_file(masked.as_ref().unwrap_or(file), name, detail));
+        }
+    }
+    diffs
+}
+
 /// The diff of one edit. Its lines have no numbers, because the plan has none.
-pub(super) fn diff(edit: &SourceEdit, detail: Detail, masker: Option<&PageMasker>) -> FileDiff {
+fn diff(edit: &SourceEdit, detail: Detail, masker: Option<&PageMasker>) -> FileDiff {
     let word = match (edit.before, edit.after) {
         (None, _) => "New source: ",
         (Some(_), None) => "Deleted source: ",
         (Some(_), Some(_)) => "Changed source: ",
     };
     let title = vec![Span::text(word), Span::name(&edit.path)];
-    let mut shown = FileDiff { title, of: None, lines: Vec::new(), cut: false };
+    let mut shown = FileDiff { title, lines: Vec::new(), cut: false };
     shown.lines.extend(kind_note(edit).map(note));
     match &edit.content {
         SourceContent::Digests { before, after } => {

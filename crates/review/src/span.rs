@@ -1,7 +1,5 @@
 //! Lines are made of spans that record where their text came from, so none can bypass sanitizing.
 
-use std::collections::BTreeMap;
-
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::object;
 
@@ -122,21 +120,6 @@ pub(super) fn listing(
 ) -> Option<Line> {
     let items = join(items, limit);
     (!items.is_empty()).then(|| [vec![Span::text(lead)], items, vec![Span::text(".")]].concat())
-}
-
-/// Lists up to `limit` objects, each kind once: `ConfigMap shop/a, shop/b; Secret shop/c`.
-pub(super) fn list_objects(ids: &[ResourceId], limit: usize) -> String {
-    let mut kinds: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for id in ids.iter().take(limit) {
-        let text = object_name(id, Detail::Folded);
-        let (kind, name) = text.split_once(' ').unwrap_or(("", &text));
-        kinds.entry(kind.to_owned()).or_default().push(name.to_owned());
-    }
-    let listed = |(kind, names): (String, Vec<String>)| {
-        format!("{kind} {}", names.join(", ")).trim_start().to_owned()
-    };
-    let more = (ids.len() > limit).then(|| format!("and {} more", ids.len() - limit));
-    kinds.into_iter().map(listed).chain(more).collect::<Vec<_>>().join("; ")
 }
 
 /// `Deployments` if all objects have that kind, else `objects`.

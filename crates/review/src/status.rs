@@ -7,10 +7,10 @@ use countersign_policy::verdict::Verdict;
 
 use super::approvals::{self, ApprovalsView};
 use super::change::ChangeItem;
-use super::span::{Line, Span};
+use super::span::{Line, Span, comma_list};
 use super::view_model::Page;
 use super::wrap::Tone;
-use super::{labels, unbuilt, ways_on};
+use super::{Detail, unbuilt, ways_on};
 
 /// An overall state of a plan, shown next to its name. Ordered worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -132,16 +132,13 @@ pub(super) fn next_step(
             if let Some(step) = ways_on::unblock_step(&plan.effect, place) {
                 return Some(step);
             }
-            let open: Vec<String> = changes
-                .iter()
-                .filter(|item| item.blocks_apply())
-                .map(|item| format!("[{}]", item.number))
-                .collect();
-            let what = match open.is_empty() {
-                true => "what is named above".to_owned(),
-                false => labels::short_list(&open, "and"),
+            let blocking = changes.iter().filter(|item| item.blocks_apply());
+            let ids: Vec<_> = blocking.map(|item| &item.id).collect();
+            let what = match ids.is_empty() {
+                true => vec![Span::text("what is named above")],
+                false => comma_list(&ids, Detail::Folded, |id| Span::Object((*id).clone())),
             };
-            vec![Span::text(format!("resolve {what}, then plan again."))]
+            [vec![Span::text("resolve ")], what, vec![Span::text(", then plan again.")]].concat()
         }
         State::Rejected => vec![
             Span::text(

@@ -10,16 +10,11 @@ use super::excerpt::{self, Excerpt};
 use super::sanitize::{TextKind, sanitize};
 use super::span::{Line, Span};
 
-/// Diffs computed for a folded page; the rest are only counted.
-pub(super) const MAX_DIFFS: usize = 100;
-
 /// The diff of a file, an object or a text in a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileDiff {
     /// What it is about.
     pub title: Line,
-    /// The index of the change that it shows, if it shows exactly one.
-    pub of: Option<usize>,
     /// The sanitized lines, in the order of `diff -u`.
     pub lines: Vec<DiffLine>,
     /// Whether anything is left out.
@@ -33,17 +28,6 @@ pub enum DiffLine {
     Meta(String),
     /// A line of the text with its number, and without its sign.
     Text(Side, usize, String),
-}
-
-/// The diffs of a plan.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DiffSet {
-    /// The computed diffs; only some for a large plan.
-    pub files: Vec<FileDiff>,
-    /// How many were omitted.
-    pub more: usize,
-    /// The file of each change whose diff does not name it, by the change's index.
-    pub paths: BTreeMap<usize, String>,
 }
 
 /// Diffs one file, under the title `name`.
@@ -95,7 +79,7 @@ pub(super) fn diff_text(
             }
         }
     }
-    FileDiff { title, of: None, lines, cut }
+    FileDiff { title, lines, cut }
 }
 
 /// Excerpts of the overlong lines, by index in the hunk.

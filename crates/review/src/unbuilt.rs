@@ -5,28 +5,23 @@ use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::{Certainty, Change, Class, Effect};
 use countersign_plan::built::marks::{self, Cause};
-use countersign_plan::diff::Side;
 
+use super::Detail;
 use super::built::name_application;
 use super::change::ChangeItem;
-use super::span::{Line, Span, comma_list, fact};
-use super::text_diff::{DiffLine, FileDiff};
-use super::{Detail, labels};
+use super::span::{Line, Span, comma_list};
 
 /// Whether a change is that of such an object.
 pub(super) fn is_unbuilt(effect: &Effect, change: &Change) -> bool {
     effect.target.is_entry_point() && Cause::of(&change.before) == Some(Cause::Unbuilt)
 }
 
-/// Takes out what only holds for a real deletion, and puts a condition before each finding.
+/// Takes out what only holds for a real deletion.
 pub(super) fn retell(item: &mut ChangeItem) {
     item.verb = "unbuilt";
     // Each is as uncertain as the others, so they can share a row.
     item.certainty = Certainty::Unknown;
     item.cascade.clear();
-    for finding in &mut item.said {
-        finding.rule.push(Span::text(", in case it is deleted"));
-    }
 }
 
 /// The sentence about `objects` of one application, without its full stop.
@@ -39,14 +34,6 @@ pub(super) fn sentence(owner: &str, objects: Line, worst: Class) -> Line {
         line.push(Span::text(format!(": policies treat that as a possible {risk}")));
     }
     line
-}
-
-/// `Not built: 11 objects, …`, which explains the counts of classes and findings.
-pub(super) fn count(changes: &[ChangeItem]) -> Option<Line> {
-    let count = changes.iter().filter(|item| item.is_unbuilt()).count();
-    let objects = labels::count(count as u64, "object");
-    let text = format!("{objects}, which classes and policies count as deleted to be safe.");
-    (count > 0).then(|| fact("Not built: ", text))
 }
 
 /// The applications whose objects are missing; `None` if there are none.
@@ -62,15 +49,4 @@ pub(super) fn applications(effect: &Effect) -> Option<Line> {
 pub(super) fn note(effect: &Effect) -> Option<Line> {
     let start = vec![Span::text("To see what really changes, fix the build of ")];
     Some([start, applications(effect)?, vec![Span::text(" and plan again.")]].concat())
-}
-
-/// Shows the old text of an object as it is, and not as removed lines.
-pub(super) fn old_text(mut diff: FileDiff, object: Span) -> FileDiff {
-    diff.title = vec![Span::text("As last built: "), object];
-    for line in &mut diff.lines {
-        if let DiffLine::Text(side, ..) = line {
-            *side = Side::Both;
-        }
-    }
-    diff
 }

@@ -1,13 +1,10 @@
-//! The content of a review, independent of output format. The description of the plan is a pure
-//! function of its bytes; all other information is kept separate.
+//! A plan with what is known beside it. The description of the plan is a pure function of its
+//! bytes; all other information is kept separate.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use countersign_core::document::ids::{Digest, ResourceId};
-use countersign_manifest::document::effect::Effect;
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::object;
 use countersign_plan::Plan;
 use countersign_policy::verdict::{Finding, Verdict};
@@ -15,18 +12,11 @@ use countersign_risk::objects::assessment::Assessment;
 
 use super::approvals::{self, ApprovalsView};
 use super::change::{self, ChangeItem};
-use super::consequence::Consequence;
 use super::lost_comments::{self, LostComments};
-use super::plan_texts::PlanTexts;
-use super::prerender::Prerendered;
-use super::span::{Line, Span, fact};
+use super::span::{Line, Span};
 use super::status::{self, ApplyMethod, State};
-use super::text_diff::DiffSet;
 use super::untrusted::Untrusted;
-use super::{
-    Detail, broken, built, cost, first_sentence, labels, notes, overview, readiness, unbuilt,
-    ways_on,
-};
+use super::{Detail, first_sentence, unbuilt, ways_on};
 
 /// Lines shown per quote on a folded page.
 const MAX_QUOTE_LINES: usize = 20;
@@ -53,8 +43,6 @@ pub struct Page<'a> {
     pub draft: Option<DraftOf>,
     /// Extra notes from the command; not part of the plan.
     pub notes: &'a [String],
-    /// Precomputed data; if `None`, it is computed during rendering.
-    pub prerendered: Option<&'a Prerendered<'a>>,
 }
 
 impl<'a> Page<'a> {
@@ -70,7 +58,6 @@ impl<'a> Page<'a> {
             in_pull_request: false,
             draft: None,
             notes: plan.risk_notes(),
-            prerendered: None,
         }
     }
 }
@@ -115,47 +102,6 @@ pub struct FindingView {
     pub rule: Line,
     /// The message; may be empty.
     pub message: Line,
-    /// The rule's file and line.
-    pub source: (String, u32),
-}
-
-/// The content of a page, ready for a renderer.
-#[derive(Clone, Debug)]
-pub struct PageContent {
-    /// The plan's status.
-    pub brief: StatusSummary,
-    /// What the plan does, in one sentence.
-    pub lead: Consequence,
-    /// Who asked, who approved and who must.
-    pub people: Vec<Line>,
-    /// The target, and the counts of a larger plan.
-    pub overview: Vec<Line>,
-    /// Findings about the whole plan.
-    pub findings: Vec<FindingView>,
-    /// The changes, the most dangerous first.
-    pub changes: Vec<ChangeItem>,
-    /// Notes about the whole plan.
-    pub remarks: Vec<Line>,
-    /// Quotes about the whole plan.
-    pub quotes: Vec<Quote>,
-    /// What only auditors ask for: the planner, the policies and the meaning of flags.
-    pub background: Vec<Line>,
-    /// The plan's folder as the user would type it.
-    pub folder: String,
-    /// Set if the plan is only shown, and cannot be signed.
-    pub draft: Option<DraftOf>,
-    /// The diffs.
-    pub diffs: Arc<DiffSet>,
-}
-
-impl PageContent {
-    /// The command that shows what a folded page leaves out.
-    pub(super) fn full_command(&self) -> Span {
-        if self.draft.is_some() {
-            return Span::Command("--full".to_owned());
-        }
-        Span::Command(format!("countersign review {} --full", self.folder))
-    }
 }
 
 /// A plan's status, without its changes.
@@ -184,7 +130,7 @@ impl Page<'_> {
         // The changes are needed only if one of them may block the apply.
         let changes = match states.iter().all(|state| *state > State::Denied) {
             true => Vec::new(),
-            false => change::items(self, &LostComments::default(), Detail::Folded),
+            false => change::items_without_fields(self, &LostComments::default(), Detail::Folded),
         };
         self.build_summary(states, &changes)
     }
@@ -245,87 +191,12 @@ impl Page<'_> {
         }
     }
 
-    /// The precomputed data, if it belongs to this plan.
-    pub(super) fn prerendered(&self) -> Option<&Prerendered<'_>> {
-        self.prerendered.filter(|drawn| std::ptr::eq(drawn.plan, self.plan))
-    }
-
-    /// The changes (most dangerous first), the lost comments and the status.
-    pub(super) fn changes(&self, detail: Detail) -> (Vec<ChangeItem>, LostComments, StatusSummary) {
-        let losses = match self.prerendered() {
-            Some(drawn) => drawn.losses.clone(),
-            None => lost_comments::count_lost(self.plan.effect.files()),
-        };
+    /// The changes (most dangerous first), and the status.
+    pub(super) fn changes(&self, detail: Detail) -> (Vec<ChangeItem>, StatusSummary) {
+        let losses = lost_comments::count_lost(self.plan.effect.files());
         let changes = change::items(self, &losses, detail);
-        let brief = self.build_summary(self.states(), &changes);
-        (changes, losses, brief)
-    }
-
-    /// Builds the content to display.
-    pub fn content(&self, detail: Detail) -> PageContent {
-        let masker = self.prerendered().and_then(|drawn| drawn.masker.as_deref());
-        let diffs = match self.prerendered().filter(|drawn| drawn.detail == Some(detail)) {
-            Some(drawn) => Arc::clone(&drawn.diffs),
-            None => Arc::new(PlanTexts::new(self.plan, detail, masker).all()),
-        };
-        self.content_with(diffs, detail)
-    }
-
-    /// Builds the content around these diffs.
-    pub(super) fn content_with(&self, diffs: Arc<DiffSet>, detail: Detail) -> PageContent {
-        let PlanDocument { api_version: _, kind: _, rules: _, proposal, effect } = self.plan;
-        let (mut changes, losses, brief) = self.changes(detail);
-        let mut remarks = notes::further_dependents(effect, &changes, detail);
-        remarks.extend(notes::plan_notes(effect, &changes, &losses, detail));
-        if detail == Detail::Folded {
-            remarks.extend(broken::fold_missing(effect, self.verdict, &mut changes));
-        }
-        let mut background = self.background();
-        let cost = self.verdict.and_then(|verdict| verdict.cost.as_ref());
-        let place = if cost.is_some_and(cost::differs) { &mut remarks } else { &mut background };
-        place.extend(cost.into_iter().flat_map(cost::lines));
-        remarks.extend(super::module_code::lines(effect));
-        remarks.extend(super::tracking::lines(self.plan));
-        remarks.extend(readiness::lines(self.plan));
-        let mut content = PageContent {
-            lead: first_sentence::lead(self.plan, &[]),
-            people: Vec::from_iter(self.draft.is_none().then(|| attribution_line(proposal))),
-            overview: overview::lines(self, &changes),
-            brief,
-            findings: self.verdict.map(|one| plan_level_findings(one, effect)).unwrap_or_default(),
-            changes,
-            remarks,
-            quotes: quotes(self.plan, detail),
-            background,
-            folder: self.folder.unwrap_or("PLAN").to_owned(),
-            draft: self.draft,
-            diffs,
-        };
-        broken::shorten_first_finding(effect, &mut content.findings);
-        if let Some(masker) = self.prerendered().and_then(|drawn| drawn.masker.as_deref()) {
-            masker.content(&mut content);
-        }
-        // These quote what is masked by now.
-        content.lead = first_sentence::lead(self.plan, &content.changes);
-        content.people.extend(content.brief.status_lines.iter().cloned());
-        content
-    }
-
-    fn background(&self) -> Vec<Line> {
-        let PlanDocument { proposal, effect, .. } = self.plan;
-        let flags: BTreeSet<_> = effect.changes.iter().flat_map(|change| &change.flags).collect();
-        let mut texts: Vec<String> =
-            flags.into_iter().map(|flag| format!("Flag {}.", labels::flag(*flag))).collect();
-        texts.extend(
-            proposal.requested_by.as_ref().map(|_| format!("Planner key: {}.", proposal.planner)),
-        );
-        let mut lines: Vec<Line> = texts.into_iter().map(|text| vec![Span::text(text)]).collect();
-        lines.extend(
-            self.verdict
-                .into_iter()
-                .flat_map(|one| [overview::policies(one), overview::policy_digest(one)]),
-        );
-        lines
+        let summary = self.build_summary(self.states(), &changes);
+        (changes, summary)
     }
 }
 
@@ -340,7 +211,7 @@ impl FindingView {
             Span::text(format!(":{line}")),
         ];
         let message = if message.is_empty() { Vec::new() } else { vec![Span::prose(message)] };
-        Self { word, rule, message, source: (file.clone(), *line) }
+        Self { word, rule, message }
     }
 
     /// A finding shown with its object, whose name the message then need not begin with.
@@ -357,54 +228,6 @@ impl FindingView {
             &Finding { message: rest.unwrap_or(&finding.message).to_owned(), ..finding.clone() },
         )
     }
-
-    /// A finding shown at plan level, which mentions the change that it refers to, if any.
-    fn plan_level(word: &'static str, finding: &Finding) -> Self {
-        let mut said = Self::new(word, finding);
-        if !finding.change.is_empty() {
-            said.rule.push(Span::text(", about "));
-            said.rule.push(Span::name(&finding.change));
-        }
-        said
-    }
-}
-
-/// The findings that are not shown with a change.
-fn plan_level_findings(verdict: &Verdict, effect: &Effect) -> Vec<FindingView> {
-    let shown = effect.changes.iter().filter(|change| !built::is_bookkeeping(effect, change));
-    let known: BTreeSet<String> = shown.map(|change| change.id.to_string()).collect();
-    let whole = |finding: &&Finding| !known.contains(&finding.change);
-    let whole = |word, findings: &[Finding]| -> Vec<FindingView> {
-        findings
-            .iter()
-            .filter(whole)
-            .map(|finding| FindingView::plan_level(word, finding))
-            .collect()
-    };
-    let mut said = whole("DENY", &verdict.deny);
-    said.extend(whole("ACCEPTED", &verdict.accepted));
-    said.extend(whole("WARN", &verdict.warn));
-    said.extend(verdict.require_approval.iter().map(|raise| {
-        let mut said = FindingView::plan_level("NEEDS", &raise.finding);
-        said.rule.insert(0, Span::text(format!("{} {}  ", raise.count, raise.role)));
-        said
-    }));
-    said
-}
-
-fn quotes(plan: &PlanDocument, detail: Detail) -> Vec<Quote> {
-    let proposal = &plan.proposal;
-    // The first sentence has the error of a broken build.
-    let is_told = plan.effect.is_broken() && detail == Detail::Folded;
-    let unbuilt =
-        if is_told { String::new() } else { plan.effect.target.unbuilt_reason().to_owned() };
-    let all = [
-        ("Stated goal (untrusted)", &proposal.intent.request),
-        ("Summary (untrusted)", &proposal.intent.summary),
-        ("Why it cannot be built (untrusted)", &unbuilt),
-    ];
-    let said = all.into_iter().filter_map(|(by, text)| quote(by, text, detail));
-    said.chain(super::module_code::commands(&plan.effect)).collect()
 }
 
 /// A quotation; `None` if there is nothing to quote.
@@ -415,11 +238,4 @@ pub(super) fn quote(by: &str, text: &str, detail: Detail) -> Option<Quote> {
     let more = lines.len().saturating_sub(most);
     lines.truncate(most);
     (!lines.is_empty()).then(|| Quote { by: by.to_owned(), lines, more })
-}
-
-fn attribution_line(proposal: &Proposal) -> Line {
-    match &proposal.requested_by {
-        Some(person) => fact("Requested by ", format!("{person}.")),
-        None => fact("Planner key: ", format!("{}.", proposal.planner)),
-    }
 }

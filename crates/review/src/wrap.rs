@@ -76,11 +76,6 @@ impl TerminalWriter {
         Self { out: String::new(), style: Style { width: style.width.max(MIN_WIDTH), ..style } }
     }
 
-    /// How many lines it has.
-    pub(super) fn rows(&self) -> usize {
-        self.out.lines().count()
-    }
-
     /// The detail level.
     pub(super) fn detail(&self) -> Detail {
         self.style.detail

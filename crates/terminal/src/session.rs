@@ -258,7 +258,7 @@ impl User for Session<'_, '_> {
             Event::Prompting => self.pause_progress(),
             Event::Plan(page) if self.json() => self.reviews.push(countersign_review::json(page)),
             Event::Plan(page) => {
-                let style = Style { detail: self.detail, ..self.style() };
+                let style = Style { detail: self.detail, ..self.review_style() };
                 let place = page.folder.filter(|_| !self.options.quiet);
                 let text = self.render_page(&Page { folder: place, ..*page }, style);
                 self.print_separator();
@@ -304,7 +304,7 @@ impl User for Session<'_, '_> {
     }
 
     fn review(&mut self, page: &Page<'_>) -> bool {
-        let style = Style { detail: self.detail, ..self.style() };
+        let style = Style { detail: self.detail, ..self.review_style() };
         let rendered = countersign_review::terminal_for_signing(page, style);
         if self.json() {
             // The plan must be shown before signing, even with `--quiet`.

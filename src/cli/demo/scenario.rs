@@ -30,7 +30,7 @@ pub(super) fn run(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(
     create_project(stage)?;
     stage.git(&["switch", "-c", "scale-web"])?;
     edit(&manifests, "web.yaml", "replicas: 3", "replicas: 5")?;
-    stage.run(&["plan"], Expectation::Succeeds, &["PLAN", "MUTATING", "    replicas", "sha256"])?;
+    stage.run(&["plan"], Expectation::Succeeds, &["Scales", "PLAN", "sha256"])?;
     commit(stage, "More web")?;
 
     stage.narrate("\n3. The check of her pull request fails until Alice and Bob have approved.");

@@ -7,14 +7,12 @@ use countersign_commands::diff::{Diff, Draft, Rules};
 use countersign_commands::session::masker;
 use countersign_project::custody::masked::Masker;
 use countersign_review::escape::code_span;
-use countersign_review::html::{self, Html};
+use countersign_review::html::{self, Html, HtmlOptions};
 use countersign_review::sanitize::sanitize_prose;
 use countersign_review::{ChangeContext, ChangeReview, Detail, Gap, Page, Untrusted};
 use countersign_terminal::options::OutputFormat;
 use countersign_terminal::session::Session;
 use serde_json::json;
-
-use crate::cli::review::html_articles;
 
 /// How many names a sentence has, and how many applications that fail are explained.
 const MAX_LISTED: usize = 8;
@@ -67,7 +65,15 @@ impl Report<'_> {
         let masker = masker::for_context(session);
         match session.options().output {
             OutputFormat::Json => session.print_json(&self.json(&pages, &masker)),
-            OutputFormat::Html => session.print(&self.html(&pages, &masker)),
+            OutputFormat::Html => {
+                let (rules, actions) = (self.rules.policy_sources(), Html::default());
+                let options = HtmlOptions { id: "", rules: &rules, actions: &actions, state: None };
+                let title = format!("Review of {}", sanitize_prose(self.subject));
+                let page = self.review(&pages, session, &masker, self.may_be_live, |review| {
+                    html::document(&title, &[html::render(&pages, review, &title, &options)])
+                });
+                session.print(&page);
+            }
             OutputFormat::Markdown => {
                 let markdown =
                     self.review(&pages, session, &masker, true, |review| review.markdown());
@@ -112,6 +118,7 @@ impl Report<'_> {
             gap_summary: gap_summary.as_deref(),
             environments_are_guessed: !self.rules.is_project(),
             detail: self.detail,
+            shows_sources: false,
             is_verbose: session.options().verbose,
             masker: hides_secrets.then_some(masker),
         };
@@ -132,17 +139,6 @@ impl Report<'_> {
             (0, modules) => Some(format!("{modules} root modules were not run.")),
             (1, _) => Some("1 file was not understood.".to_owned()),
             (files, _) => Some(format!("{files} files were not understood.")),
-        }
-    }
-
-    /// The heading of the page. It never claims that nothing changes if a part was not reviewed.
-    fn html_heading(&self) -> String {
-        let subject = self.subject;
-        match self.diff.drafts.len() {
-            0 if self.gap_summary().is_none() => format!("No object changes in {subject}."),
-            0 => format!("No review of {subject}."),
-            1 => format!("Review of {subject}:"),
-            count => format!("{count} reviews of {subject}, the most dangerous first:"),
         }
     }
 
@@ -220,14 +216,6 @@ impl Report<'_> {
             "paths": diff.paths,
             "suggestedOptions": diff.suggested_options,
         })
-    }
-
-    fn html(&self, pages: &[Page<'_>], masker: &Masker) -> String {
-        let headline = sanitize_prose(&self.html_heading());
-        let lines: Vec<String> = self.gaps(masker).iter().map(Gap::text).collect();
-        let mut parts: Vec<Html> = vec![html::summary(&headline, &lines)];
-        parts.extend(html_articles(pages, self.detail, &self.rules.policy_sources()));
-        html::document(&sanitize_prose(self.subject), &parts)
     }
 }
 

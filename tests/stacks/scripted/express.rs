@@ -72,7 +72,6 @@ fn who_approves_is_told_that_nobody_waits_and_that_nothing_is_rolled_back() {
         in_pull_request: false,
         draft: None,
         notes: &[],
-        prerendered: None,
     };
     let text = countersign_review::terminal(&page, Style::default()).text;
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");

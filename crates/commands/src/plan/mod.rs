@@ -54,7 +54,7 @@ use countersign_project::config::Config;
 use countersign_project::files::{self, Folder};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::{ApprovalsView, Page, Prerendered};
+use countersign_review::{ApprovalsView, Page};
 
 use crate::review::unrendered::render_note;
 use crate::session::keys::{self, Machine};
@@ -404,15 +404,8 @@ impl<'a> PlanningContext<'a> {
         let Self { args, project, root, trusted, .. } = self;
         let shown = display_path(project, &plan, session);
         session.progress("evaluating policies");
-        let worker = session.program.clone();
-        // Render the parts that need no verdict in parallel.
-        let (verdict, drawn) = std::thread::scope(|scope| {
-            let asked = scope
-                .spawn(|| verdict.unwrap_or_else(|| evaluate_policies(&worker, trusted, &plan)));
-            let drawn = Prerendered::new(plan.document(), args.detail);
-            (asked.join(), drawn)
-        });
-        let verdict = verdict.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        let verdict =
+            verdict.unwrap_or_else(|| evaluate_policies(&session.program, trusted, &plan));
         let verdict = verdict.map_err(|error| {
             WorkflowError::from(error)
                 .because(format!(
@@ -447,9 +440,7 @@ impl<'a> PlanningContext<'a> {
             in_pull_request: false,
             draft: None,
             notes,
-            prerendered: Some(&drawn),
         }));
-        drop(drawn);
         done.plans.push(CreatedPlan { place: shown, plan, written });
         Ok(())
     }

@@ -79,7 +79,6 @@ impl<'e> PageData<'e> {
             in_pull_request: false,
             draft: None,
             notes: &self.notes,
-            prerendered: None,
         }
     }
 }

@@ -1,10 +1,9 @@
-//! Prepares the values of a changed field for both printers.
+//! Prepares the values of a changed field for the printers.
 
 use countersign_plan::diff::Side;
 
 use crate::Detail;
-use crate::blocks::show_values;
-use crate::excerpt::Excerpt;
+use crate::excerpt::{self, Excerpt};
 use crate::field_change::FieldView;
 use crate::span::Span;
 use crate::text_diff::{self, DiffLine, FileDiff};
@@ -15,7 +14,7 @@ use crate::version_change::images_of_one_repository;
 const DIGEST_DIGITS: usize = 12;
 
 /// A field as it is printed. All of it is sanitized.
-pub(super) enum ShownField {
+pub(crate) enum ShownField {
     /// A label, and the old and new value where there is one.
     Values(String, [Option<Excerpt>; 2]),
     /// A text that is compared by line. Its title may be empty.
@@ -23,13 +22,21 @@ pub(super) enum ShownField {
 }
 
 impl ShownField {
-    pub(super) fn new(field: &FieldView, detail: Detail) -> Self {
+    pub(crate) fn new(field: &FieldView, detail: Detail) -> Self {
         if field.is_text {
             return Self::Lines(line_diff(field, detail));
         }
         let short = (detail == Detail::Folded).then(|| shorten_image(field)).flatten();
         let values = show_values(short.as_ref().unwrap_or(field), detail);
         Self::Values(Untrusted::name(&field.label).to_string(), values)
+    }
+
+    /// Whether no long value or line is shortened.
+    pub(crate) fn is_whole(&self) -> bool {
+        match self {
+            Self::Values(_, values) => values.iter().flatten().all(|value| value.whole.is_none()),
+            Self::Lines(diff) => !diff.cut,
+        }
     }
 }
 
@@ -90,4 +97,16 @@ fn with_less_context(lines: &[DiffLine]) -> Vec<DiffLine> {
         has_skipped = !stays;
     }
     kept
+}
+
+/// The sanitized old and new value. A folded page excerpts long ones.
+fn show_values(field: &FieldView, detail: Detail) -> [Option<Excerpt>; 2] {
+    let sides = [field.before.as_deref(), field.after.as_deref()];
+    let is_long = detail == Detail::Folded && sides.into_iter().flatten().any(excerpt::is_long);
+    match sides {
+        [Some(before), Some(after)] if is_long => excerpt::pair(before, after).map(Some),
+        _ if is_long => sides.map(|side| side.map(excerpt::unpaired)),
+        _ => sides
+            .map(|side| Some(Excerpt { text: Untrusted::value(side?).to_string(), whole: None })),
+    }
 }

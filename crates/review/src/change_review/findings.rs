@@ -31,7 +31,7 @@ const REPEATING_WARNINGS: [&str; 7] = [
 
 /// What a finding does to a change. The most serious comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Severity {
+pub(crate) enum Severity {
     Denied,
     Accepted,
     NeedsApproval,
@@ -40,19 +40,21 @@ pub(super) enum Severity {
 
 /// One finding of a policy.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct PolicyFinding {
-    pub(super) severity: Severity,
+pub(crate) struct PolicyFinding {
+    pub(crate) severity: Severity,
     /// Follows the word of the severity: ` by policy data_loss`. Once merged, it names the objects.
-    pub(super) title: Line,
+    pub(crate) title: Line,
     /// May be empty.
-    pub(super) message: Line,
+    pub(crate) message: Line,
+    /// The file and line of the rule.
+    pub(crate) source: (String, u32),
     /// The rule that approvers can accept.
-    pub(super) acceptable: Option<String>,
+    pub(crate) acceptable: Option<String>,
 }
 
 impl Placed<PolicyFinding> {
     /// The title, with the places if it does not hold everywhere.
-    pub(super) fn title(&self) -> Line {
+    pub(crate) fn title(&self) -> Line {
         if self.places.is_empty() {
             return self.item.title.clone();
         }
@@ -61,7 +63,7 @@ impl Placed<PolicyFinding> {
 }
 
 impl Severity {
-    pub(super) fn word(self) -> &'static str {
+    pub(crate) fn word(self) -> &'static str {
         match self {
             Self::Denied => "DENIED",
             Self::Accepted => "ACCEPTED",
@@ -72,7 +74,7 @@ impl Severity {
 }
 
 /// The findings of one plan, each with the object that it is about.
-pub(super) fn of_plan(
+pub(crate) fn of_plan(
     page: &Page<'_>,
     unread_items: &[ChangeItem],
     context: ChangeContext<'_>,
@@ -120,8 +122,9 @@ pub(super) fn of_plan(
         let acceptable = rule
             .filter(|_| severity == Severity::Denied && verdict.awaits_acceptance())
             .map(|rule| rule.to_string());
+        let source = (finding.file.clone(), finding.line);
         let object = id.filter(|id| !is_unknown_effect(id)).cloned();
-        findings.push((PolicyFinding { severity, title, message, acceptable }, object));
+        findings.push((PolicyFinding { severity, title, message, source, acceptable }, object));
     }
     findings
 }
@@ -142,7 +145,7 @@ fn rule_name(finding: &Finding, is_verbose: bool) -> Line {
 }
 
 /// The findings of all plans. Equal ones become one that names their objects.
-pub(super) fn merge(plans: &[PlanChanges<'_>], places: &Places) -> Vec<Placed<PolicyFinding>> {
+pub(crate) fn merge(plans: &[PlanChanges<'_>], places: &Places) -> Vec<Placed<PolicyFinding>> {
     let mut keyed = Vec::new();
     for (position, plan) in plans.iter().enumerate() {
         keyed.extend(plan.findings.iter().map(|(finding, id)| (finding, (position, id))));
@@ -164,7 +167,7 @@ pub(super) fn merge(plans: &[PlanChanges<'_>], places: &Places) -> Vec<Placed<Po
 }
 
 /// Who can let a denied change pass, and how.
-pub(super) fn how_to_accept(findings: &[Placed<PolicyFinding>]) -> Option<Line> {
+pub(crate) fn how_to_accept(findings: &[Placed<PolicyFinding>]) -> Option<Line> {
     let denials = findings.iter().filter(|finding| finding.item.severity == Severity::Denied);
     let rules: Option<BTreeSet<String>> =
         denials.map(|denial| denial.item.acceptable.clone()).collect();

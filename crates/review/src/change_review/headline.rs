@@ -24,13 +24,13 @@ const MAX_FIELD_BYTES: usize = 32;
 
 /// The start of a review. It begins with our own words, never with a name.
 #[derive(Debug, Default)]
-pub(super) struct Headline {
+pub(crate) struct Headline {
     /// `DATA-LOSS` and the like, if the change is dangerous.
-    pub(super) alarm: Option<String>,
+    pub(crate) alarm: Option<String>,
     /// Goes on from the alarm.
-    pub(super) line: Line,
+    pub(crate) line: Line,
     /// Why builds fail.
-    pub(super) errors: Vec<Placed<Line>>,
+    pub(crate) errors: Vec<Placed<Line>>,
 }
 
 /// The first sentence, without its place and full stop.
@@ -41,7 +41,7 @@ struct Lead {
     told: BTreeSet<usize>,
 }
 
-pub(super) fn headline(
+pub(crate) fn headline(
     plans: &[PlanChanges<'_>],
     entries: &[Entry<'_>],
     places: &Places,

@@ -2,15 +2,17 @@
 //! goes in code spans or fenced blocks, where it is not interpreted.
 
 use super::field_values::ShownField;
-use super::findings::{self, PolicyFinding};
+use super::findings::PolicyFinding;
 use super::object::Part;
+use super::plan_status::PlanStatus;
 use super::rows::Row;
 use super::{ChangeReview, Gap};
 use crate::comment::{sentence, table_head, table_row};
-use crate::escape::code_span;
-use crate::markdown::{fenced, field};
+use crate::escape::{code_span, longest_run};
+use crate::excerpt::Excerpt;
 use crate::sanitize::{TextKind, escape_workflow_command, sanitize};
 use crate::span::{self, Span};
+use crate::text_diff::{DiffLine, FileDiff};
 use crate::{Detail, labels};
 
 /// GitHub allows 65,536 characters, and the poster may add some.
@@ -51,13 +53,14 @@ impl ChangeReview<'_> {
         let mut notes: Vec<String> =
             self.omitted.iter().chain(&self.origin).map(|line| printer.line(line)).collect();
         notes.extend(self.notes.iter().filter_map(|note| printer.inline(&note.part())));
-        let closing = findings::how_to_accept(&self.findings);
-        let closing = closing.iter().chain(&self.totals).map(|line| printer.line(line)).collect();
+        let closing = self.closing.iter().map(|line| printer.line(line)).collect();
         let mut gaps: Vec<String> =
             self.unread.iter().map(|unread| printer.line(&unread.line())).collect();
         gaps.extend(self.context.gaps.iter().map(gap));
-        let foot =
-            [notes, findings, closing, gaps].map(|section| printer.paragraphs(section)).concat();
+        let statuses = self.statuses.iter().map(|status| printer.status(status)).collect();
+        let foot = [notes, findings, closing, gaps, statuses]
+            .map(|section| printer.paragraphs(section))
+            .concat();
 
         let room = printer.detail.limit(MAX_COMMENT_BYTES.saturating_sub(head.len() + foot.len()));
         let text = [head, printer.table(&self.rows, room), foot].concat();
@@ -80,6 +83,17 @@ impl Printer {
             false => span::markdown(std::slice::from_ref(span), self.detail),
         };
         line.iter().map(render).collect()
+    }
+
+    fn status(self, status: &PlanStatus) -> String {
+        let summary = &status.summary;
+        let mut title = format!("Plan {} for {}", code_span(&summary.name), summary.environment);
+        title.extend(summary.states.iter().map(|state| format!(" **{}**", state.word())));
+        let mut lines = vec![title];
+        lines
+            .extend(status.facts.iter().chain(&status.closing_lines()).map(|line| self.line(line)));
+        lines.push(format!("`sha256 {}`", summary.digest));
+        lines.join("<br>")
     }
 
     /// As many as fit a section, and the count of the others.
@@ -191,7 +205,7 @@ impl Printer {
     /// A part on one line; `None` for a text that is compared by line.
     fn inline(self, part: &Part) -> Option<String> {
         match part {
-            Part::Note(line) => Some(self.line(line)),
+            Part::Note(line) | Part::Counted(line) => Some(self.line(line)),
             Part::Quote(quote) => {
                 let mut lines: Vec<String> = quote
                     .lines
@@ -223,4 +237,30 @@ fn cut_notice(what: &str) -> String {
 fn gap(Gap { lead, details, advice }: &Gap) -> String {
     let details = code_span(&sanitize(details, TextKind::Prose, MAX_GAP_COLUMNS));
     format!("**{lead}:** {details} {advice}").trim_end().to_owned()
+}
+
+fn field(label: &str, values: &[Option<Excerpt>; 2]) -> String {
+    let shown = values.iter().flatten().map(|Excerpt { text, whole }| {
+        code_span(text) + &whole.as_ref().map(|whole| format!(" ({whole})")).unwrap_or_default()
+    });
+    let word = match values {
+        [None, _] => "adds ",
+        [_, None] => "removes ",
+        [Some(_), Some(_)] => "",
+    };
+    format!("{word}{}: {}", code_span(label), shown.collect::<Vec<_>>().join(" -> "))
+}
+
+fn fenced(diff: &FileDiff, indent: usize) -> String {
+    let line = |line: &DiffLine| {
+        let line = match line {
+            DiffLine::Meta(text) => text.clone(),
+            DiffLine::Text(side, _, text) => format!("{}{text}", side.sign()),
+        };
+        format!("{:indent$}{}\n", "", escape_workflow_command(&line))
+    };
+    let body: String = diff.lines.iter().map(line).collect();
+    // CommonMark 4.5: a block ends at a fence that is at least as long.
+    let fence = "`".repeat((longest_run(&body, '`') + 1).max(3));
+    format!("{:indent$}{fence}diff\n{body}{:indent$}{fence}\n", "", "")
 }

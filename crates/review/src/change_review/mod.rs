@@ -13,6 +13,7 @@ mod noise;
 mod object;
 mod places;
 mod plan_changes;
+mod plan_status;
 mod renames;
 mod rows;
 mod text;
@@ -24,13 +25,17 @@ use std::hash::Hash;
 
 use countersign_project::custody::masked::Masker;
 
-use self::findings::PolicyFinding;
+pub(crate) use self::field_values::ShownField;
+pub(crate) use self::findings::{PolicyFinding, Severity};
 use self::headline::Headline;
-use self::object::Part;
-use self::places::{Placed, Places};
+pub(crate) use self::object::{Mark, Part};
+pub(crate) use self::places::Placed;
+use self::places::Places;
 use self::plan_changes::PlanChanges;
-use self::rows::Row;
+pub(crate) use self::plan_status::PlanStatus;
+pub(crate) use self::rows::Row;
 use crate::span::{Line, Span};
+use crate::text_diff::FileDiff;
 use crate::{Detail, Page};
 
 /// Up to this many edited files are named.
@@ -51,6 +56,8 @@ pub struct ChangeContext<'c> {
     pub environments_are_guessed: bool,
     /// Whether noise, and the bodies of new and deleted objects, are shown.
     pub detail: Detail,
+    /// Whether the diffs of the sources follow the rows.
+    pub shows_sources: bool,
     /// Whether the rules behind classes and findings are named.
     pub is_verbose: bool,
     /// Hides secrets, for a review that leaves the machine.
@@ -71,22 +78,26 @@ pub struct Gap {
 /// The review of a change, ready to be printed.
 #[derive(Debug)]
 pub struct ChangeReview<'c> {
-    context: ChangeContext<'c>,
-    headline: Headline,
+    pub(crate) context: ChangeContext<'c>,
+    pub(crate) headline: Headline,
     /// The worst first.
-    rows: Vec<Row>,
+    pub(crate) rows: Vec<Row>,
     /// Counts what only `--full` shows.
-    omitted: Option<Line>,
+    pub(crate) omitted: Option<Line>,
     /// Which edits cause the change.
-    origin: Option<Line>,
+    pub(crate) origin: Option<Line>,
     /// Denials first.
-    findings: Vec<Placed<PolicyFinding>>,
+    pub(crate) findings: Vec<Placed<PolicyFinding>>,
     /// What concerns a whole plan.
-    notes: Vec<Placed<Part>>,
-    /// The line that begins with `Plan:`.
-    totals: Option<Line>,
+    pub(crate) notes: Vec<Placed<Part>>,
+    /// How a denial can be accepted, and the line that begins with `Plan:`.
+    pub(crate) closing: Vec<Line>,
+    /// The diffs of the sources, each once.
+    pub(crate) sources: Vec<FileDiff>,
+    /// One for each saved plan.
+    pub(crate) statuses: Vec<PlanStatus>,
     /// The parts of the plans that could not be built.
-    unread: Vec<Placed<Line>>,
+    pub(crate) unread: Vec<Placed<Line>>,
 }
 
 impl<'c> ChangeReview<'c> {
@@ -102,17 +113,37 @@ impl<'c> ChangeReview<'c> {
             let text = "What looks like a secret is hidden here; equal numbers mean equal values.";
             notes.push(Placed { item: Part::Note(vec![Span::text(text)]), places: Line::new() });
         }
+        let findings = findings::merge(&plans, &places);
+        let statuses: Vec<PlanStatus> =
+            plans.iter().filter_map(|plan| plan.status.clone()).collect();
+        // The next step of a saved plan says how to accept its denials.
+        let how_to_accept = findings::how_to_accept(&findings).filter(|_| statuses.is_empty());
         Self {
             context,
             headline: headline::headline(&plans, &entries, &places, context),
             rows: rows::rows(&entries, &places, context.detail),
             omitted: noise::omitted_line(&entries),
             origin: origin(context).filter(|_| !pages.is_empty()),
-            findings: findings::merge(&plans, &places),
+            findings,
             notes,
-            totals: totals::line(&plans, context),
+            closing: how_to_accept.into_iter().chain(totals::line(&plans, context)).collect(),
+            sources: distinct_sources(&plans),
+            statuses,
             unread: places.merge(plans.iter().map(|plan| plan.unread.clone())),
         }
+    }
+
+    /// Whether `--full` would show no more of what changes.
+    pub(crate) fn is_complete(&self) -> bool {
+        let is_whole = |part: &Part| match part {
+            Part::Field(field) => ShownField::new(field, self.context.detail).is_whole(),
+            Part::Quote(quote) => quote.more == 0,
+            Part::Counted(_) => false,
+            Part::Note(_) => true,
+        };
+        self.omitted.is_none()
+            && self.sources.iter().all(|diff| !diff.cut)
+            && self.rows.iter().flat_map(|row| &row.description.parts).all(is_whole)
     }
 }
 
@@ -129,6 +160,17 @@ fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
             })
         });
     }
+}
+
+/// Several plans may bind the same edit.
+fn distinct_sources(plans: &[PlanChanges<'_>]) -> Vec<FileDiff> {
+    let diffs = plans.iter().flat_map(|plan| &plan.sources);
+    let mut distinct = Vec::new();
+    for (_, mut of_one_file) in group_by(diffs.map(|diff| (&diff.title, diff))) {
+        of_one_file.dedup();
+        distinct.extend(of_one_file.into_iter().cloned());
+    }
+    distinct
 }
 
 /// `From base/web.yaml, in the uncommitted edits.`

@@ -42,7 +42,7 @@ const MAX_SCHEMA_LINES: usize = 5;
 
 /// A kind of thing that only `--full` shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Omission {
+pub(crate) enum Omission {
     VersionLabel,
     Checksum,
     Default,
@@ -52,7 +52,7 @@ pub(super) enum Omission {
 }
 
 /// How much of each kind is left out.
-pub(super) type Omitted = BTreeMap<Omission, usize>;
+pub(crate) type Omitted = BTreeMap<Omission, usize>;
 
 impl Omission {
     fn noun(self) -> &'static str {

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
 use countersign_risk::objects::assessment::{Assessment, Reason};
-use countersign_risk::rules::format::Category;
 
 use super::noise::Omitted;
 use crate::built::{self, Story};
@@ -24,7 +23,7 @@ const HEDGES: [&str; 8] = ["may", "can", "could", "if", "unless", "unknown", "kn
 
 /// What happens to an object, in the marks of Terraform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Mark {
+pub(crate) enum Mark {
     Create,
     Update,
     Delete,
@@ -33,7 +32,7 @@ pub(super) enum Mark {
 }
 
 impl Mark {
-    pub(super) fn of(item: &ChangeItem) -> Self {
+    pub(crate) fn of(item: &ChangeItem) -> Self {
         match (item.verb, item.action) {
             ("recreate" | "replace", _) => Self::Replace,
             ("leave" | "move" | "unbuilt", _) => Self::Update,
@@ -43,7 +42,7 @@ impl Mark {
         }
     }
 
-    pub(super) fn sign(self) -> &'static str {
+    pub(crate) fn sign(self) -> &'static str {
         match self {
             Self::Create => "+",
             Self::Update => "~",
@@ -55,9 +54,11 @@ impl Mark {
 
 /// One thing that is told about a change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Part {
+pub(crate) enum Part {
     Field(FieldView),
     Note(Line),
+    /// Counts what only `--full` shows.
+    Counted(Line),
     Quote(Quote),
 }
 
@@ -69,17 +70,17 @@ impl Part {
 
 /// How serious a change is.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Risk {
-    pub(super) class: Class,
+pub(crate) struct Risk {
+    pub(crate) class: Class,
     /// `DATA-LOSS` and the like, for an outage or worse.
-    pub(super) word: Option<&'static str>,
+    pub(crate) word: Option<&'static str>,
     /// Whether the target refuses the change.
-    pub(super) is_blocked: bool,
-    pub(super) flags: BTreeSet<Flag>,
+    pub(crate) is_blocked: bool,
+    pub(crate) flags: BTreeSet<Flag>,
 }
 
 impl Risk {
-    pub(super) fn of(item: &ChangeItem, is_verbose: bool) -> Self {
+    pub(crate) fn of(item: &ChangeItem, is_verbose: bool) -> Self {
         let is_routine = |flag: Flag| {
             matches!(flag, Flag::UnpinnedImage | Flag::System | Flag::EffectUnknown)
                 || (flag == Flag::Irreversible && item.class == Class::DataLoss)
@@ -93,19 +94,19 @@ impl Risk {
         }
     }
 
-    pub(super) fn is_dangerous(&self) -> bool {
+    pub(crate) fn is_dangerous(&self) -> bool {
         self.class >= Class::Outage || self.is_blocked || labels::grave_flag(&self.flags).is_some()
     }
 
     /// `OUTAGE`, `BLOCKED`, `[privilege]`
-    pub(super) fn tags(&self) -> Vec<String> {
+    pub(crate) fn tags(&self) -> Vec<String> {
         let words = self.word.into_iter().chain(self.is_blocked.then_some("BLOCKED"));
         let flags = self.flags.iter().map(|flag| format!("[{}]", labels::flag_name(*flag)));
         words.map(str::to_owned).chain(flags).collect()
     }
 
     /// A sort key that puts the worst first.
-    pub(super) fn rank(&self) -> impl Ord + use<> {
+    pub(crate) fn rank(&self) -> impl Ord + use<> {
         let grave_class = Some(self.class).filter(|class| *class >= Class::Outage);
         let is_known = self.word != Some(labels::UNEXAMINED_DELETION);
         let flag = self.flags.iter().map(|flag| labels::gravity(*flag)).max().unwrap_or_default();
@@ -115,7 +116,7 @@ impl Risk {
 
 /// What the pods of a workload go through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Restart {
+pub(crate) enum Restart {
     None,
     Rolling,
     /// It has one pod, which is down meanwhile.
@@ -123,7 +124,7 @@ pub(super) enum Restart {
 }
 
 impl Restart {
-    pub(super) fn of(assessment: Option<&Assessment>) -> Self {
+    pub(crate) fn of(assessment: Option<&Assessment>) -> Self {
         match assessment {
             Some(assessment) if assessment.stops_only_pod() => Self::OnlyPod,
             Some(assessment) if assessment.restarts_pods() => Self::Rolling,
@@ -134,42 +135,44 @@ impl Restart {
 
 /// All that is told about a change, except where it happens. Equal ones share a row.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Description {
-    pub(super) mark: Mark,
+pub(crate) struct Description {
+    pub(crate) mark: Mark,
     /// As in [`ChangeItem::verb`].
-    pub(super) verb: &'static str,
-    pub(super) risk: Risk,
-    pub(super) restart: Restart,
+    pub(crate) verb: &'static str,
+    pub(crate) risk: Risk,
+    pub(crate) restart: Restart,
     /// Whether it is about a file that holds no object.
-    pub(super) is_file: bool,
+    pub(crate) is_file: bool,
     /// What the rules say that it does, the worst first.
-    pub(super) effects: Vec<Line>,
-    pub(super) parts: Vec<Part>,
+    pub(crate) effects: Vec<Line>,
+    pub(crate) parts: Vec<Part>,
 }
 
 /// The change of one object in one plan.
 #[derive(Clone, Debug)]
-pub(super) struct ObjectChange {
-    pub(super) id: ResourceId,
+pub(crate) struct ObjectChange {
+    pub(crate) id: ResourceId,
+    /// Its [`ChangeItem::number`]; a rename has two.
+    pub(crate) numbers: Vec<usize>,
     /// The new id of a renamed object.
-    pub(super) renamed_to: Option<ResourceId>,
-    pub(super) description: Description,
-    pub(super) omitted: Omitted,
+    pub(crate) renamed_to: Option<ResourceId>,
+    pub(crate) description: Description,
+    pub(crate) omitted: Omitted,
     /// What a build knows beyond the diff.
-    pub(super) story: Option<Story>,
+    pub(crate) story: Option<Story>,
     /// Whether no rule knows the type or a changed field.
-    pub(super) is_unexamined: bool,
+    pub(crate) is_unexamined: bool,
     /// The change as it may be shown: masked, and without the marks of a build.
-    pub(super) change: Change,
+    pub(crate) change: Change,
 }
 
 impl Description {
-    pub(super) fn fields(&self) -> impl Iterator<Item = &FieldView> {
+    pub(crate) fn fields(&self) -> impl Iterator<Item = &FieldView> {
         self.parts.iter().filter_map(Part::field)
     }
 
     /// Whether there is nothing to say about it.
-    pub(super) fn is_silent(&self) -> bool {
+    pub(crate) fn is_silent(&self) -> bool {
         let is_plain =
             self.effects.is_empty() && self.risk.flags.is_empty() && !self.risk.is_dangerous();
         is_plain && (self.verb == "keep" || (self.verb == "update" && self.parts.is_empty()))
@@ -177,7 +180,7 @@ impl Description {
 }
 
 /// What the rules say about this very object, the worst first.
-pub(super) fn effects(assessment: &Assessment) -> Vec<Line> {
+pub(crate) fn effects(assessment: &Assessment) -> Vec<Line> {
     let mut effects = Vec::new();
     for reason in assessment.reasons.iter().filter(|reason| is_about_object(reason)) {
         let mut words = reason.says.split(|c: char| !c.is_alphabetic());
@@ -196,15 +199,11 @@ pub(super) fn effects(assessment: &Assessment) -> Vec<Line> {
 fn is_about_object(reason: &Reason) -> bool {
     let is_general = reason.class < Class::Outage
         && GENERAL_RULES.iter().any(|start| reason.rule.starts_with(start));
-    // These categories have many types, and their sentences are untrue of some.
-    let is_of_category = [Category::Needed, Category::Endpoint]
-        .iter()
-        .any(|category| category.on_delete().2 == reason.says);
-    change_notes::is_effect(reason) && !is_general && !is_of_category
+    change_notes::is_effect(reason) && !is_general
 }
 
 /// Everybody knows the kinds of Flux and Argo CD without their groups.
-pub(super) fn short_id(id: &ResourceId) -> ResourceId {
+pub(crate) fn short_id(id: &ResourceId) -> ResourceId {
     let is_of_controller = id.group == "argoproj.io" || id.group.ends_with(".toolkit.fluxcd.io");
     if is_of_controller && built::is_application(id) {
         return IdParts { group: String::new(), ..IdParts::clone(id) }.into();

@@ -9,17 +9,17 @@ use crate::span::{Line, Span};
 use crate::{DraftOf, Page};
 
 /// The positions of some plans among those of a change.
-pub(super) type PlanSet = BTreeSet<usize>;
+pub(crate) type PlanSet = BTreeSet<usize>;
 
 /// A sentence names up to this many places, and counts more.
 const MAX_IN_SENTENCE: usize = 2;
 
 /// Something that is said once for several plans.
 #[derive(Clone, Debug)]
-pub(super) struct Placed<T> {
-    pub(super) item: T,
+pub(crate) struct Placed<T> {
+    pub(crate) item: T,
     /// Empty if it holds everywhere.
-    pub(super) places: Line,
+    pub(crate) places: Line,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +30,7 @@ struct Place {
 
 /// The place of each plan.
 #[derive(Debug)]
-pub(super) struct Places {
+pub(crate) struct Places {
     /// `None` for the edits that no target reads.
     of_plans: Vec<Option<Place>>,
     /// Whether the plans have different places.
@@ -38,7 +38,7 @@ pub(super) struct Places {
 }
 
 impl Places {
-    pub(super) fn new(pages: &[Page<'_>], environments_are_guessed: bool) -> Self {
+    pub(crate) fn new(pages: &[Page<'_>], environments_are_guessed: bool) -> Self {
         let of_plans: Vec<Option<Place>> =
             pages.iter().map(|page| place_of(page, pages, environments_are_guessed)).collect();
         Self { are_several: of_plans.iter().flatten().count() > 1, of_plans }
@@ -49,7 +49,7 @@ impl Places {
     }
 
     /// `dev, qa`; empty if the change has only one place.
-    pub(super) fn list(&self, plans: &PlanSet) -> Line {
+    pub(crate) fn list(&self, plans: &PlanSet) -> Line {
         if !self.are_several {
             return Line::new();
         }
@@ -59,7 +59,7 @@ impl Places {
     }
 
     /// ` in prod`, ` in 6 environments`
-    pub(super) fn in_sentence(&self, plans: &PlanSet) -> Line {
+    pub(crate) fn in_sentence(&self, plans: &PlanSet) -> Line {
         let places = self.of(plans);
         // The name of the only target tells the reader nothing.
         if places.is_empty()
@@ -77,7 +77,7 @@ impl Places {
     }
 
     /// Like [`Self::list`], but empty for all plans.
-    pub(super) fn unless_all(&self, plans: &PlanSet) -> Line {
+    pub(crate) fn unless_all(&self, plans: &PlanSet) -> Line {
         if self.of(plans).len() == self.of_plans.iter().flatten().count() {
             Line::new()
         } else {
@@ -86,7 +86,7 @@ impl Places {
     }
 
     /// Says once what several plans have. `of_each_plan` is in the order of the plans.
-    pub(super) fn merge<T: Hash + Eq>(
+    pub(crate) fn merge<T: Hash + Eq>(
         &self,
         of_each_plan: impl Iterator<Item = Vec<T>>,
     ) -> Vec<Placed<T>> {
@@ -139,16 +139,16 @@ impl<T> Placed<T> {
 }
 
 impl Placed<Line> {
-    pub(super) fn line(&self) -> Line {
+    pub(crate) fn line(&self) -> Line {
         self.with_places(&self.item)
     }
 }
 
 impl Placed<Part> {
-    pub(super) fn part(&self) -> Part {
+    pub(crate) fn part(&self) -> Part {
         match &self.item {
             Part::Note(line) => Part::Note(self.with_places(line)),
-            Part::Field(_) | Part::Quote(_) => self.item.clone(),
+            Part::Field(_) | Part::Counted(_) | Part::Quote(_) => self.item.clone(),
         }
     }
 }

@@ -13,6 +13,7 @@ use countersign_risk::objects::object_fields::annotation;
 use super::findings::{self, PolicyFinding};
 use super::noise::{self, NoiseFilter, Omission, Omitted};
 use super::object::{self, Description, Mark, ObjectChange, Part, Restart, Risk};
+use super::plan_status::PlanStatus;
 use super::{ChangeContext, new_object, renames, unread};
 use crate::built;
 use crate::change::{self, ChangeItem};
@@ -20,8 +21,9 @@ use crate::field_change::{FieldView, changed_fields};
 use crate::lost_comments::{self, LostComments};
 use crate::masking::PageMasker;
 use crate::span::{Line, Span, comma_list};
+use crate::text_diff::FileDiff;
 use crate::{
-    Detail, DraftOf, Page, Prerendered, change_notes, cost, module_code, notes, readiness,
+    Detail, DraftOf, Page, change_notes, cost, module_code, notes, readiness, source_diffs,
     tracking, view_model, ways_on,
 };
 
@@ -29,7 +31,7 @@ use crate::{
 const MAX_FILE_LINES: usize = 12;
 
 /// What one plan adds to the review of a change. All its text is masked.
-pub(super) struct PlanChanges<'p> {
+pub(crate) struct PlanChanges<'p> {
     pub(super) page: &'p Page<'p>,
     /// The worst first.
     pub(super) objects: Vec<ObjectChange>,
@@ -40,6 +42,10 @@ pub(super) struct PlanChanges<'p> {
     pub(super) unread: Vec<Line>,
     /// The first application or folder that could not be built.
     pub(super) first_unread: Option<Span>,
+    /// The diffs of the sources, if the review shows them.
+    pub(super) sources: Vec<FileDiff>,
+    /// `None` for a plan that is only shown.
+    pub(super) status: Option<PlanStatus>,
     /// Why the change breaks the build.
     pub(super) build_errors: Vec<Line>,
 }
@@ -64,12 +70,7 @@ impl<'p> PlanChanges<'p> {
             None if page.draft.is_none() => lost_comments::count_lost(effect.files()),
             Some(_) | None => LostComments::default(),
         };
-        let without_fields = Prerendered::without_fields(page.plan);
-        let items = change::items(
-            &Page { prerendered: Some(&without_fields), ..*page },
-            &losses,
-            context.detail,
-        );
+        let items = change::items_without_fields(page, &losses, context.detail);
         let (unread_items, items): (Vec<_>, Vec<_>) =
             items.into_iter().partition(|item| unread::is_unread(effect, item));
 
@@ -81,6 +82,11 @@ impl<'p> PlanChanges<'p> {
             notes: plan_notes(page, &items, &losses, context),
             unread: unread::lines(effect, &unread_items, context),
             first_unread: unread::first_name(effect, &unread_items),
+            sources: match context.shows_sources {
+                true => source_diffs::of_plan(page.plan, context.detail, masker.as_ref()),
+                false => Vec::new(),
+            },
+            status: PlanStatus::new(page, masker.as_ref()),
             build_errors: unread::build_errors(effect),
         };
         if let Some(masker) = &masker {
@@ -100,7 +106,7 @@ impl<'p> PlanChanges<'p> {
         for part in parts {
             match part {
                 Part::Field(_) => {}
-                Part::Note(line) => lines.push(line),
+                Part::Note(line) | Part::Counted(line) => lines.push(line),
                 Part::Quote(quote) => masker.quote(quote),
             }
         }
@@ -136,6 +142,7 @@ impl Describer<'_> {
         };
         Some(ObjectChange {
             id: object::short_id(&item.id),
+            numbers: vec![item.number],
             renamed_to: None,
             description,
             omitted,
@@ -174,7 +181,7 @@ impl Describer<'_> {
             // What a rule is about comes first, and labels come last.
             parts.sort_by_key(|part| match part {
                 Part::Field(field) => (field.is_incidental(), !field.touches(&item.causes)),
-                Part::Note(_) | Part::Quote(_) => (true, true),
+                Part::Note(_) | Part::Counted(_) | Part::Quote(_) => (true, true),
             });
             return (parts, omitted);
         } else if self.context.detail == Detail::Full {
@@ -198,7 +205,7 @@ impl Describer<'_> {
         }
         let (mut fields, omitted) = self.noise.fields(change);
         let schema_note = noise::shorten_schema(change, &mut fields);
-        let parts = fields.into_iter().map(Part::Field).chain(schema_note.map(Part::Note));
+        let parts = fields.into_iter().map(Part::Field).chain(schema_note.map(Part::Counted));
         (parts.collect(), omitted)
     }
 
@@ -208,6 +215,9 @@ impl Describer<'_> {
 
     /// No object explains the edit of such a file, so its lines are all that there is to show.
     fn file_diff(&self, path: &str) -> Part {
+        if self.context.shows_sources {
+            return Part::Note(vec![Span::text("Its diff is below.")]);
+        }
         let Some(file) = self.page.plan.effect.files().iter().find(|file| file.path == path) else {
             return Part::Note(vec![Span::text("Read it in Git.")]);
         };
@@ -217,7 +227,7 @@ impl Describer<'_> {
         let lines = diff::hunks(before, after).into_iter().flat_map(|hunk| hunk.lines);
         let count = lines.filter(|line| line.side != diff::Side::Both).count();
         if count > self.context.detail.limit(MAX_FILE_LINES) {
-            return Part::Note(vec![Span::text(format!("{count} lines (--full shows them)"))]);
+            return Part::Counted(vec![Span::text(format!("{count} lines (--full shows them)"))]);
         }
         let (path, label) = Default::default();
         Part::Field(FieldView {
@@ -304,14 +314,17 @@ fn plan_notes(
                 lines.extend(cost::lines(cost));
             }
         }
-        if context.is_verbose {
+        if context.is_verbose && page.draft.is_some() {
             lines.extend(ways_on::settings_edits(verdict));
         }
     }
     lines.extend(module_code::lines(effect));
     lines.extend(tracking::lines(page.plan));
     lines.extend(readiness::lines(page.plan));
-    lines.extend(page.notes.iter().map(|note| vec![Span::explanation(note)]));
+    // The status of a saved plan has these.
+    if page.draft.is_some() {
+        lines.extend(page.notes.iter().map(|note| vec![Span::explanation(note)]));
+    }
 
     let intent = &page.plan.proposal.intent;
     let quotes = [

@@ -206,5 +206,6 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     }
     old.is_unexamined |= new.is_unexamined;
     old.omitted = omitted;
+    old.numbers.extend(new.numbers);
     old.renamed_to = Some(new.id);
 }

@@ -22,28 +22,30 @@ const MAX_IN_SUBJECT: usize = 2;
 
 /// The change of one object, in all the plans that have it.
 #[derive(Debug)]
-pub(super) struct Entry<'e> {
+pub(crate) struct Entry<'e> {
     /// The change in the first of those plans.
-    pub(super) first: &'e ObjectChange,
+    pub(crate) first: &'e ObjectChange,
     /// Without a namespace, if that differs between the plans.
-    pub(super) id: ResourceId,
-    pub(super) plans: PlanSet,
+    pub(crate) id: ResourceId,
+    pub(crate) plans: PlanSet,
 }
 
 /// One or more objects, and what happens to each of them.
 #[derive(Debug)]
-pub(super) struct Row {
+pub(crate) struct Row {
     /// The objects, or how many there are.
-    pub(super) subject: Line,
+    pub(crate) subject: Line,
     /// The objects, if the subject only counts them.
-    pub(super) members: Line,
+    pub(crate) members: Line,
     /// Empty if the change has only one place.
-    pub(super) places: Line,
-    pub(super) description: Description,
+    pub(crate) places: Line,
+    pub(crate) description: Description,
+    /// The numbers of its changes in the first plan that has them.
+    pub(crate) numbers: Vec<usize>,
 }
 
 /// The changes of all plans, the worst first.
-pub(super) fn merge_places<'e>(plans: &'e [PlanChanges<'_>]) -> Vec<Entry<'e>> {
+pub(crate) fn merge_places<'e>(plans: &'e [PlanChanges<'_>]) -> Vec<Entry<'e>> {
     let mut keyed = Vec::new();
     for (position, plan) in plans.iter().enumerate() {
         // Environments often differ in their namespaces. Within one plan, a namespace tells objects apart.
@@ -84,7 +86,7 @@ fn rank(description: &Description) -> impl Ord + use<> {
 }
 
 /// The rows of the review, the worst first.
-pub(super) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Vec<Row> {
+pub(crate) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Vec<Row> {
     let entries: Vec<&Entry<'_>> =
         entries.iter().filter(|entry| !entry.first.description.is_silent()).collect();
     let mut own: Vec<Description> =
@@ -190,6 +192,7 @@ fn row(members: &[&Entry<'_>], description: Description, places: &Places) -> Row
         members: Line::new(),
         places: places.list(&plans),
         description,
+        numbers: members.iter().flat_map(|entry| &entry.first.numbers).copied().collect(),
     };
     if members.len() <= MAX_IN_SUBJECT {
         let names: Vec<Line> = members.iter().map(|entry| name(entry)).collect();

@@ -3,15 +3,16 @@
 use unicode_width::UnicodeWidthStr as _;
 
 use super::field_values::ShownField;
-use super::findings::{self, PolicyFinding, Severity};
+use super::findings::{PolicyFinding, Severity};
 use super::object::{Mark, Part};
 use super::places::Placed;
+use super::plan_status::PlanStatus;
 use super::rows::Row;
 use super::{ChangeReview, Gap};
 use crate::sanitize::sanitize_prose;
 use crate::span::{Line, Span};
-use crate::terminal;
 use crate::wrap::{Style, TerminalWriter, Tone};
+use crate::{Detail, terminal};
 
 /// The indent of what is told about a row.
 const DETAIL_INDENT: usize = 6;
@@ -34,6 +35,10 @@ impl ChangeReview<'_> {
         }
         out.blank_line();
 
+        for diff in &self.sources {
+            terminal::file_diff(&mut out, diff);
+        }
+
         for line in self.omitted.iter().chain(&self.origin) {
             out.sentence(0, line, 2);
         }
@@ -43,7 +48,7 @@ impl ChangeReview<'_> {
         for finding in &self.findings {
             print_finding(&mut out, finding);
         }
-        for line in findings::how_to_accept(&self.findings).iter().chain(&self.totals) {
+        for line in &self.closing {
             out.sentence(0, line, 2);
         }
         for unread in &self.unread {
@@ -52,6 +57,10 @@ impl ChangeReview<'_> {
         for gap in self.context.gaps {
             out.line(&gap.text());
         }
+        for status in &self.statuses {
+            out.blank_line();
+            print_status(&mut out, status);
+        }
 
         let text = out.finish().trim_end().to_owned() + "\n";
         match self.context.masker {
@@ -59,6 +68,17 @@ impl ChangeReview<'_> {
             None => text,
         }
     }
+}
+
+/// The digest is always on the last line.
+fn print_status(out: &mut TerminalWriter, status: &PlanStatus) {
+    terminal::title(out, &status.summary);
+    let shows_background = out.reasons() || out.detail() == Detail::Full;
+    let background = status.background.iter().filter(|_| shows_background);
+    for line in status.facts.iter().chain(background).chain(&status.closing_lines()) {
+        out.sentence(0, line, 2);
+    }
+    out.line(&format!("sha256 {}", status.summary.digest));
 }
 
 fn print_row(out: &mut TerminalWriter, row: &Row) {
@@ -92,7 +112,7 @@ fn print_row(out: &mut TerminalWriter, row: &Row) {
 
 fn print_part(out: &mut TerminalWriter, indent: usize, part: &Part) {
     match part {
-        Part::Note(line) => out.sentence(indent, line, 2),
+        Part::Note(line) | Part::Counted(line) => out.sentence(indent, line, 2),
         Part::Quote(quote) => terminal::quote(out, indent, quote),
         Part::Field(field) => match ShownField::new(field, out.detail()) {
             ShownField::Values(label, values) => terminal::field(out, indent, &label, &values),

@@ -23,18 +23,6 @@ struct DocumentTemplate<'d> {
     articles: &'d [Html],
 }
 
-#[derive(Template)]
-#[template(path = "summary.html")]
-struct SummaryTemplate<'s> {
-    headline: &'s str,
-    remarks: &'s [String],
-}
-
-/// What stands above the plans of a document: what they are about, and what they leave out.
-pub fn summary(headline: &str, remarks: &[String]) -> Html {
-    Html::from_template(&SummaryTemplate { headline, remarks })
-}
-
 /// The whole document.
 pub fn document(title: &str, articles: &[Html]) -> String {
     let digest = |text: &str| STANDARD.encode(Sha256::digest(text));

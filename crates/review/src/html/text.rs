@@ -46,11 +46,6 @@ impl Html {
         self.0
     }
 
-    /// The length in bytes.
-    pub(super) fn len(&self) -> usize {
-        self.0.len()
-    }
-
     /// Whether there is nothing in it.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

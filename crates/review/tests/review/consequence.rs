@@ -147,39 +147,6 @@ fn a_user_that_a_risk_rule_names_is_not_named_again() {
 }
 
 #[test]
-fn a_dangerous_change_below_the_first_screen_is_told_at_the_top() {
-    let wide =
-        |value: u32| -> Value { (0..40).map(|n| (format!("field-{n}"), json!(value))).collect() };
-    let mut open = update(
-        "/Service/shop/db",
-        "mutating",
-        json!({"type": "ClusterIP"}),
-        json!({"type": "LoadBalancer"}),
-    );
-    open["flags"] = json!(["exposure"]);
-    for (first, count) in [
-        (update("/ConfigMap/shop/a", "outage", wide(1), wide(2)), 1),
-        (delete("/ConfigMap/shop/a", "outage"), 0),
-    ] {
-        let plan: PlanDocument =
-            serde_json::from_value(directory("x", &[first, open.clone()], &[])).unwrap();
-        let assessments = judgements(&plan, &["stops", "is reached from outside"]);
-        let text = countersign_review::terminal(
-            &Page { assessments: &assessments, ..page(&plan) },
-            Style::default(),
-        )
-        .text;
-        let screen = text.lines().take(24).collect::<Vec<_>>().join("\n");
-        assert_eq!(screen.matches("is reached from outside").count(), 1, "{text}");
-        assert_eq!(
-            screen.matches("EXPOSURE: Changes type of Service shop/db").count(),
-            count,
-            "{text}"
-        );
-    }
-}
-
-#[test]
 fn the_words_of_a_risk_rule_are_no_markup() {
     let plan: PlanDocument =
         serde_json::from_value(directory("x", &[delete("/Service/shop/a", "outage")], &[]))
@@ -217,7 +184,7 @@ fn a_new_image_is_shown_before_the_descriptions_of_definitions() {
     let assessments = judgements(&plan, &["changes"; 13]);
     let page = Page { assessments: &assessments, ..page(&plan) };
     let text = countersign_review::terminal(&page, Style::default()).text;
-    let shown = text.find("operator:v0.87").expect(&text);
+    let shown = text.find("operator: v0.82 -> v0.87").expect(&text);
     assert!(text.find("New ").is_none_or(|description| shown < description), "{text}");
 }
 

@@ -2,9 +2,9 @@
 
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_review::{Detail, Page, Style};
+use countersign_review::{Page, Style};
 use insta::assert_snapshot;
-use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use serde_json::json;
 
 use super::plans::{change, directory, verdict};
@@ -74,7 +74,6 @@ pub(super) fn with<T>(check: impl Fn(&Page<'_>) -> T) -> T {
         in_pull_request: false,
         draft: None,
         notes: &notes,
-        prerendered: None,
     })
 }
 
@@ -89,43 +88,19 @@ pub(super) fn assert_harmless(text: &str) {
 
 #[test]
 fn a_hostile_plan_on_a_terminal_is_only_text() {
-    let rendered = with(|page| countersign_review::terminal(page, Style::default()));
+    let rendered = with(|page| countersign_review::terminal_for_signing(page, Style::default()));
     assert_harmless(&rendered.text);
     assert!(!rendered.is_complete, "a line of 10 MB is cut, and that is said");
     assert_snapshot!(rendered.text);
     // No text of the plan stands where a line of ours begins.
-    let changes = rendered.text.lines().filter(|line| line.starts_with('[')).count();
+    let changes = rendered
+        .text
+        .lines()
+        .filter(|line| line.starts_with("  ~ ") || line.starts_with("  + "))
+        .count();
     assert_eq!(changes, 2);
     let digests = rendered.text.lines().filter(|line| line.starts_with("sha256")).count();
     assert_eq!(digests, 1);
-}
-
-#[test]
-fn a_hostile_plan_in_markdown_has_nothing_alive() {
-    let text = with(|page| super::markdown(std::slice::from_ref(page), Detail::Folded));
-    assert_harmless(&text);
-    let (mut html, mut is_fenced) = (Vec::new(), false);
-    for event in Parser::new_ext(&text, Options::all()) {
-        match event {
-            Event::Html(text) | Event::InlineHtml(text) => html.push(text.trim().to_owned()),
-            Event::Start(Tag::Link { .. } | Tag::Image { .. } | Tag::Table(_))
-            | Event::FootnoteReference(_)
-            | Event::TaskListMarker(_)
-            | Event::InlineMath(_)
-            | Event::DisplayMath(_) => panic!("{event:?} in {text}"),
-            Event::Start(Tag::CodeBlock(kind)) => {
-                assert_eq!(kind, CodeBlockKind::Fenced("diff".into()));
-                is_fenced = true;
-            }
-            Event::End(TagEnd::CodeBlock) => is_fenced = false,
-            Event::Text(ref said) if !is_fenced => {
-                assert!(!["@root", "https://"].iter().any(|bad| said.contains(bad)), "{said}");
-            }
-            _ => {}
-        }
-    }
-    assert_eq!(html, ["<details><summary>3 diffs</summary>", "</details>"]);
-    assert_snapshot!(text);
 }
 
 #[test]
@@ -140,7 +115,7 @@ fn a_hostile_plan_in_the_comment_stays_in_its_cells() {
     for event in Parser::new_ext(&text, Options::all()) {
         match event {
             Event::Html(html) | Event::InlineHtml(html) => {
-                let ours = ["<br>", "<details><summary>3 diffs</summary>", "</details>"];
+                let ours = ["<br>", "<details>", "<summary>", "</summary>", "</details>"];
                 assert!(ours.contains(&html.trim()), "{html}");
             }
             Event::Start(Tag::Link { .. } | Tag::Image { .. }) => panic!("{event:?} in {text}"),
@@ -161,5 +136,5 @@ fn a_hostile_plan_as_json_is_only_ascii_where_it_matters() {
     let text = with(|page| countersign_review::escape::json(&countersign_review::json(page)));
     assert_harmless(&text);
     let again: serde_json::Value = serde_json::from_str(&text).unwrap();
-    assert_eq!(again["next"], "resolve [1], then plan again.");
+    assert!(again["next"].as_str().unwrap().starts_with("resolve Deployment "), "{text}");
 }

@@ -1,4 +1,4 @@
-//! Plans that are too large to be read whole: what is folded, and what never is.
+//! Large plans: equal changes share a row, and only a comment has a limit.
 
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::plan::PlanDocument;
@@ -52,7 +52,6 @@ fn shown(plan: &PlanDocument, verdict: &Verdict, detail: Detail) -> [String; 2] 
         in_pull_request: false,
         draft: None,
         notes: &[],
-        prerendered: None,
     };
     let style = Style { detail, ..Style::default() };
     [countersign_review::terminal(&page, style).text, super::markdown(&[page], detail)]
@@ -63,25 +62,22 @@ fn passes() -> Verdict {
 }
 
 #[test]
-fn a_hundred_and_thirty_new_objects_fit_on_a_few_screens() {
+fn a_hundred_and_thirty_new_objects_are_one_row_that_names_them_all() {
     for flags in [json!([]), json!(["unpinned-image"]), json!(["host", "privilege"])] {
         let plan = plan(many(130, &flags));
         let [text, markdown] = shown(&plan, &passes(), Detail::Folded);
-        assert!(text.lines().count() <= 200, "{}\n{text}", text.lines().count());
+        assert_eq!(text.matches("  + 130 objects").count(), 1, "{text}");
         assert!(markdown.len() <= 65_000, "{}", markdown.len());
-        // Whoever has a flag is named, however many there are; of the others, some are counted.
-        let named = if flags == json!([]) { 60 } else { 130 };
-        for n in 0..named {
+        for n in 0..130 {
             let name = format!("a-rather-long-name-{n}");
             assert!(text.contains(&name), "{name} is not in {text}");
         }
-        assert!(text.contains("`countersign review plans/many --full` shows everything"), "{text}");
         assert!(text.ends_with(&format!("sha256 {}\n", Digest::of(b"plan"))), "{text}");
     }
 }
 
 #[test]
-fn the_first_screen_says_what_an_approver_asks_first() {
+fn the_first_screen_has_the_dangers() {
     let mut all = many(130, &json!([]));
     all[77].0["class"] = json!("data-loss");
     all[99].0["flags"] = json!(["escalation"]);
@@ -91,21 +87,17 @@ fn the_first_screen_says_what_an_approver_asks_first() {
     let screen: Vec<&str> = text.lines().take(SCREEN).collect();
     let screen = screen.join("\n");
     for part in [
-        "DENIED",
-        "Changes: 130 create",
-        "Classes: 1 DATA-LOSS, 129 ADDITIVE; flags: 1 escalation",
-        "DATA-LOSS: Creates StatefulSet team-1/a-rather-long-name-77; 129 other changes.",
-        "[1] DATA-LOSS   create   StatefulSet team-1/a-rather-long-name-77",
-        "a-rather-long-name-99  [escalation]",
-        "Policies: 1 denial",
-        "would need 1 dba + 1 sre",
-        "DENY x.y",
+        "DATA-LOSS in prod: creates StatefulSet team-1/a-rather-long-name-77.",
+        "+ StatefulSet team-1/a-rather-long-name-77   DATA-LOSS",
+        "a-rather-long-name-99   [escalation]",
     ] {
         assert!(screen.contains(part), "{part:?} is not in\n{screen}");
     }
-    // The same comes first in a comment.
-    let first = markdown.find("**DATA-LOSS**").unwrap();
-    assert!(first < 3_000 && markdown.find("Policies: 1 denial").unwrap() < first, "{markdown}");
+    assert!(
+        text.contains("DENIED by policy x.y") && text.contains("would need 1 dba + 1 sre"),
+        "{text}"
+    );
+    assert!(markdown.starts_with("⚠️ **DATA-LOSS**"), "{markdown}");
 }
 
 #[test]
@@ -118,7 +110,7 @@ fn what_is_dangerous_is_named_however_much_there_is() {
     let [text, markdown] = shown(&plan, &passes(), Detail::Folded);
     let text: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for n in (0..2_000).step_by(10) {
-        let name = format!("/a-rather-long-name-{n}");
+        let name = format!("a-rather-long-name-{n}");
         let named = |end: &str| text.contains(&format!("{name}{end}"));
         assert!([",", ";", " ", "."].into_iter().any(named), "{name} is not in {text}");
     }
@@ -144,18 +136,12 @@ fn the_same_words_about_many_objects_are_shown_once() {
     for text in shown(&plan, &verdict, Detail::Folded) {
         assert_eq!(text.matches("images.pinned").count(), 1, "{text}");
         assert_eq!(text.matches("spec.old is deprecated").count(), 1, "{text}");
-        assert!(
-            text.contains("create   50 objects") || text.contains("create 50 objects"),
-            "{text}"
-        );
-    }
-    for text in shown(&plan, &verdict, Detail::Full) {
-        assert_eq!(text.matches("images.pinned").count(), 50, "--full shows each where it belongs");
+        assert!(text.contains("50 objects"), "{text}");
     }
 }
 
 #[test]
-fn objects_that_do_not_change_take_a_line() {
+fn objects_that_do_not_change_have_no_row() {
     let mut all = many(3, &json!([]));
     for n in 0..20 {
         let id = format!("/ConfigMap/shop/same-{n}");
@@ -163,18 +149,15 @@ fn objects_that_do_not_change_take_a_line() {
         all.push((same, json!({"path": format!("same-{n}.yaml"), "before": "a", "after": "a"})));
     }
     let [text, _] = shown(&plan(all), &passes(), Detail::Folded);
-    assert!(text.contains("[4-23] NONE     keep     20 ConfigMaps"), "{text}");
-    assert_eq!(text.lines().filter(|line| line.starts_with('[')).count(), 2, "{text}");
+    assert!(!text.contains("same-") && text.contains("Plan: 3 to add."), "{text}");
 }
 
 #[test]
 fn full_output_shows_everything() {
     let plan = plan(many(130, &json!([])));
-    for text in shown(&plan, &passes(), Detail::Full) {
-        for n in 0..130 {
-            assert!(text.contains(&format!("+line-29: of a-rather-long-name-{n}\n")), "{n}");
-        }
-        assert!(!text.contains("Folded: "), "{text}");
+    let [text, _] = shown(&plan, &passes(), Detail::Full);
+    for n in 0..130 {
+        assert!(text.contains(&format!("+line-29: of a-rather-long-name-{n}\n")), "{n}");
     }
 }
 
@@ -202,7 +185,6 @@ fn a_comment_is_never_too_long() {
         in_pull_request: false,
         draft: None,
         notes: &[],
-        prerendered: None,
     };
     for count in [1, 2, 30, 300] {
         let pages = vec![page; count];

@@ -27,12 +27,12 @@ fn shown(plan: &PlanDocument, detail: Detail) -> TerminalPage {
         in_pull_request: false,
         draft: None,
         notes: &[],
-        prerendered: None,
     };
     let markdown = super::markdown(&[page], detail);
-    let rendered = countersign_review::terminal(&page, Style { detail, ..Style::default() });
+    let rendered =
+        countersign_review::terminal_for_signing(&page, Style { detail, ..Style::default() });
     if detail == Detail::Folded {
-        assert!(rendered.text.lines().count() <= 200 && markdown.len() <= 65_000);
+        assert!(markdown.len() <= 65_000);
     }
     rendered
 }
@@ -125,18 +125,11 @@ fn a_long_line_that_stays_is_cut_and_hides_nothing_that_changes() {
 }
 
 #[test]
-fn a_text_of_thousands_of_lines_is_folded_with_a_count() {
+fn an_approver_sees_every_changed_line_of_a_long_file() {
     let rows = |of: &str| -> String { (0..5_000).map(|n| format!("  {of}-{n}\n")).collect() };
     let new = plan(json!(null), json!({"a": 1}), [None, Some(rows("row"))]);
-    let text = shown(&new, Detail::Folded).text;
-    assert!(text.contains("more lines added"), "{text}");
-    // Written anew: some of both sides, and a count of each.
-    let all = plan(json!({"a": 1}), json!({"a": 2}), [Some(rows("old")), Some(rows("new"))]);
-    let text = shown(&all, Detail::Folded).text;
-    for part in ["-  old-0", "more lines removed", "+  new-0", "more lines added"] {
-        assert!(text.contains(part), "{part:?} is not in {text}");
-    }
-    // A small change in it is shown whole.
+    assert!(shown(&new, Detail::Folded).text.contains("+  row-4999\n"));
+
     let old = rows("row");
     let one = plan(
         json!({"a": 1}),

@@ -95,7 +95,6 @@ fn a_plan_that_waits_for_an_approval() {
         in_pull_request: false,
         draft: None,
         notes: &notes,
-        prerendered: None,
         ..page(&plan)
     };
     assert_snapshot!(text(&page));
@@ -129,12 +128,8 @@ fn the_part_about_the_plan_is_the_same_whatever_stands_beside_it() {
     let standing = standing();
     let view = ApprovalsView { standing: &standing, expires: None, ignored: &[], reasons: &[] };
     let beside = text(&Page { approvals: Some(&view), ..page(&plan) });
-    let body = |text: &str| {
-        let (_, body) = text.split_once("\n[1] ").unwrap();
-        let body = body.split("Additional information").next().unwrap();
-        body.lines().filter(|l| !l.starts_with("sha256")).collect::<Vec<_>>().join("\n")
-    };
-    assert_eq!(body(&alone).trim_end(), body(&beside).trim_end());
+    let body = |text: &str| text.split_once("\nPLAN ").unwrap().0.to_owned();
+    assert_eq!(body(&alone), body(&beside));
 }
 
 #[test]
@@ -196,17 +191,15 @@ fn changes_are_shown_the_most_dangerous_first() {
                 json!(["update"]),
                 class,
                 json!({}),
-                json!({}),
+                json!({"a": class}),
             )
         })
         .collect();
     let plan: PlanDocument = serde_json::from_value(directory("x", &changes, &[])).unwrap();
-    let text = text(&page(&plan));
-    let classes: Vec<_> = text
-        .lines()
-        .filter(|line| line.starts_with('['))
-        .map(|line| line.split_whitespace().nth(1).unwrap())
-        .collect();
+    let verbose = Style { reasons: true, ..Style::default() };
+    let text = countersign_review::terminal(&page(&plan), verbose).text;
+    let rows = text.lines().filter(|line| line.starts_with("  ~ "));
+    let classes: Vec<_> = rows.map(|line| line.split_whitespace().last().unwrap()).collect();
     assert_eq!(classes, ["DATA-LOSS", "OUTAGE", "DISRUPTIVE", "MUTATING", "ADDITIVE", "NONE"]);
 }
 
@@ -227,11 +220,11 @@ fn an_object_of_a_cluster_has_the_notes_of_its_server() {
 }
 
 #[test]
-fn several_plans_are_one_markdown_document() {
+fn several_plans_are_one_table() {
     let (one, two) = (scale_web(), drop_pg());
     let text = super::markdown(&[page(&one), page(&two)], Detail::Folded);
-    assert!(text.starts_with("# 2 plans\n"));
-    assert_eq!(text.matches("\n## Plan ").count(), 2);
+    assert_eq!(text.matches("| Object |").count(), 1);
+    assert_eq!(text.matches("\nPlan `").count(), 2);
     assert_eq!(text.matches("`sha256 ").count(), 2);
 }
 
@@ -306,8 +299,7 @@ fn ten_thousand_changes_are_all_shown() {
         serde_json::from_value(directory("big", &changes, &files)).unwrap()
     };
     let plan = build(10_000);
-    let full = Style { detail: Detail::Full, ..Style::default() };
-    assert!(countersign_review::terminal(&page(&plan), full).text.contains("\n[10000] DISRUPTIVE"));
-    assert!(super::markdown(&[page(&plan)], Detail::Full).contains("- [10000] "));
+    assert!(text(&page(&plan)).contains("  ~ Deployment shop/web-09999\n"));
+    assert!(super::markdown(&[page(&plan)], Detail::Full).contains("`Deployment shop/web-09999`"));
     assert_eq!(countersign_review::json(&page(&plan))["changes"].as_array().unwrap().len(), 10_000);
 }

@@ -28,7 +28,6 @@ pub(super) fn page(plan: &PlanDocument) -> Page<'_> {
         in_pull_request: false,
         draft: None,
         notes: &[],
-        prerendered: None,
     }
 }
 

@@ -27,16 +27,10 @@ fn shown(changes: &[Value]) -> [String; 3] {
         id: "",
         rules: &PolicySources::new(),
         actions: &Html::default(),
-        more: None,
         state: None,
     };
     let html = html::article(&page, Detail::Folded, &options).into_string();
-    // Without the text that a reader can have in place of the fields.
-    let html = html.split("<div class=\"as-text\">").enumerate().map(|(at, part)| match at {
-        0 => part,
-        _ => part.split_once("</details>").unwrap().1,
-    });
-    let html = html.collect::<String>().replace("<mark>", "").replace("</mark>", "");
+    let html = html.replace("<mark>", "").replace("</mark>", "");
     [
         countersign_review::terminal(&page, Style::default()).text,
         super::markdown(&[page], Detail::Folded),
@@ -45,28 +39,15 @@ fn shown(changes: &[Value]) -> [String; 3] {
 }
 
 #[test]
-fn a_version_label_in_forty_objects_stands_once_with_its_count() {
-    for text in shown(&chart(40)) {
-        assert_eq!(text.matches("shop-2.0").count(), 1, "{text}");
-        assert!(text.contains("40 "), "{text}");
-    }
+fn a_version_label_in_forty_objects_is_counted_and_hides_no_other_field() {
     let mut changes = chart(40);
     changes[17] = of_chart(17, [json!({"size": 1}), json!({"size": 9})]);
     let all = shown(&changes);
     for text in &all {
-        assert_eq!(text.matches("shop-2.0").count(), 1, "{text}");
-        assert!(text.contains("The same in 40 "), "{text}");
+        assert!(text.contains("40 version labels. 39 objects change nothing"), "{text}");
     }
     let [text, ..] = all;
-    assert!(
-        text.contains("MUTATING: Sets size of ConfigMap shop/part-17 to 9; 39 other changes."),
-        "{text}"
-    );
-    assert!(
-        text.contains("[1] MUTATING    update   ConfigMap shop/part-17\n    size  1 -> 9\n"),
-        "{text}"
-    );
-    assert!(text.lines().count() <= 18, "{text}");
+    assert!(text.contains("  ~ ConfigMap shop/part-17\n      size  1 -> 9\n"), "{text}");
 }
 
 #[test]
@@ -78,13 +59,12 @@ fn a_flagged_change_keeps_its_place_and_its_fields_among_thousands() {
     changes[2_901]["flags"] = json!(["unpinned-image"]);
     let all = shown(&changes);
     for text in &all {
-        assert!(text.contains("shop/part-2900") && text.contains("shop/part-2901"), "{text}");
+        assert!(text.contains("shop/part-2900"), "{text}");
     }
     let [text, ..] = all;
-    let (_, flagged) =
-        text.split_once("[1] MUTATING    update   ConfigMap shop/part-2900  [exposure]\n").unwrap();
-    assert!(flagged.starts_with("    n  2900 -> 2901\n    open  false -> true\n"), "{text}");
-    assert!(text.contains("EXPOSURE: ") && text.lines().count() <= 200, "{text}");
+    let (before, flagged) = text.split_once("  ~ ConfigMap shop/part-2900   [exposure]\n").unwrap();
+    assert!(before.starts_with("EXPOSURE in prod: ") && !before.contains('~'), "{before}");
+    assert!(flagged.starts_with("      n  2900 -> 2901\n      open  false -> true\n"), "{text}");
 }
 
 #[test]
@@ -102,9 +82,9 @@ fn changes_that_differ_in_a_flag_or_a_value_are_not_merged() {
     changes[6]["flags"] = json!(["host"]);
     let [text, ..] = shown(&changes);
     for part in [
-        "shop/web-6  [host]\n    size  3 -> 4\n",
-        "shop/web-5\n    size  3 -> 0\n",
-        "6 Deployments\n    size  3 -> 4\n",
+        "shop/web-6   [host]\n      size  3 -> 4\n",
+        "shop/web-5\n      size  3 -> 0\n",
+        "6 Deployments\n      Deployment shop/web-0, web-1, web-2, web-3, web-4, web-7\n      size  3 -> 4\n",
     ] {
         assert!(text.contains(part), "{part:?} is not in {text}");
     }

@@ -52,7 +52,6 @@ fn a_stack_says_what_is_replaced_what_may_be_and_who_depends_on_it() {
         in_pull_request: false,
         draft: None,
         notes: &[],
-        prerendered: None,
     };
     let text = countersign_review::terminal(&page, Style::default()).text;
     let markdown = super::markdown(&[page], Detail::Folded);

@@ -20,7 +20,7 @@ fn update(id: &str, before: Value, after: Value, unknown: &[&str]) -> PlanDocume
 fn body(plan: &PlanDocument) -> Vec<String> {
     text(plan, Detail::Folded)
         .lines()
-        .filter_map(|line| line.strip_prefix("    "))
+        .filter_map(|line| line.strip_prefix("      "))
         .map(str::to_owned)
         .collect()
 }
@@ -96,10 +96,7 @@ fn yaml_in_a_string_is_compared_by_field_and_other_text_by_line() {
     let yaml = |port: u32| json!(format!("# Ours.\nserver:\n  port: {port}\n  host: a\n"));
     assert_eq!(shown(yaml(80), yaml(8080)), ["a.server.port  80 -> 8080"]);
     let script = |last: &str| json!(format!("set -e\n{last}\n"));
-    assert_eq!(
-        shown(script("ls"), script("rm -r /")),
-        ["a", "  @@ -1,2 +1,2 @@", "   set -e", "  -ls", "  +rm -r /"]
-    );
+    assert_eq!(shown(script("ls"), script("rm -r /")), ["a", "   set -e", "  -ls", "  +rm -r /"]);
 }
 
 #[test]
@@ -141,34 +138,20 @@ fn an_unknown_value_is_no_deletion() {
         body(&plan),
         ["size  1 -> 2", "ip  10.0.0.1 -> (known after apply)", "Known after apply: arn, groups.1"]
     );
-    let mut full = serde_json::to_value(&plan).unwrap();
-    full["effect"]["target"] =
-        json!({"kind": "kubernetes", "caSpki": "", "namespaces": {}, "clusterUid": "c"});
-    let full = text(&serde_json::from_value(full).unwrap(), Detail::Full);
-    assert!(full.contains("Changed: aws_instance.web") && !full.contains("opentofu/"), "{full}");
-    assert!(
-        full.contains("+ip: (known after apply)") || full.contains("+ip: \"(known after apply)\""),
-        "{full}"
-    );
+    assert!(!text(&plan, Detail::Full).contains("opentofu/"));
 }
 
 #[test]
-fn a_file_is_shown_only_where_its_objects_do_not_tell_all() {
+fn an_approver_also_sees_what_the_objects_of_a_file_do_not_tell() {
     let new = WEB.replace("replicas: 3", "replicas: 5");
-    let folded = |after: &str| text(&one_file(WEB, after), Detail::Folded);
-    let plain = folded(&new);
+    let of_author = text(&one_file(WEB, &new), Detail::Folded);
     assert!(
-        plain.contains("in shop/web.yaml") && plain.matches("replicas  3 -> 5").count() == 1,
-        "{plain}"
+        of_author.contains("replicas  3 -> 5") && !of_author.contains("replicas: 5"),
+        "{of_author}"
     );
-    assert!(!plain.contains("replicas: 5"), "{plain}");
-    assert!(text(&one_file(WEB, &new), Detail::Full).contains("+  replicas: 5"));
     for (after, part) in [
+        (new.clone(), "+  replicas: 5"),
         (new.replace("web:1.4", "web:1.4 # {\"$imagepolicy\": \"a:b\"}"), "+  image: web:1.4 # {"),
-        (
-            new.replace(" # enough", "").replace("web:1.4", "web:1.4 # enough"),
-            "Comments in shop/web.yaml",
-        ),
         (format!("{new}---\nnot: an object\n"), "+not: an object"),
         (
             format!("{new}---\n{}", WEB.replace("name: web", "name: unclaimed")),
@@ -176,7 +159,8 @@ fn a_file_is_shown_only_where_its_objects_do_not_tell_all() {
         ),
         (format!("{new}---\n{}", WEB.replace("web:1.4", "twice:1")), "+  image: twice:1"),
     ] {
-        let text = folded(&after);
+        let plan = one_file(WEB, &after);
+        let text = countersign_review::terminal_for_signing(&page(&plan), Style::default()).text;
         assert!(text.contains(part), "{part:?} is not in {text}");
     }
 }

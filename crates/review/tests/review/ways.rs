@@ -16,7 +16,7 @@ fn plan(changes: &[(&str, bool)], edges: &[(&str, &str, &str)]) -> PlanDocument 
         .map(|(id, goes)| {
             let (actions, after) =
                 if *goes { ("delete", Value::Null) } else { ("update", json!({"spec": {}})) };
-            change(id, json!([actions]), "disruptive", before.clone(), after)
+            change(id, json!([actions]), "outage", before.clone(), after)
         })
         .collect();
     let changed = |id: &str| changes.iter().any(|change| change["id"] == id);
@@ -42,7 +42,6 @@ fn text(plan: &PlanDocument) -> String {
         in_pull_request: false,
         draft: None,
         notes: &[],
-        prerendered: None,
     };
     countersign_review::terminal(&page, Style::default()).text
 }
@@ -89,7 +88,6 @@ fn the_way_to_the_farthest_dependent_is_told_step_by_step() {
         in_pull_request: false,
         draft: None,
         notes: &[],
-        prerendered: None,
     };
     assert_snapshot!("the_way_in_markdown", super::markdown(&[page], Detail::Folded));
 }
@@ -219,8 +217,8 @@ fn what_goes_with_a_deleted_object_is_not_said_to_stay() {
 fn what_a_deferred_change_waits_for_is_said_in_words() {
     let deployment = "apps/Deployment/shop/web";
     for (by, because, told) in [
-        ("/Namespace//shop", "namespace", "known once [2] has created its namespace."),
-        ("/Namespace//shop", "crd", "known once [2] has created its kind."),
+        ("/Namespace//shop", "namespace", "known once its namespace, Namespace shop, is created."),
+        ("/Namespace//shop", "crd", "known once its kind, Namespace shop, is created."),
         (deployment, "replace", "known once the old one is gone."),
     ] {
         let plan = plan(&[(deployment, false), ("/Namespace//shop", false)], &[]);

@@ -94,10 +94,8 @@ impl Category {
         match self {
             Self::Stateless | Self::Revision => (Class::Mutating, Certain, "stores no data"),
             Self::UnusedOnly => (Class::Mutating, Certain, "is deleted only if nothing uses it"),
-            Self::Needed => (Class::Outage, Certain, "what depends on it stops working"),
-            Self::Endpoint => {
-                (Class::Outage, Certain, "clients lose the name or address by which they reach it")
-            }
+            // No one sentence is true of all the types in these categories.
+            Self::Needed | Self::Endpoint => (Class::Outage, Certain, ""),
             Self::AttachedStorage => (Class::DataLoss, Possible, "loses its attached storage"),
             Self::EmptyOnly => {
                 (Class::DataLoss, Possible, "the deletion is refused while it holds data")

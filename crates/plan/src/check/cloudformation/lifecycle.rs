@@ -220,18 +220,8 @@ fn check_removal(context: &StackRuleContext<'_>, out: &mut Findings) {
                     "is deleted only if nothing uses it",
                 )
             }
-            DataRetention::Endpoint => (
-                Class::Outage,
-                Certainty::Certain,
-                "stack.endpoint",
-                "others cannot reach it any more",
-            ),
-            DataRetention::Needed => (
-                Class::Outage,
-                Certainty::Certain,
-                "stack.needed",
-                "what depends on it stops working",
-            ),
+            DataRetention::Endpoint => (Class::Outage, Certainty::Certain, "stack.endpoint", ""),
+            DataRetention::Needed => (Class::Outage, Certainty::Certain, "stack.needed", ""),
             DataRetention::Stateless => (Class::Mutating, Certainty::Certain, "stack.removed", ""),
             DataRetention::Custom => (
                 Class::DataLoss,

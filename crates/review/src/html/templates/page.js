@@ -8,34 +8,12 @@
   };
   const parse = (text) => new DOMParser().parseFromString(text, 'text/html');
 
-  // What a large plan leaves out comes when somebody opens it.
-  const load = async (link) => {
-    if (link.dataset.asked) return;
-    link.dataset.asked = 'yes';
-    try {
-      const part = parse(await read(link.href)).querySelector('[data-part]');
-      if (part) link.parentElement.replaceWith(document.adoptNode(part));
-    } catch {
-      delete link.dataset.asked;
-    }
-  };
-  document.addEventListener('toggle', (event) => {
-    const link = event.target.matches('.change[open]') && event.target.querySelector(':scope > .fetch > a');
-    if (link) load(link);
-  }, true);
-  document.addEventListener('click', (event) => {
-    const link = event.target.closest && event.target.closest('.fetch > a');
-    if (link && !event.ctrlKey && !event.metaKey && !event.shiftKey) {
-      event.preventDefault();
-      load(link);
-    }
-  });
-
   // A link to a change opens it.
   const reveal = () => {
-    const target = document.getElementById(location.hash.slice(1));
-    if (target && target.matches('details.change')) {
-      for (let at = target; at; at = at.parentElement && at.parentElement.closest('details')) at.open = true;
+    const anchor = document.getElementById(location.hash.slice(1));
+    const target = anchor && anchor.closest('details.change');
+    if (target) {
+      target.open = true;
       target.scrollIntoView();
       target.querySelector('summary').focus({ preventScroll: true });
     }
@@ -55,49 +33,24 @@
   const prepare = (section) => {
     const tools = section.querySelector('.tools');
     const rows = all('details.change', section);
-    if (rows.length > 5 || section.querySelector('.group')) tools.hidden = false;
+    if (rows.length > 5) tools.hidden = false;
     const [filter, found, unfold] = ['.filter', '.found', '.unfold'].map((one) => tools.querySelector(one));
     let texts;
-    const results = section.querySelector('.results');
-    // Most changes of a large plan are not here: the server looks for them.
-    const search = async () => {
-      const text = filter.value.trim();
-      section.querySelector('.list').hidden = Boolean(text);
-      results.hidden = !text;
-      found.textContent = '';
-      if (!text) return;
-      const part = parse(await read(`${results.dataset.search}?text=${encodeURIComponent(text)}`)).querySelector('[data-part]');
-      if (text !== filter.value.trim()) return;
-      results.replaceChildren(document.adoptNode(part));
-      found.textContent = `${part.dataset.count} found`;
-    };
     const choose = () => {
-      if (results) return search();
       const words = filter.value.toLowerCase().split(/\s+/).filter(Boolean);
-      texts ??= rows.map((row) => all('summary, .label', row).map((one) => one.textContent).join(' ').toLowerCase());
+      texts ??= rows.map((row) => all('summary, .names, .label', row).map((one) => one.textContent).join(' ').toLowerCase());
       let count = 0;
       rows.forEach((row, at) => {
         const fits = words.every((word) => texts[at].includes(word));
         if (row.hidden === fits) row.hidden = !fits;
         count += fits;
       });
-      for (const group of all('details.group', section)) {
-        const isNamed = words.every((word) => group.textContent.toLowerCase().includes(word));
-        group.hidden = !isNamed && !group.querySelector('details.change:not([hidden])');
-        if (words.length && !group.hidden) group.open = true;
-      }
       found.textContent = words.length ? `${count} of ${rows.length}` : '';
     };
-    let waits;
-    filter.addEventListener('input', () => {
-      clearTimeout(waits);
-      waits = setTimeout(choose, results ? 250 : 0);
-    });
-    // Fetching thousands of details at once helps nobody.
-    unfold.hidden = rows.length > 300 || !rows.length;
+    filter.addEventListener('input', choose);
     unfold.addEventListener('click', () => {
       const open = unfold.textContent === 'Open all';
-      for (const row of [...all('details.group', section), ...rows]) if (!row.hidden) row.open = open;
+      for (const row of rows) if (!row.hidden) row.open = open;
       unfold.textContent = open ? 'Close all' : 'Open all';
     });
     for (const choice of all('.layout input', section)) {

@@ -1,0 +1,100 @@
+//! What a review says about a saved plan: where it applies, who signs it, and its digest.
+
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_plan::check::{self, DescriptionPart};
+
+use crate::masking::PageMasker;
+use crate::span::{Line, Span, fact};
+use crate::status::State;
+use crate::view_model::StatusSummary;
+use crate::{Page, labels, policy_summary};
+
+/// The status of one saved plan.
+#[derive(Clone, Debug)]
+pub(crate) struct PlanStatus {
+    pub(crate) summary: StatusSummary,
+    /// The target, who asked, and who approved or must.
+    pub(crate) facts: Vec<Line>,
+    /// What only auditors ask for: the planner, the policies and the meaning of flags.
+    pub(crate) background: Vec<Line>,
+    awaits_acceptance: bool,
+}
+
+impl PlanStatus {
+    /// `None` for a plan that is only shown.
+    pub(super) fn new(page: &Page<'_>, masker: Option<&PageMasker>) -> Option<Self> {
+        if page.draft.is_some() {
+            return None;
+        }
+        let mut summary = page.summary();
+        if let Some(masker) = masker {
+            for line in summary.status_lines.iter_mut().chain(&mut summary.extra_lines) {
+                masker.line(line);
+            }
+        }
+        let mut facts = vec![target(page.plan), attribution(&page.plan.proposal)];
+        facts.append(&mut summary.status_lines);
+        Some(Self {
+            summary,
+            facts,
+            background: background(page),
+            awaits_acceptance: page.verdict.is_some_and(|verdict| verdict.awaits_acceptance()),
+        })
+    }
+
+    /// An approved plan does not make its pull request mergeable, and must not look as if it did.
+    pub(crate) fn hide_approval_state(&mut self) {
+        self.summary.states.retain(|state| !matches!(state, State::Approved | State::NotApproved));
+        if self.summary.states.is_empty() && !self.awaits_acceptance {
+            self.summary.next = None;
+        }
+    }
+
+    /// What follows the facts: remarks that are no part of the plan, and the next step.
+    pub(crate) fn closing_lines(&self) -> Vec<Line> {
+        let mut lines = Vec::new();
+        if !self.summary.extra_lines.is_empty() {
+            lines.push(vec![Span::text("Additional information (not part of the plan):")]);
+            lines.extend(self.summary.extra_lines.iter().cloned());
+        }
+        if let Some(next) = &self.summary.next {
+            lines.push([vec![Span::text("Next: ")], next.clone()].concat());
+        }
+        lines
+    }
+}
+
+fn target(plan: &PlanDocument) -> Line {
+    let mut line = fact("Target ", format!("{}: ", plan.proposal.target));
+    let parts = check::of(&plan.effect.target).describe(&plan.effect.target);
+    line.extend(parts.into_iter().map(|part| match part {
+        DescriptionPart::Text(text) => Span::text(text),
+        DescriptionPart::Name(text) => Span::name(text),
+    }));
+    line
+}
+
+fn attribution(proposal: &Proposal) -> Line {
+    match &proposal.requested_by {
+        Some(person) => fact("Requested by ", format!("{person}.")),
+        None => fact("Planner key: ", format!("{}.", proposal.planner)),
+    }
+}
+
+fn background(page: &Page<'_>) -> Vec<Line> {
+    let PlanDocument { proposal, effect, .. } = page.plan;
+    let flags: std::collections::BTreeSet<_> =
+        effect.changes.iter().flat_map(|change| &change.flags).collect();
+    let mut lines: Vec<Line> = flags
+        .into_iter()
+        .map(|flag| vec![Span::text(format!("Flag {}.", labels::flag(*flag)))])
+        .collect();
+    if proposal.requested_by.is_some() {
+        lines.push(vec![Span::text(format!("Planner key: {}.", proposal.planner))]);
+    }
+    if let Some(verdict) = page.verdict {
+        lines.extend([policy_summary::policies(verdict), policy_summary::policy_digest(verdict)]);
+    }
+    lines
+}
