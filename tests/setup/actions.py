@@ -4,6 +4,7 @@ actions.py WORKFLOW EVENT EVENT_FILE COMMIT [NAME=FILE...] runs one of GitHub's,
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -27,14 +28,26 @@ runs:
         git checkout --quiet --detach "${REF:+origin/}${REF:-$GITHUB_SHA}"
 """
 
+# Act stops reading when a step fails, and now and then loses its last lines. So those are kept in a file.
+STEP_SHELL = """#!/bin/sh
+[ -z "$INSIDE_STEP" ] || exec '{bash}' "$@"
+INSIDE_STEP=1 '{bash}' "$@" >'{home}/step.log' 2>&1 && exec cat '{home}/step.log'
+status=$?
+cat '{home}/step.log' >>'{home}/failed.log'
+exit $status
+"""
+
 
 def act(workflow, name, event, variables, secrets):
     """Whether the workflow succeeded. What it prints goes to the standard output."""
     with tempfile.TemporaryDirectory(dir=os.environ["ROOT"]) as folder:
         home = Path(folder)
-        for inner in ["checkout", "work"]:
+        for inner in ["checkout", "shell", "work"]:
             (home / inner).mkdir()
         (home / "checkout/action.yml").write_text(CHECKOUT)
+        (home / "shell/bash").write_text(STEP_SHELL.format(bash=shutil.which("bash"), home=home))
+        (home / "shell/bash").chmod(0o755)
+        (home / "failed.log").touch()
         (home / "workflow.yml").write_text(workflow)
         (home / "event.json").write_text(json.dumps(event))
         command = ["act", name, "-W", "../workflow.yml", "-e", "../event.json", "-P", "ubuntu-latest=-self-hosted"]
@@ -50,11 +63,13 @@ def act(workflow, name, event, variables, secrets):
         for pair in os.environ.get("REPOSITORY_VARIABLES", "").split():
             command += ["--var", pair]
         # A job has to install the program itself.
-        path = os.environ["PATH"].split(os.pathsep, 1)[1]
+        path = os.pathsep.join([str(home / "shell"), os.environ["PATH"].split(os.pathsep, 1)[1]])
         environment = {"PATH": path, "HOME": folder, "ACT_DISABLE_VERSION_CHECK": "1", "DOCKER_HOST": f"unix://{folder}/none"}
         environment |= {"GIT_CONFIG_NOSYSTEM": "1", "CHECKPOINT_DISABLE": "1"}
         environment |= {key: value for key, value in os.environ.items() if key.startswith(("GH_", "SSL_", "CURL_"))}
-        return subprocess.run(command, cwd=home / "work", env=environment, stdin=subprocess.DEVNULL, check=False).returncode == 0
+        ended = subprocess.run(command, cwd=home / "work", env=environment, stdin=subprocess.DEVNULL, check=False)
+        sys.stdout.buffer.write((home / "failed.log").read_bytes())
+        return ended.returncode == 0
 
 
 if __name__ == "__main__":
