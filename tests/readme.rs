@@ -10,7 +10,6 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use countersign_core::document::ids::Digest;
 use countersign_core::instant::Instant;
 use similar::TextDiff;
 
@@ -402,9 +401,7 @@ fn the_quick_start_of_the_readme_works() {
     let mut lines = block.lines();
     assert_eq!(lines.next(), Some("cd your-repo"));
     for line in lines {
-        let digest = std::fs::read(repository.join("plans/more-web/plan.json"))
-            .map(|bytes| Digest::of(&bytes).to_string());
-        let output = on_terminal(line, digest.as_deref().unwrap_or_default(), &home, &repository);
+        let output = on_terminal(line, &home, &repository);
         let shown = String::from_utf8_lossy(&output.stdout);
         assert!(output.status.success(), "{line}\n{shown}");
     }
@@ -413,18 +410,18 @@ fn the_quick_start_of_the_readme_works() {
         assert!(committed.contains(part), "{committed}");
     }
     let check = "git worktree add -q --detach ../trusted HEAD^ && countersign verify --request --trusted ../trusted";
-    let output = on_terminal(check, "", &home, &repository);
+    let output = on_terminal(check, &home, &repository);
     assert!(output.status.success(), "{output:?}");
 }
 
-/// Runs a command as a person at a keyboard does, who answers the question for the digest.
-fn on_terminal(command: &str, digest: &str, home: &Path, folder: &Path) -> std::process::Output {
+/// Runs a command as a person at a keyboard does, who says yes to `approve`.
+fn on_terminal(command: &str, home: &Path, folder: &Path) -> std::process::Output {
     let typed = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/typed.py");
     let program = Path::new(env!("CARGO_BIN_EXE_countersign")).parent().unwrap().display();
     let mut line = Command::new(crate::support::trust::python());
     line.arg(typed);
     if command.contains(" approve ") {
-        line.args(["first 8 digits", &digest[..8]]);
+        line.args(["[y/N]", "y"]);
     }
     line.args(["--", "/bin/bash", "-c", command]).current_dir(folder).env_clear();
     line.env("HOME", home)

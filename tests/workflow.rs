@@ -28,7 +28,7 @@ struct Listener {
 impl User for Listener {
     fn on_event(&mut self, event: Event<'_>) {
         match event {
-            Event::Plan(_) => self.plans += 1,
+            Event::Plans(pages) => self.plans += pages.len(),
             Event::Signed(signed) => {
                 assert!(signed.next.contains("countersign status") || signed.next.contains("git"));
                 self.signed += 1;
@@ -50,8 +50,8 @@ impl User for Listener {
         panic!("asked: {question}")
     }
 
-    fn review(&mut self, page: &Page<'_>) -> bool {
-        assert!(page.verdict.is_some());
+    fn review(&mut self, pages: &[Page<'_>]) -> bool {
+        assert!(pages.iter().all(|page| page.verdict.is_some()));
         true
     }
 

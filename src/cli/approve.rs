@@ -57,7 +57,7 @@ pub(super) struct ApproveArgs {
     /// afterwards
     #[arg(long, requires = "reason")]
     emergency: bool,
-    /// Show the full plan before signing, without folding
+    /// Also show noise, and the whole text of new and deleted objects
     #[arg(long)]
     full: bool,
 }
@@ -135,7 +135,7 @@ pub(super) fn run(
         accept: args.accept.clone(),
         prepare: args.prepare,
         emergency: args.emergency,
-        shown: None,
+        shown: Vec::new(),
     };
     session.set_full_detail(args.full);
     let approved = match &args.request {

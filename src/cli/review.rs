@@ -7,7 +7,7 @@ use countersign_commands::review::view::{PageData, rule_texts};
 use countersign_commands::{PlanReview, ReviewContent};
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::html::{Html, HtmlOptions, PolicySources};
+use countersign_review::html::{self, Html, HtmlOptions, PolicySources};
 use countersign_review::{ApprovalsView, Detail, Page, Style};
 use countersign_terminal::options::OutputFormat;
 use countersign_terminal::session::Session;
@@ -65,7 +65,8 @@ pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Co
         return Ok(Code::Ok);
     }
     let style = Style { detail, ..session.review_style() };
-    let text = session.render_pages(&pages, style);
+    let text =
+        countersign_review::text_for_reviewer(&pages, style, session.job_log_masker().as_ref());
     session.page(&text);
     Ok(Code::Ok)
 }
@@ -73,16 +74,6 @@ pub(super) fn run(args: &ReviewArgs, session: &mut Session<'_, '_>) -> Result<Co
 /// Renders a self-contained HTML document.
 fn render_html(pages: &[Page<'_>], detail: Detail, rules: &PolicySources) -> String {
     let names: Vec<&str> = pages.iter().map(|page| page.plan.proposal.name.as_str()).collect();
-    countersign_review::html::document(&names.join(", "), &html_articles(pages, detail, rules))
-}
-
-/// Renders each page as a part of one HTML document.
-fn html_articles(pages: &[Page<'_>], detail: Detail, rules: &PolicySources) -> Vec<Html> {
-    let several = pages.len() > 1;
-    let article = |(at, page): (usize, &Page<'_>)| {
-        let id = if several { format!("{}-", at + 1) } else { String::new() };
-        let extras = HtmlOptions { id: &id, rules, actions: &Html::default(), state: None };
-        countersign_review::html::article(page, detail, &extras)
-    };
-    pages.iter().enumerate().map(article).collect()
+    let options = HtmlOptions { rules, actions: &Html::default(), state: None };
+    html::document(&names.join(", "), &html::article(pages, detail, &options))
 }

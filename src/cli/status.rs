@@ -6,8 +6,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use countersign_commands::rules::protected_rules;
+use countersign_commands::session::masker;
 use countersign_commands::standing::manage::{self, Ending};
 use countersign_commands::status::applied::MAX_EXAMINED;
+use countersign_commands::status::overview::overview;
 use countersign_commands::{PlanState, PlanStatus};
 use countersign_core::document::exit_code::Code;
 use countersign_project::trusted::read_settings;
@@ -16,10 +18,10 @@ use countersign_review::sanitize::sanitize_prose;
 use countersign_terminal::session::Session;
 use serde_json::{Value, json};
 
-/// Show what each plan waits for, and the pull requests that wait for you
+/// Show what each change does, and whom it waits for
 ///
-/// Without arguments, it also lists the open pull requests that wait for you, and the standing
-/// approvals that end within two weeks.
+/// Without arguments, it has one line for each change. It also lists the open pull requests that wait
+/// for you, and the standing approvals that end within two weeks. Name a plan, or pass -v, for details.
 ///
 /// Example: countersign status plans/scale-web
 #[derive(Debug, Args)]
@@ -74,7 +76,11 @@ pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Co
         ));
     }
     let (style, quiet) = (session.style(), session.quiet());
-    texts.extend(found.iter().map(|one| one.text(style, quiet)));
+    if !args.plan.is_empty() || style.reasons {
+        texts.extend(found.iter().map(|one| one.text(style, quiet)));
+    } else if !found.is_empty() {
+        texts.push(overview(&found, quiet, &masker::for_context(session)));
+    }
     texts.extend(is_overview.then(|| requests::waiting_for_user(session)).flatten());
     texts.extend(endings);
     match (texts.is_empty(), args.state) {

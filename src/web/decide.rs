@@ -1,4 +1,4 @@
-//! The approve and reject forms. They use the same questions, workflow and keys as the command
+//! The approve and reject forms. They use the same question, workflow and keys as the command
 //! line. A passphrase is never entered in the browser.
 
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::http::StatusCode;
-use countersign_commands::approve::{Question, questions, signature_branch};
+use countersign_commands::approve::{Question, signature_branch};
 use countersign_commands::session::keys;
 use countersign_commands::{
     ApproveRequest, Context, PlanStatus, PushedBranch, RejectRequest, Session, SignedDecision,
@@ -16,7 +16,6 @@ use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::Decision;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::Page;
 use countersign_review::html::{self, Html};
 
 use super::Server;
@@ -43,14 +42,19 @@ struct DecisionForm<'a> {
     form: &'a str,
     plan: &'a Label,
     form_kind: FormKind,
-    /// The reviewed digest, split into the prefix to type and the rest.
+    /// The reviewed digest, split into the part that people compare and the rest.
     digest: [String; 2],
+    /// The other plans that are signed with it, as the form sends them, and their names.
+    others: &'a str,
+    other_names: Vec<&'a str>,
     proposal: &'a Proposal,
     /// The worst that the plan does.
     consequences: Html,
     /// Whether the plan has changed since it was reviewed.
     changed: bool,
-    questions: Vec<Question>,
+    question: Question,
+    /// The digest of the question, so that its answer counts for no other.
+    asked: Digest,
     /// The signer and key, or why signing is not possible.
     signer: Result<Signer, Html>,
     hours: std::collections::BTreeSet<i64>,
@@ -105,6 +109,13 @@ fn render_form(
         "" => now.clone(),
         digest => digest.to_owned(),
     };
+    // A link that names no other plans is about this plan alone.
+    let mut change = found.change_of(&known);
+    let others = field(fields, "others");
+    if others.is_empty() {
+        change.plans.truncate(1);
+    }
+    let question = Question::about(&change.examined());
     let session = &mut Session::silent(&context);
     let trusted = session.trusted(false)?;
     let signer = keys::load_person(key(&context).as_deref(), true, &trusted, session);
@@ -116,14 +127,18 @@ fn render_form(
         form: server.login.csrf_token(),
         plan,
         form_kind: wish,
-        changed: read != now,
+        changed: read != now || others != change.others(),
+        others,
+        other_names: change.plans.iter().skip(1).map(|plan| plan.name()).collect(),
         digest: match read.split_at_checked(8) {
             Some((start, rest)) => [start.to_owned(), rest.to_owned()],
             None => [read, String::new()],
         },
         proposal: &sealed.document().proposal,
-        consequences: known.page("consequences", || html::consequences(&Page::new(sealed, None))),
-        questions: if wish == FormKind::Approve { questions(examined) } else { Vec::new() },
+        consequences: change
+            .render("signing", &context, |pages| html::before_signing(pages, &found.rules)),
+        asked: Digest::of(question.text.as_bytes()),
+        question,
         signer: signer
             .map(|person| Signer {
                 name: person.principal,
@@ -146,6 +161,20 @@ pub(super) fn digest(fields: &Fields) -> Result<Digest, WorkflowError> {
     field(fields, "digest").parse().map_err(|error| WorkflowError::from_error(Code::Usage, &error))
 }
 
+/// The folders and digests of the plans that the page showed.
+fn shown_plans(plan: &Label, fields: &Fields) -> Result<Vec<(PathBuf, Digest)>, WorkflowError> {
+    let mut shown = vec![(folder(plan), digest(fields)?)];
+    for other in field(fields, "others").split_terminator(',') {
+        let parsed = other
+            .split_once(':')
+            .and_then(|(name, digest)| name.parse().ok().zip(digest.parse().ok()));
+        let (name, digest) = parsed
+            .ok_or_else(|| WorkflowError::new(Code::Usage, "the form names a plan wrongly"))?;
+        shown.push((folder(&name), digest));
+    }
+    Ok(shown)
+}
+
 /// Signs an approval.
 pub(super) fn approve(
     server: &Arc<Server>,
@@ -153,16 +182,15 @@ pub(super) fn approve(
     fields: &Fields,
 ) -> Result<Reply, WorkflowError> {
     let context = server.context();
-    let answers = fields.iter().filter(|(name, _)| name == "answer").map(|(_, text)| text.clone());
-    let mut visitor = BrowserUser::with_answers(answers.collect());
+    let mut visitor =
+        BrowserUser::with_answer(field(fields, "answer"), field(fields, "asked").parse().ok());
     let hours = field(fields, "hours").parse::<i64>().unwrap_or_default();
     let request = ApproveRequest {
-        plan: Some(folder(plan)),
         push: !field(fields, "push").is_empty(),
         key: key(&context),
         expires_in: i64::saturating_mul(hours, 3_600),
         reason: field(fields, "reason").trim().to_owned(),
-        shown: Some(digest(fields)?),
+        shown: shown_plans(plan, fields)?,
         ..ApproveRequest::default()
     };
     let signed = countersign_commands::approve(&request, &mut Session::new(&context, &mut visitor));
@@ -183,7 +211,7 @@ pub(super) fn reject(
     fields: &Fields,
 ) -> Result<Reply, WorkflowError> {
     let context = server.context();
-    let mut visitor = BrowserUser::with_answers(Vec::new());
+    let mut visitor = BrowserUser::default();
     let reason = field(fields, "reason").trim().to_owned();
     if reason.is_empty() {
         let fault = WorkflowError::new(Code::Usage, "a rejection needs a reason");
@@ -204,7 +232,7 @@ pub(super) fn reject(
     }
 }
 
-/// Shows the form again with an error. Answers must be retyped: each confirms a look at the plan.
+/// Shows the form again with an error. A name must be retyped: it confirms a look at the plan.
 fn show_form_error(
     server: &Arc<Server>,
     plan: &Label,
@@ -253,12 +281,8 @@ impl DecisionForm<'_> {
         self.form_kind == FormKind::Approve
     }
 
-    fn question(&self, question: &Question) -> Html {
-        Html::text(&question.text)
-    }
-
-    fn details(&self, question: &Question) -> Vec<Html> {
-        question.details.iter().map(|detail| Html::text(detail)).collect()
+    fn question(&self) -> Html {
+        Html::text(&self.question.text)
     }
 
     fn place(&self, signer: &Signer) -> Html {

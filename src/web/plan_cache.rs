@@ -11,8 +11,10 @@ use std::time::{Duration, Instant};
 use countersign_commands::review::view::{PageData, rule_texts};
 use countersign_commands::session::keys;
 use countersign_commands::status::list_plans;
+use countersign_commands::status::overview::is_same_change;
 use countersign_commands::{Context, PlanState, PlanStatus, Session};
 use countersign_core::document::ids::Label;
+use countersign_gate::OfflineChecks;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::html::{Html, PolicySources};
@@ -68,24 +70,68 @@ impl CachedPlan {
         page
     }
 
-    /// Calls `show` with the plan's page. Once its approvals are used, nothing is left to decide.
-    pub(super) fn with_page<T>(&self, view: PageData<'_>, show: impl FnOnce(&Page<'_>) -> T) -> T {
-        use PlanState::{Abandoned, Applied, Begun, NotReady, RolledBack};
-        match matches!(self.status.state, Applied | NotReady | Begun | RolledBack | Abandoned) {
-            true => show(&Page::new(view.plan(), None)),
-            false => view.with_page(None, show),
-        }
-    }
-
     /// Name of its folder.
     pub(super) fn name(&self) -> &str {
         self.status.raw_path.rsplit('/').next().unwrap_or_default()
     }
 }
 
+/// The plans that are reviewed and approved together.
+pub(super) struct Change<'c> {
+    pub(super) plans: Vec<&'c CachedPlan>,
+}
+
+impl Change<'_> {
+    pub(super) fn examined(&self) -> Vec<&OfflineChecks> {
+        self.plans.iter().filter_map(|plan| plan.status.examined.as_deref()).collect()
+    }
+
+    /// `NAME:DIGEST,…` of the plans after the first, as links and forms name them.
+    pub(super) fn others(&self) -> String {
+        let others = self.plans.iter().skip(1);
+        let named =
+            others.filter_map(|plan| Some(format!("{}:{}", plan.name(), plan.status.digest?)));
+        named.collect::<Vec<_>>().join(",")
+    }
+
+    /// Renders the pages of the plans with `show`, or takes the result of this name from the cache.
+    pub(super) fn render(
+        &self,
+        name: &str,
+        context: &Context,
+        show: impl FnOnce(&[Page<'_>]) -> Html,
+    ) -> Html {
+        use PlanState::{Abandoned, Applied, Begun, NotReady, RolledBack};
+        let Some(first) = self.plans.first() else { return Html::default() };
+        first.page(&format!("{name} {}", self.others()), || {
+            let examined = self.examined();
+            // Once the approvals are used, nothing is left to decide.
+            if matches!(first.status.state, Applied | NotReady | Begun | RolledBack | Abandoned) {
+                return show(&Vec::from_iter(
+                    examined.iter().map(|checks| Page::new(checks.plan(), None)),
+                ));
+            }
+            let views: Vec<PageData<'_>> =
+                examined.iter().map(|checks| PageData::for_review(checks, context)).collect();
+            let approvals: Vec<_> = views.iter().map(PageData::approval_status).collect();
+            let pages = std::iter::zip(&views, &approvals)
+                .map(|(view, approvals)| view.page(approvals.as_ref(), None));
+            show(&Vec::from_iter(pages))
+        })
+    }
+}
+
 impl Snapshot {
     fn fingerprints(&self) -> Vec<(u64, u64)> {
         self.plans.iter().map(|known| known.fingerprints).collect()
+    }
+
+    /// This plan, and then the others that come from the same edits and wait for the same people.
+    pub(super) fn change_of<'s>(&'s self, plan: &'s CachedPlan) -> Change<'s> {
+        let others = self.plans.iter().map(|other| &**other).filter(|other| {
+            other.name() != plan.name() && is_same_change(&plan.status, &other.status)
+        });
+        Change { plans: std::iter::once(plan).chain(others).collect() }
     }
 
     /// The plan of this name.

@@ -1,15 +1,16 @@
 //! The list of plans, and the page of each.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use askama::Template;
 use axum::http::StatusCode;
 use countersign_change::request::UpstreamChanges;
-use countersign_commands::review::view::PageData;
 use countersign_commands::{PlanState, PlanStatus};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::instant::Instant;
+use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::html::{self, Html, HtmlOptions};
@@ -36,6 +37,8 @@ struct PlanRow<'r> {
     origin: String,
     /// Whether the current user could approve it.
     own: bool,
+    /// The worst class of its changes.
+    class: Class,
     /// What searches are matched against.
     search_text: String,
 }
@@ -69,7 +72,7 @@ const STATES: [PlanState; 11] = [
     PlanState::Abandoned,
 ];
 
-/// Lists all plans, starting with those that await the current user.
+/// Lists all plans, starting with those that await the current user, and among equals with the worst.
 pub(super) fn list(server: &Arc<Server>, fields: &Fields) -> Result<Reply, WorkflowError> {
     let found = PlanCache::snapshot(server)?;
     let (text, state) = (field(fields, "text"), field(fields, "state"));
@@ -82,7 +85,9 @@ pub(super) fn list(server: &Arc<Server>, fields: &Fields) -> Result<Reply, Workf
             && words.iter().all(|word| row.search_text.contains(word))
     });
     let order = |state: PlanState| STATES.iter().position(|one| *one == state);
-    rows.sort_by_cached_key(|row| (!row.own, order(row.state), row.name.to_owned()));
+    rows.sort_by_cached_key(|row| {
+        (!row.own, order(row.state), Reverse(row.class), row.name.to_owned())
+    });
     let list = PlanListTemplate {
         root: server.login.root(),
         rows,
@@ -127,6 +132,7 @@ fn row<'r>(known: &'r CachedPlan, found: &'r Snapshot, now: Instant) -> PlanRow<
             sentence,
             origin,
             own: false,
+            class: Class::None,
             search_text: name.to_owned(),
         };
     };
@@ -158,6 +164,7 @@ fn row<'r>(known: &'r CachedPlan, found: &'r Snapshot, now: Instant) -> PlanRow<
         origin,
         own: state == PlanState::Waiting
             && found.person.as_ref().is_some_and(|one| could.contains(&one)),
+        class: effect.worst_class(),
         search_text,
     }
 }
@@ -212,6 +219,8 @@ struct ActionsTemplate<'a> {
     root: &'a str,
     name: &'a str,
     digest: String,
+    /// The other plans of the change, as this page shows them.
+    others: String,
     known: &'a CachedPlan,
     state: PlanState,
     refusals: Vec<(Html, Vec<Html>)>,
@@ -249,7 +258,8 @@ pub(super) fn show_plan(
     };
     let full = !field(fields, "full").is_empty();
     let root = server.login.root();
-    let body = known.page(if full { "full" } else { "folded" }, || {
+    let change = found.change_of(&known);
+    let body = change.render(if full { "full" } else { "folded" }, &server.context(), |pages| {
         let refusal = |fault: &WorkflowError| {
             let causes = fault.causes().iter().chain(fault.hints());
             (Html::text(fault.message()), causes.map(|text| Html::text(text)).collect())
@@ -263,6 +273,7 @@ pub(super) fn show_plan(
             root,
             name: known.name(),
             digest: examined.plan().digest().to_string(),
+            others: change.others(),
             known: &known,
             state: status.state,
             refusals: status.refusals.iter().filter(|_| says).map(refusal).collect(),
@@ -274,10 +285,9 @@ pub(super) fn show_plan(
             applies: server.applies.is_some() && status.state == PlanState::Ready,
         });
         let state = Some((status.label(), tone(status)));
-        let options = HtmlOptions { id: "", rules: &found.rules, actions: &actions, state };
+        let options = HtmlOptions { rules: &found.rules, actions: &actions, state };
         let detail = if full { Detail::Full } else { Detail::Folded };
-        let view = PageData::for_review(examined, &server.context());
-        known.with_page(view, |page| html::article(page, detail, &options))
+        html::article(pages, detail, &options)
     });
     Ok(Reply::new(plan.as_str(), Tab::Plans, body).with_live_reload(version(server, &found)))
 }

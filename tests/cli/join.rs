@@ -155,7 +155,7 @@ fn a_clone_knows_by_the_receipts_what_was_applied() {
         bob.run(&line).exits(0).json()[0]["state"].clone()
     };
     assert_eq!(state(&[]), "applied");
-    let run = bob.run(&["status"]).exits(0);
+    let run = bob.run(&["status", "-v"]).exits(0);
     assert!(run.stdout.contains("by applier at "), "{run:#?}");
     // A receipt that nobody's applier signed says nothing.
     let folder = shop.path("bob/clones/shop/plans/scale-web/receipts");
@@ -163,7 +163,7 @@ fn a_clone_knows_by_the_receipts_what_was_applied() {
     let text = fs::read_to_string(&name).unwrap();
     fs::write(&name, text.replacen("\"sig\":\"", "\"sig\":\"A", 1)).unwrap();
     assert_eq!(state(&[]), "stale", "the folder is as it was applied");
-    let run = bob.run(&["status"]).exits(0);
+    let run = bob.run(&["status", "-v"]).exits(0);
     assert!(run.stdout.contains("Not counted: receipts/"), "{run:#?}");
 }
 
@@ -177,7 +177,7 @@ fn a_plan_is_stale_once_its_folder_has_changed() {
     let stale = state();
     assert_eq!((&stale["state"], &stale["refusals"][0]["code"]), (&"stale".into(), &13.into()));
     assert!(!stale["next"].as_str().unwrap().is_empty());
-    let run = shop.run(&["status", "--state", "stale"]).exits(0);
+    let run = shop.run(&["status", "--state", "stale", "-v"]).exits(0);
     assert!(run.stdout.contains("/spec/replicas is 7, was 3 when planned"), "{run:#?}");
     shop.approve().exits(13).says(&["stale", "/spec/replicas is 7", "nothing was signed"]);
     assert_eq!(shop.names("shop/plans/scale-web/approvals"), Vec::<String>::new());

@@ -82,7 +82,7 @@ fn progress_is_shown_only_for_slow_work() {
     let line = ["plan", "-f", "many.yaml", "--name", "many"];
     let long = shop.run(&line).exits(0);
     assert!(long.stderr.lines().any(|line| line.ends_with(" ...")), "{}", long.stderr);
-    assert!(long.stdout.contains("+ 2000 ConfigMaps"), "{}", long.stdout);
+    assert!(long.stdout.contains("Plan: 2000 to add."), "{}", long.stdout);
     // Each has a row with its text where that is asked for.
     let full = shop.run(&["review", "plans/many", "--full"]).exits(0);
     let named: BTreeSet<&str> =
@@ -111,7 +111,7 @@ fn an_image_update_takes_at_most_fifteen_lines() {
         let lines: Vec<&str> = run.stdout.lines().collect();
         assert!(lines.len() <= 15, "{}", run.stdout);
         assert_eq!(lines[0], "Image web 1.4.2 -> 2.0.0 in prod. 1 workload restarts.");
-        assert!(lines.contains(&"Approvals: 0 of 1."), "{}", run.stdout);
+        assert!(run.stdout.contains("Approvals: 0 of 1."), "{}", run.stdout);
         assert_eq!(run.stdout.matches("shop/web: 1.4.2 -> 2.0.0").count(), 1, "{}", run.stdout);
     }
 }

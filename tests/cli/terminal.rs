@@ -26,23 +26,22 @@ pub(crate) fn typed(shop: &Shop, answers: &[(&str, &str)], line: &[&str]) -> Run
     Run { line: line.join(" "), code: output.status.code(), stdout, stderr }
 }
 
-const DIGITS: &str = "first 8 digits";
+const YES_OR_NO: &str = "Sign this plan? [y/N]";
 
 fn approvals(shop: &Shop, plan: &str) -> usize {
     shop.names(&format!("shop/plans/{plan}/approvals")).len()
 }
 
 #[test]
-fn approve_asks_for_the_digits_and_a_wrong_answer_signs_nothing() {
+fn approve_asks_yes_or_no_and_only_a_yes_signs() {
     let shop = Shop::planned();
-    let digest = shop.digest("scale-web");
     let line = ["approve", "plans/scale-web"];
-    for wrong in ["wrong", "", &digest[..7], &digest[1..9]] {
-        let run = typed(&shop, &[(DIGITS, wrong)], &line).exits(1);
+    for wrong in ["n", "", "yes, later"] {
+        let run = typed(&shop, &[(YES_OR_NO, wrong)], &line).exits(1);
         assert!(run.stdout.contains("declined: nothing was signed"), "{}", run.stdout);
         assert_eq!(approvals(&shop, "scale-web"), 0);
     }
-    let run = typed(&shop, &[(DIGITS, &digest[..8])], &line).exits(0);
+    let run = typed(&shop, &[(YES_OR_NO, "y")], &line).exits(0);
     assert!(run.stdout.contains("Approved by alice until"), "{}", run.stdout);
     assert_eq!(approvals(&shop, "scale-web"), 1);
     // Who sits at a terminal need not name the trusted side.
@@ -82,23 +81,20 @@ fn data_loss_is_confirmed_by_typing_the_name() {
         let (_, changes) = run.stdout.split_once("\n  - ").unwrap();
         assert!(changes.contains("DATA-LOSS") && !changes.contains("OUTAGE"), "{changes}");
         assert!(names.iter().all(|name| changes.contains(name)), "{changes}");
-        shop.digest(plan)
     };
-    let digest = delete("few", &["one", "two"]);
-    let line = ["approve", "plans/few"];
-    let name = "loses data. Type its name";
-    for wrong in [&[(name, "one"), (name, "one")][..], &[(name, "two")], &[(name, "")]] {
-        let run = typed(&shop, wrong, &line).exits(1);
+    delete("one", &["one"]);
+    let line = ["approve", "plans/one"];
+    let question =
+        "PersistentVolumeClaim one may lose data. To sign this plan, type the name of the";
+    for wrong in ["y", "two", ""] {
+        let run = typed(&shop, &[(question, wrong)], &line).exits(1);
         assert!(run.stdout.contains("declined: nothing was signed"), "{}", run.stdout);
     }
-    assert_eq!(approvals(&shop, "few"), 0);
-    typed(&shop, &[(name, "one"), (name, "two"), (DIGITS, &digest[..8])], &line).exits(0);
-    let digest = delete("many", &["one", "two", "three", "four"]);
-    let number = "4 objects lose data. Type that number";
-    let line = ["approve", "plans/many"];
-    typed(&shop, &[(number, "3")], &line).exits(1);
-    assert_eq!(approvals(&shop, "many"), 0);
-    typed(&shop, &[(number, "4"), (DIGITS, &digest[..8])], &line).exits(0);
+    assert_eq!(approvals(&shop, "one"), 0);
+    typed(&shop, &[(question, "one")], &line).exits(0);
+    delete("many", &["one", "two", "three", "four"]);
+    let question = "PersistentVolumeClaim four and 3 more may lose data.";
+    typed(&shop, &[(question, "four")], &["approve", "plans/many"]).exits(0);
 }
 
 #[test]

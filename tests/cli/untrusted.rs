@@ -23,7 +23,7 @@ fn the_name_of_a_plans_folder_is_only_a_name() {
     fs::rename(shop.path("shop/plans/scale-web"), shop.path("shop").join(&plan)).unwrap();
     let digest = shop.digest(NAME);
     for line in [
-        &["status"][..],
+        &["status", "plans/scale-web"][..],
         &["review", &plan],
         &["review", &plan, "-o", "markdown"],
         &["policy", "check", &plan],
@@ -83,7 +83,7 @@ fn the_reasons_that_people_give_are_shown_to_the_others() {
     shop.run(&approve).exits(0);
     let told = r#"alice approved: "read it with \"bob\", and the graphs""#;
     for line in [
-        &["status"][..],
+        &["status", "plans/scale-web"][..],
         &["review", "plans/scale-web"],
         &["verify", "plans/scale-web", "--trusted", "."],
     ] {
@@ -102,7 +102,8 @@ fn the_reason_for_a_no_is_shown_as_well() {
     let shop = Shop::planned();
     shop.run(&["reject", "plans/scale-web", "--reason", "the orders are in there"]).exits(0);
     let told = r#"alice rejected: "the orders are in there""#;
-    for line in [&["status"][..], &["review", "plans/scale-web"], &["log", "plans/scale-web"]] {
+    for line in [&["status", "-v"][..], &["review", "plans/scale-web"], &["log", "plans/scale-web"]]
+    {
         let run = shop.run(line).exits(0);
         assert!(run.stdout.contains(told), "{}", run.stdout);
     }

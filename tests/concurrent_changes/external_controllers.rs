@@ -183,7 +183,7 @@ fn an_aggregated_api_server_gets_dry_runs_only_if_configured() {
     }
     let run = run.exits(0);
     for part in [
-        "NO PREVIEW",
+        "The target cannot preview this",
         "another API server answers for widgets.example.org (Service default/widgets)",
         "`aggregated` of the target",
     ] {

@@ -50,14 +50,11 @@ fn review(project: &Project) -> Value {
 #[test]
 fn a_denial_stays_one_until_the_whole_quorum_has_accepted_it() {
     let project = dropping(Project::new());
-    let digits = &project.digest().to_string()[..8];
     let approve = ["approve", PLAN, "--key", "../keys/alice"];
-    // What confirms an ordinary loss of data accepts nothing.
-    let declined = project.run_interactive(&format!("data\n{digits}\n"), &approve);
+    let declined = project.run_interactive("y\n", &approve);
     declined.assert_message(Code::Error, "declined: nothing was signed");
-    let signed = project.run_interactive(&format!("data_loss\ndata\n{digits}\n"), &approve);
-    signed
-        .assert_message(Code::Ok, "Denied: PersistentVolumeClaim shop/data: may lose stored data");
+    let signed = project.run_interactive("data\n", &approve);
+    signed.assert_message(Code::Ok, "You accept what policy data_loss denies.");
 
     project.assert_apply_refused(Code::PolicyDenied, "1 of 2 required approvals (alice)");
     let half = review(&project);

@@ -22,13 +22,9 @@ fn review(team: &Team, script: &str) -> Value {
 }
 
 #[track_caller]
-fn assert_begins(review: &Value, class: &str, start: &str) {
+fn assert_summary(review: &Value, class: &str, words: &str) {
     let summary = review["summary"].as_str().unwrap();
-    assert!(
-        review["class"] == class && summary.starts_with(start),
-        "{}: {summary}",
-        review["class"]
-    );
+    assert!(review["class"] == class && summary.contains(words), "{}: {summary}", review["class"]);
 }
 
 #[test]
@@ -43,8 +39,8 @@ fn a_move_is_denied_and_its_safe_order_is_not() {
     ];
     let team = team("flux", "", &files);
     let moved = review(&team, "git mv db/claim.yaml web/");
-    let sentence = "Moves PersistentVolumeClaim shop/data from Kustomization flux-system/db to Kustomization flux-system/web";
-    assert_begins(&moved, "data-loss", sentence);
+    let sentence = "moves PersistentVolumeClaim shop/data from Kustomization flux-system/db to Kustomization flux-system/web";
+    assert_summary(&moved, "data-loss", sentence);
     assert_eq!(moved["verdict"]["deny"][0]["rule"], "countersign.destruction.data_loss");
     let guard = "kustomize.toolkit.fluxcd.io/prune: disabled";
     team.says("cs review plans/two* || true", 0, &format!("(1) give it the annotation `{guard}`"));
@@ -56,7 +52,7 @@ fn a_move_is_denied_and_its_safe_order_is_not() {
     );
     team.ok("git commit -qam Guard");
     assert_eq!(review(&team, "git mv db/claim.yaml web/")["changes"], json!([]));
-    assert_begins(
+    assert_summary(
         &review(&team, "git rm -q db/claim.yaml"),
         "mutating",
         "Leaves PersistentVolumeClaim shop/data behind",
@@ -70,8 +66,8 @@ fn a_build_that_fails_is_denied_and_does_not_read_like_a_deletion() {
         [("cluster/all.yaml", roots.as_str()), ("db/claim.yaml", CLAIM), ("db/db.yaml", &db)];
     let team = team("flux", "", &files);
     let broken = review(&team, "echo '[' > db/claim.yaml");
-    let sentence = "db/claim.yaml:";
-    assert_begins(&broken, "data-loss", sentence);
+    let sentence = " in db/claim.yaml:1";
+    assert_summary(&broken, "data-loss", sentence);
     assert_eq!(broken["verdict"]["deny"][0]["rule"], "countersign.destruction.data_loss");
     let next = broken["next"].as_str().unwrap();
     assert!(next.starts_with("fix the build of Kustomization flux-system/db"), "{next}");
@@ -130,10 +126,10 @@ fn a_setting_that_no_build_shows_keeps_its_rule() {
         stream(&[object("Kustomization", "web", "{path: web, decryption: {provider: sops}}")]);
     let team =
         team("flux", "", &[("cluster/all.yaml", &roots), ("web/web.yaml", &deployment("web"))]);
-    assert_begins(
+    assert_summary(
         &review(&team, "sed -i '/decryption/d; /sops/d' cluster/all.yaml"),
         "outage",
-        "Removes decryption",
+        "removes decryption",
     );
 }
 
@@ -167,7 +163,7 @@ fn a_download_is_a_note_and_no_change() {
         &[("cluster/all.yaml", &stream(&release(&url, "1.0.0")))],
     );
     let review = review(&team, "sed -i s/1.0.0/2.0.0/ cluster/all.yaml");
-    assert_begins(&review, "mutating", "Changes chart");
+    assert_summary(&review, "mutating", "Chart echo 1.0.0 -> 2.0.0");
     assert_eq!(review["changes"].as_array().unwrap().len(), 1, "{review}");
     assert_eq!(review["buildRecords"][0]["after"]["kind"], "RemoteSources");
     assert_eq!(review["verdict"]["warn"], json!([]));
@@ -185,8 +181,8 @@ fn a_root_folder_that_moves_stops_the_controller() {
         let roots = stream(&[root, object("Kustomization", "db", "path: db")]);
         let team = team("flux", "", &[("cluster/all.yaml", &roots), ("db/claim.yaml", CLAIM)]);
         let moved = review(&team, "git mv cluster next; sed -i s/cluster/next/ next/all.yaml");
-        let sentence = "Removes the controller's root folder, so it stops updating";
-        assert_begins(&moved, "data-loss", sentence);
+        let sentence = "removes the controller's root folder, so it stops updating";
+        assert_summary(&moved, "data-loss", sentence);
         team.says("cs review plans/two* || true", 0, "(1) copy all that must stay");
     }
 }
@@ -206,9 +202,7 @@ fn the_first_sentence_has_the_versions_of_a_chart_that_only_restarts_pods() {
     let roots = stream(&release(&url, "1.0.0"));
     let team = team("flux", &format!("'{url}'"), &[("cluster/all.yaml", &roots)]);
     let review = review(&team, "sed -i s/1.0.0/2.0.0/ cluster/all.yaml");
-    assert_begins(&review, "disruptive", "Changes image of Deployment shop/web");
-    let summary = review["summary"].as_str().unwrap();
-    assert!(summary.contains("; chart echo goes from 1.0.0 to 2.0.0; "), "{summary}");
+    assert_summary(&review, "disruptive", "Chart echo 1.0.0 -> 2.0.0. 1 workload restarts.");
 }
 
 #[test]

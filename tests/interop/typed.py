@@ -34,7 +34,7 @@ def main():
         while waiting:
             at = shown.find(waiting[0][0].encode(), seen)
             # The whole question, with its mark, is on the terminal before anybody types.
-            if at < 0 or b": " not in shown[at:]:
+            if at < 0 or not any(mark in shown[at:] for mark in (b": ", b"] ")):
                 break
             # Echo is off by then where a secret is asked for.
             time.sleep(0.05)

@@ -12,8 +12,7 @@ const SET_UP: &str = "rm -r manifests *.md *.yaml *.pub && cp -r FIXTURES/chart 
     && countersign init --person alice --manifests chart >/dev/null \
     && git init -q -b main && git add -A && git commit -qm Shop \
     && git switch -qc rename && sed -i 's/name: shop/name: store/' chart/values.yaml";
-const COMMANDS: [&str; 2] =
-    ["git diff -U0 | tail -n 2", "countersign plan --requested-by alice"];
+const COMMANDS: [&str; 2] = ["git diff -U0 | tail -n 2", "countersign plan --requested-by alice"];
 /// Both programs colour their output as they do on a terminal.
 const ENVIRONMENT: &str = "countersign() { command countersign --color always \"$@\" 2>/dev/null; }\n\
                            git() { command git -c color.ui=always \"$@\"; }\n";
@@ -30,7 +29,6 @@ fn spans(line: &str) -> String {
             "31" => "fill=\"#ff7b72\"",
             "32" => "fill=\"#56d364\"",
             "33" => "fill=\"#e3b341\"",
-            "36" => "fill=\"#76e3ea\"",
             "2" => "fill=\"#9198a1\"",
             _ => return escape_html(text),
         };
@@ -49,9 +47,9 @@ fn draw(screen: &str) -> String {
     };
     let height = screen.lines().count() * LINE_HEIGHT + 28;
     format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"712\" height=\"{height}\" viewBox=\"0 0 712 {height}\" \
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"1052\" height=\"{height}\" viewBox=\"0 0 1052 {height}\" \
          font-family=\"ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace\" font-size=\"14\" fill=\"#e6edf3\">\n\
-         <rect width=\"712\" height=\"{height}\" rx=\"8\" fill=\"#151b23\"/>\n{}</svg>\n",
+         <rect width=\"1052\" height=\"{height}\" rx=\"8\" fill=\"#151b23\"/>\n{}</svg>\n",
         screen.lines().enumerate().map(text).collect::<String>()
     )
 }

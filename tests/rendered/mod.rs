@@ -11,6 +11,7 @@ mod gate;
 mod guards;
 mod new_entry_points;
 mod one_planner;
+mod one_review;
 mod overlays;
 mod will_not_apply;
 mod partly_read;

@@ -90,7 +90,8 @@ fn an_edit_of_a_shared_base_is_assessed_in_both_clusters() {
     let team = two_clusters();
     team.ok("sed -i s/1.0/1.1/ apps/base/web/all.yaml; check || true");
     assert_eq!(team.ok("ls plans"), "one-eu\none-us\n");
-    team.says("cs review plans/one-us", 0, "web:1.0 -> web:1.1");
+    team.says("cs review plans/one-us", 0, "web: 1.0 -> 1.1");
+    team.says("cs review plans/*", 0, "Deployment shop/web eu, us");
     team.says("approve bob; check", 0, "may be merged");
 }
 

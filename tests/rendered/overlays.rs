@@ -161,6 +161,6 @@ fn outside_git_plan_says_how_to_plan_an_overlay_and_that_works() {
         "git init -q && git add --all && git commit -qm Start
         sed -i s/w1/w2/ overlay/kustomization.yaml; cs plan",
         0,
-        "web:w2",
+        "w1 -> w2",
     );
 }

@@ -87,6 +87,34 @@ fn a_chart_is_built_without_its_remote_dependency() {
 }
 
 #[test]
+fn a_release_that_nothing_follows_says_that_its_chart_was_not_built() {
+    let release = RELEASE.replace("spec: {chart:", "spec: {values: {size: small}, chart:");
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", FLUX),
+        ("app/a.yaml", &config_map("a")),
+        ("apps/web/kustomization.yaml", "resources: [release.yaml]\n"),
+        ("apps/web/release.yaml", &release),
+    ]);
+    let edited = diff(&team, "sed -i s/small/large/ apps/web/release.yaml");
+    assert_eq!(changes(&edited), ["update HelmRelease/shop/web"]);
+    team.says(&with_programs("cs diff"), 0, "Not built: the chart of HelmRelease web");
+}
+
+#[test]
+fn code_that_describes_infrastructure_is_never_called_not_deployed() {
+    for marker in ["cdk8s.yaml", "cdk.json", "Pulumi.yaml"] {
+        let team = without_project(&[
+            (marker, "{}\n"),
+            ("dist/a.yaml", &config_map("a")),
+            ("lib/database.ts", "const size = 'small';\n"),
+        ]);
+        let edit = "sed -i s/small/large/ lib/database.ts; cs diff || true";
+        team.says(&with_programs(edit), 0, "Not understood: lib/database.ts");
+        assert_no_yes(&team);
+    }
+}
+
+#[test]
 fn ksops_hides_only_the_values_of_its_secrets() {
     let team = without_project(&[
         ("prod/kustomization.yaml", "resources: [a.yaml]\ngenerators: [ksops.yaml]\n"),

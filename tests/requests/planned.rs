@@ -226,11 +226,12 @@ fn several_plans_are_signed_after_one_review() {
     let signed = || {
         ["flags", "old"].map(|name| shop.project.file(&format!("plans/{name}/approvals")).exists())
     };
-    let said = shop.project.run_interactive("1\n", &approve);
+    let said = shop.project.run_interactive("n\n", &approve);
     said.assert_message(Code::Error, "nothing was signed");
-    assert!(said.err.contains("2 plans are shown above"), "{}", said.err);
+    assert!(said.err.contains("Sign these 2 plans? [y/N]"), "{}", said.err);
+    assert_eq!(said.out.matches("Plan: 2 to change.").count(), 1, "one review: {}", said.out);
     assert_eq!(signed(), [false, false]);
-    shop.project.run_interactive("2\n", &approve).assert_code(Code::Ok);
+    shop.project.run_interactive("y\n", &approve).assert_code(Code::Ok);
     assert_eq!(signed(), [true, true]);
 }
 

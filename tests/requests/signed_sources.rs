@@ -257,7 +257,7 @@ fn the_plan_of_a_module_shows_the_edits_of_the_whole_branch() {
         &[("infra/main.tf", "resource \"terraform_data\" \"a\" {\n  input = 1\n}\n")],
     );
     team.ok("sed -i s/1/2/ infra/main.tf; save");
-    team.says("echo '# later' >> infra/main.tf; cs plan --target infra", 0, "+ input = 2");
+    team.says("echo '# later' >> infra/main.tf; cs plan --target infra --full", 0, "+ input = 2");
     team.says("approve bob; check; land; cs audit", 0, "prod/infra");
 }
 

@@ -46,7 +46,7 @@ fn an_address_counts_once_the_protected_branch_or_a_person_says_so() {
         let told = said.err.contains(&format!("the ledger is at {address}"));
         assert_eq!(told, line[0] != "review", "{line:?}: {}", said.err);
     }
-    let said = shop.project.run_interactive("no\n", &["status"]);
+    let said = shop.project.run_interactive("no\n", &["status", "-v"]);
     assert!(said.out.contains("Not checked: whether it was applied already"), "{said:?}");
     shop.project.run(&["log"]).assert_message(Code::Error, "not confirmed on this machine");
     let forget = ["ledger", "forget", "00000000000000000000000000000000"];

@@ -52,7 +52,7 @@ fn a_proposed_standing_approval_is_listed_shown_signed_and_rejected() {
     office.says(
         "cs status --requests",
         0,
-        "one: waiting for approvals standing-approvals/carts in prod",
+        "one: waiting for approvals (bob, carol). Standing approval carts in prod",
     );
     let listed = &office.json("cs status --requests")[0];
     assert_eq!(listed["standing"]["missing"][0]["could"], serde_json::json!(["bob", "carol"]));

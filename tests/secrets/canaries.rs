@@ -197,9 +197,9 @@ fn from_input_that_is_refused() {
 #[test]
 fn in_the_comment_on_a_pull_request() {
     let shop = requests::Shop::new();
-    let metadata = json!({"name": "settings", "namespace": "shop"});
+    let metadata = json!({"name": "old", "namespace": "shop"});
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": settings("a")});
-    shop.write("manifests/shop/settings.yaml", &serde_saphyr::to_string(&map).unwrap());
+    shop.write("manifests/shop/old.yaml", &serde_saphyr::to_string(&map).unwrap());
     shop.commit("Add settings");
     requests::remote(&shop);
     let [event, summary] = ["event.json", "summary.md"].map(|name| shop.project.root().join(name));

@@ -79,7 +79,7 @@ fn a_default_password_does_not_hide_the_image() {
     let project = KubeProject::new();
     deploy(&project, "postgres");
     let review = project.plan(&new_image(&project)).exits(0).stdout;
-    assert!(review.contains("postgres:1 -> postgres:2"), "{review}");
+    assert!(review.contains("postgres: 1 -> 2"), "{review}");
 }
 
 /// `not-secret` stands in for another version of the rules.

@@ -24,7 +24,8 @@ fn sops_ciphertext_is_ordinary_text() {
     let line = ["plan", "-f", "-", "--name", "login"];
     let imitation = secret.replace(CIPHERTEXT, "ENC[hunter2]");
     shop.fed(&line, imitation.as_bytes()).exits(1).says(&["a literal secret value"]);
-    assert!(shop.fed(&line, secret.as_bytes()).exits(0).stdout.contains(CIPHERTEXT));
+    shop.fed(&line, secret.as_bytes()).exits(0);
+    assert!(shop.run(&["review", "plans/login"]).exits(0).stdout.contains(CIPHERTEXT));
     approve(&shop, "login");
     apply(&shop, "login").exits(0);
 }

@@ -55,7 +55,7 @@ fn a_start_script_is_read_whole_and_line_by_line() {
     project.shop.write("shop/edge.yaml", TEMPLATE.replace("Outputs:", &machine));
     let planned = project.plan(STACK, &[]).exits(0);
     let shown: String =
-        planned.stdout.lines().map(|line| line.trim_start_matches("  \\ ")).collect();
+        planned.stdout.lines().map(|line| line.trim_start().trim_start_matches("\\ ")).collect();
     assert!(shown.contains(&long) && shown.contains("#!/bin/bash"), "{planned:#?}");
     assert!(planned.stdout.contains("downloads code and runs it"), "{planned:#?}");
 }

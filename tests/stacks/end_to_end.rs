@@ -144,7 +144,7 @@ fn a_stack_that_fails_says_which_resource_and_why() {
     project.plan(stack, &[]).exits(1).says(&["it can only be deleted"]);
     project.forget(stack);
     let planned = project.plan_deletion(stack).exits(0);
-    assert!(planned.stdout.matches(" delete   ").count() == 1, "{planned:#?}");
+    assert!(planned.stdout.contains("Plan: 1 to destroy."), "{planned:#?}");
     project.approve(stack);
     project.apply(stack, &[]).exits(0);
     // The plan that was applied stays as it is.

@@ -31,10 +31,6 @@ def visit(browser, address):
     return page
 
 
-def digits(page):
-    return page.inner_text(".digest b")
-
-
 def mouse(page, folder):
     """The whole way by clicks, with a picture of each page."""
     picture = lambda name: page.screenshot(path=folder / f"{name}.png")
@@ -44,16 +40,13 @@ def mouse(page, folder):
     page.wait_for_selector("article.plan")
     picture("plan")
     assert page.locator("details.change .field").first.is_visible()
-    start = digits(page)
     page.click("text=Approve…")
-    page.fill("#answer-1", "report-archiv")
-    page.fill("#answer-2", start)
+    page.fill("#answer", "report-archiv")
     page.click("text=Sign the approval")
     page.wait_for_selector("text=declined: nothing was signed")
     page.click("text=Back")
     page.click("text=Approve…")
-    page.fill("#answer-1", "report-archive")
-    page.fill("#answer-2", start)
+    page.fill("#answer", "report-archive")
     page.fill("#reason", "The archive was copied yesterday.")
     page.set_viewport_size({"width": 1180, "height": 640})
     picture("approve")
@@ -87,17 +80,14 @@ def keyboard(page, _):
     press = lambda text: (reach(page, text), page.keyboard.press("Enter"))
     press("scale-web")
     page.wait_for_selector("article.plan")
-    start = digits(page)
-    reach(page, "[1]")
+    reach(page, "Deployment shop/web")
     was = page.evaluate("() => document.activeElement.parentElement.open")
     page.keyboard.press("Enter")
     assert page.evaluate("() => document.activeElement.parentElement.open") != was
     # Backwards: past the end of the page, the focus goes to the browser's own controls.
     reach(page, "Approve…", "Shift+Tab")
     page.keyboard.press("Enter")
-    page.wait_for_selector("input[name=answer]")
-    reach(page, "first 8 digits")
-    page.keyboard.type(start)
+    page.wait_for_selector("#reason")
     reach(page, "Reason")
     page.keyboard.type("read it")
     press("Sign the approval")

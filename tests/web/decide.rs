@@ -25,7 +25,7 @@ fn an_approval_asks_what_the_terminal_asks() {
     let shop = Shop::new();
     losing(&shop);
     let web = Web::of(&shop, &[]);
-    let sentence = "Deletes <bdi>PersistentVolumeClaim shop/orders</bdi>";
+    let sentence = "deletes <bdi>PersistentVolumeClaim shop/orders</bdi>";
     let state = "<strong class=\"state open\">waiting for approvals</strong>";
     web.get("/").has(
         200,
@@ -45,26 +45,24 @@ fn an_approval_asks_what_the_terminal_asks() {
     let page = page.has(
         200,
         &[
-            "PersistentVolumeClaim orders loses data. Type its name to continue:",
-            "Type the first 8 digits of the plan&#39;s digest to sign:",
+            "PersistentVolumeClaim orders may lose data. To sign this plan, type the name of the",
             "You sign as <b>alice</b>",
             "for <b>prod</b>",
             sentence,
         ],
     );
     let form = page.field("form");
-    let approve = |name: &str, digits: &str| {
-        let fields =
-            [("form", form.as_str()), ("digest", &digest), ("answer", name), ("answer", digits)];
+    let approve = |name: &str| {
+        let fields = [("form", form.as_str()), ("digest", &digest), ("answer", name)];
         web.post("/plans/drop-orders/approve", &fields)
     };
     let approvals = || shop.names("shop/plans/drop-orders/approvals").len();
-    approve("order", &digest[..8]).has(422, &["declined: nothing was signed"]);
-    approve("orders", "00000000").has(422, &["declined: nothing was signed"]);
-    let fields = [("form", form.as_str()), ("digest", &digest), ("answer", "orders")];
+    approve("order").has(422, &["declined: nothing was signed"]);
+    approve("yes").has(422, &["declined: nothing was signed"]);
+    let fields = [("form", form.as_str()), ("digest", &digest)];
     web.post("/plans/drop-orders/approve", &fields).has(422, &["an answer is required"]);
     assert_eq!(approvals(), 0);
-    approve("orders", &digest[..8]).has(200, &["Approved by alice", "ready"]);
+    approve("orders").has(200, &["Approved by alice", "ready"]);
     assert_eq!(approvals(), 1);
 
     // A rejection needs a reason, and takes the approval back.
@@ -96,8 +94,7 @@ fn a_plan_that_changed_meanwhile_is_not_signed() {
         let fields = [
             ("form", form.as_str()),
             ("digest", &digest),
-            // Those of the new plan do not help.
-            ("answer", &new[..8]),
+            ("answer", "yes"),
             ("reason", "read+it"),
         ];
         web.post(&format!("/plans/scale-web/{verb}"), &fields)
@@ -140,7 +137,7 @@ fn a_key_with_a_passphrase_signs_by_the_agent_or_at_a_terminal_and_never_by_the_
         let fields = [
             ("form", page.field("form")),
             ("digest", digest.clone()),
-            ("answer", digest[..8].to_owned()),
+            ("answer", page.field("answer")),
         ];
         let fields = fields.each_ref().map(|(name, value)| (*name, value.as_str()));
         web.post("/plans/scale-web/approve", &fields)
@@ -207,15 +204,16 @@ fn a_denial_is_shown_and_accepted_by_name() {
     web.get("/plans/drop-orders").has(200, &[state, "Approve…"]);
     let digest = shop.digest("drop-orders");
     let page = web.get(&format!("/plans/drop-orders/approve?digest={digest}"));
-    let denial = "DENY</b> PersistentVolumeClaim shop/orders: may lose stored data";
-    let form = page.has(200, &[denial, "Type data_loss to accept it"]).field("form");
-    let approve = |answers: &[&str]| {
-        let mut fields = vec![("form", form.as_str()), ("digest", &digest)];
-        fields.extend(answers.iter().map(|answer| ("answer", *answer)));
+    let denial = "may lose stored data";
+    let form = page
+        .has(200, &["DENIED", denial, "You accept what policy data_loss denies."])
+        .field("form");
+    let approve = |answer: &str| {
+        let fields = [("form", form.as_str()), ("digest", &digest), ("answer", answer)];
         web.post("/plans/drop-orders/approve", &fields)
     };
-    approve(&["orders", &digest[..8]]).has(422, &["declined: nothing was signed"]);
-    approve(&["data_loss", "orders", &digest[..8]]).has(200, &["Approved by alice", "ready"]);
+    approve("yes").has(422, &["declined: nothing was signed"]);
+    approve("orders").has(200, &["Approved by alice", "ready"]);
     web.get("/plans/drop-orders")
         .has(200, &["ACCEPTED", "<dt>Accepted by</dt><dd>alice: data_loss"]);
     shop.run(&["apply", "plans/drop-orders", "--trusted", "."]).exits(0);

@@ -27,7 +27,6 @@ fn every_request_of_somebody_else_is_refused_and_nothing_is_signed() {
             ("{cookie}", web.cookie()),
             ("{form}", &form),
             ("{digest}", &digest),
-            ("{digits}", &digest[..8]),
         ]
         .into_iter()
         .fold(request.to_owned(), |text, (name, value)| text.replace(name, value));

@@ -6,11 +6,20 @@ use countersign_project::workflow_error::WorkflowError;
 
 use crate::answer;
 
-/// Creates and writes plans without changing any target.
+/// Creates, writes and shows plans without changing any target.
 ///
 /// # Errors
 /// [`WorkflowError`], with what to do next.
 pub fn plan(args: &PlanRequest, session: &mut Session<'_>) -> Result<PlanOutcome, WorkflowError> {
+    let done = write_plans(args, session)?;
+    done.show(session);
+    Ok(done)
+}
+
+fn write_plans(
+    args: &PlanRequest,
+    session: &mut Session<'_>,
+) -> Result<PlanOutcome, WorkflowError> {
     let mut planning = PlanningContext::open(args, session)?;
     let (args, again) = plan::resolve_request(&mut planning, session)?;
     planning.args = &args;

@@ -23,7 +23,7 @@ const APPLICATION_KINDS: [&str; 5] =
 
 /// What happens to an object, if that is not what its diff shows.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Story {
+pub(crate) enum Story {
     /// It is an application whose effect is unknown.
     UnknownEffect,
     /// It leaves Git and stays in the cluster.
@@ -122,10 +122,6 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
                     "If nothing deploys it any more, remove target {target} from countersign.toml, in a pull request of its own."
                 ))]);
             }
-            // The diffs of the sources tell more than their digests.
-            if !plan.proposal.sources.is_empty() {
-                item.fields.clear();
-            }
         }
         (Some(Record::Ownership), _) => {
             item.id = match text(record, "leftBehind").split(' ').collect::<Vec<_>>().as_slice() {
@@ -139,7 +135,6 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
         (None, Some(cause)) => {
             let [owner, new_owner] =
                 [&change.before, &change.after].map(|side| marks::owner(side).to_owned());
-            item.fields.retain(|field| !marks::is_mark(&field.path));
             // An application is harmless by itself, but its objects go with it.
             if item.class > Class::Mutating || is_application(&item.id) {
                 item.notes.extend(way_on(cause, &owner, effect.target.is_flux()));
@@ -234,8 +229,8 @@ fn changes_of(effect: &Effect, kind: Record) -> impl Iterator<Item = &Change> {
     effect.changes.iter().filter(move |change| record_of(effect, change) == Some(kind))
 }
 
-/// The class and sentence of a plan that changes nothing but such records.
-pub(super) fn lead(effect: &Effect) -> Option<(Class, Line)> {
+/// The sentence about a plan that changes nothing but such records.
+pub(super) fn lead(effect: &Effect) -> Option<Line> {
     let records = effect.changes.iter().filter(|change| is_bookkeeping(effect, change));
     let applications: Vec<Span> = records.map(|change| application_of(&change.id)).collect();
     let first = applications.first()?;
@@ -247,7 +242,7 @@ pub(super) fn lead(effect: &Effect) -> Option<(Class, Line)> {
         Some(_) => ": no built object changes, but the cluster may get others, so read the diff.",
         None => ": no built object changes.",
     }));
-    Some((effect.worst_class(), line))
+    Some(line)
 }
 
 /// Another version of something that a build downloads.

@@ -1,20 +1,17 @@
-//! Prepares changes for display: their class, action, fields and notes.
+//! Prepares changes for display: their class, action and notes.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
-use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, Step};
 use countersign_manifest::document::root_module::PlannedChange;
-use countersign_manifest::parallel;
 use countersign_plan::built::marks::Cause;
 use countersign_risk::objects::assessment::Assessment;
 use countersign_risk::objects::object_fields::is_workload;
 
 use super::built::{self, Story};
-use super::field_change::{self, FieldView};
 use super::lost_comments::LostComments;
 use super::span::{Line, Span};
 use super::view_model::{Page, Quote};
@@ -22,7 +19,7 @@ use super::{Detail, change_notes, dependency_paths, labels};
 
 /// One change, prepared for display.
 #[derive(Clone, Debug)]
-pub struct ChangeItem {
+pub(crate) struct ChangeItem {
     /// From 1, in the order shown.
     pub number: usize,
     /// Its index in the plan.
@@ -51,8 +48,6 @@ pub struct ChangeItem {
     pub notes: Vec<Line>,
     /// Each rule that gives it a class, the worst first.
     pub reasons: Vec<Line>,
-    /// Fields that change: first those that a rule is about, and labels last.
-    pub fields: Vec<FieldView>,
     /// The paths that rules are about, or that force a replacement.
     pub causes: Vec<Pointer>,
     /// Whether a policy denies it.
@@ -74,18 +69,8 @@ impl ChangeItem {
     }
 
     /// Whether it keeps the plan from being applied.
-    pub fn blocks_apply(&self) -> bool {
+    pub(super) fn blocks_apply(&self) -> bool {
         self.is_blocked() || self.is_denied
-    }
-
-    /// Whether it loses data, causes an outage, or has a flag that is as serious.
-    pub(super) fn is_dangerous(&self) -> bool {
-        self.class >= Class::Outage || labels::grave_flag(&self.flags).is_some()
-    }
-
-    /// Whether it is more than an object that stays as it is.
-    pub(super) fn has_effect(&self) -> bool {
-        self.action != "keep" || !self.effects.is_empty() || !self.flags.is_empty()
     }
 
     /// Whether it is only missing because a build fails.
@@ -93,27 +78,17 @@ impl ChangeItem {
         matches!(self.story, Some(Story::AtRisk { cause: Cause::Unbuilt, .. }))
     }
 
-    /// Whether another image runs afterwards.
-    pub(super) fn has_image(&self) -> bool {
-        self.fields.iter().any(FieldView::is_image)
-    }
-
-    /// Its fields without those that only accompany a change, unless it has no others.
-    pub(super) fn main_fields(&self) -> Vec<&FieldView> {
-        let weight = |field: &FieldView| (!field.is_incidental(), !field.is_checksum());
-        let most = self.fields.iter().map(weight).max();
-        self.fields.iter().filter(|field| Some(weight(field)) == most).collect()
-    }
-
-    /// Whether one of the first `count` explanations names an object, as in `Ingress web`.
-    pub(super) fn names(&self, id: &ResourceId, count: usize) -> bool {
+    /// Whether an explanation names an object, as in `Ingress web`.
+    pub(super) fn names(&self, id: &ResourceId) -> bool {
         let has_name = |text: &str| {
             let words: Vec<&str> = text.split([' ', ',', ';']).collect();
             words.windows(2).any(|pair| pair == [id.kind.as_str(), id.name.as_str()])
         };
-        let mut effects = self.effects.iter().take(count);
         id.namespace == self.id.namespace
-            && effects.any(|effect| matches!(effect, Span::Text(text) if has_name(text)))
+            && self
+                .effects
+                .iter()
+                .any(|effect| matches!(effect, Span::Text(text) if has_name(text)))
     }
 }
 
@@ -126,48 +101,19 @@ pub(super) fn danger(change: &Change) -> impl Ord + use<> {
 
 /// Every change of a plan, the most dangerous first.
 pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> Vec<ChangeItem> {
-    let fields = parallel::map(&page.plan.effect.changes, field_change::changed_fields);
-    items_with(page, fields, losses, detail)
-}
-
-/// The same for a caller that compares the objects itself, or needs no fields.
-pub(super) fn items_without_fields(
-    page: &Page<'_>,
-    losses: &LostComments,
-    detail: Detail,
-) -> Vec<ChangeItem> {
-    items_with(page, vec![Vec::new(); page.plan.effect.changes.len()], losses, detail)
-}
-
-fn items_with(
-    page: &Page<'_>,
-    fields: Vec<Vec<FieldView>>,
-    losses: &LostComments,
-    detail: Detail,
-) -> Vec<ChangeItem> {
     let Page { plan, assessments, verdict, .. } = *page;
     let effect = &plan.effect;
-    let mut order: Vec<_> = effect.changes.iter().zip(fields).enumerate().collect();
-    order.retain(|(_, (change, _))| !built::is_bookkeeping(effect, change));
-    order.sort_by_cached_key(|(index, (change, fields))| {
-        let is_more_than_labels = fields.is_empty() || !fields.iter().all(FieldView::is_label);
+    let mut order: Vec<_> = effect.changes.iter().enumerate().collect();
+    order.retain(|(_, change)| !built::is_bookkeeping(effect, change));
+    order.sort_by_cached_key(|(index, change)| {
         let deletes = change.actions.contains(&Step::Delete);
-        // Among equals, what cannot be undone comes first, then what stops, and then what runs.
+        // Among equals, what cannot be undone comes first, and then what stops.
         let is_final =
             change.flags.contains(&Flag::Irreversible) && change.class >= Class::Disruptive;
         let stops_pods = (change.actions == [Step::Delete] && is_workload(&change.id))
             || assessments.get(*index).is_some_and(Assessment::stops_only_pod);
-        let has_image = fields.iter().any(FieldView::is_image);
         let acts = !change.actions.is_empty();
-        Reverse((
-            danger(change),
-            deletes,
-            is_final,
-            stops_pods,
-            has_image,
-            acts,
-            is_more_than_labels,
-        ))
+        Reverse((danger(change), deletes, is_final, stops_pods, acts))
     });
     let denials = verdict.into_iter().flat_map(|verdict| &verdict.deny);
     let denied: BTreeSet<&str> = denials.map(|finding| finding.change.as_str()).collect();
@@ -177,68 +123,52 @@ fn items_with(
     let planned = effect.module().into_iter().flat_map(|module| &module.planned);
     let planned: BTreeMap<&ResourceId, &PlannedChange> =
         planned.map(|one| (&one.resource, one)).collect_map();
-    let paths: BTreeSet<&str> = effect.files().iter().map(|file| file.path.as_str()).collect();
     let direct = dependency_paths::direct_dependents(effect);
     let in_tree = effect.target.folder().is_some();
-    let item =
-        |((index, (change, mut fields)), number): ((usize, (&Change, Vec<FieldView>)), usize)| {
-            let (assessment, planned) = (assessments.get(index), planned.get(&change.id).copied());
-            if edited_file::path_of(&change.id).is_some_and(|path| paths.contains(path.as_str())) {
-                // Its text is shown instead.
-                fields.clear();
-            }
-            let reasons = assessment.into_iter().flat_map(|one| &one.reasons);
-            let mut causes: Vec<Pointer> = reasons.map(|reason| reason.path.clone()).collect();
-            causes.extend(change.replace_paths.iter().cloned());
-            fields.sort_by_cached_key(|field| {
-                let cause = causes.iter().position(|path| field.touches([path]));
-                let is_minor = field.is_label()
-                    || field.is_description()
-                    || (cause.is_none() && field.is_incidental());
-                // Annotations mostly describe, unless the worst rule is about them.
-                let is_annotation = field.path.as_str().starts_with("/metadata/annotations");
-                (is_minor, is_annotation && cause != Some(0), cause.unwrap_or(usize::MAX))
-            });
-            let mut notes = change_notes::preview(change);
-            notes.extend(planned.into_iter().flat_map(change_notes::origin));
-            notes.extend(change_notes::object(change, &fields, in_tree, detail));
-            let comments_lost = losses.objects.get(&change.id).copied().unwrap_or_default();
-            if comments_lost > 0 {
-                let lost = labels::count(comments_lost.into(), "comment");
-                notes.push(vec![Span::text(format!("{lost} lost: the document is rewritten."))]);
-            }
-            let dependents: Vec<ResourceId> =
-                direct.get(&change.id).into_iter().flatten().copied().cloned().collect();
-            let cascade = match dependents.is_empty() {
-                true => BTreeSet::new(),
-                false => dependency_paths::cascading_deletes(effect, change),
-            };
-            let mut item = ChangeItem {
-                number,
-                index,
-                id: change.id.clone(),
-                class: change.class,
-                class_word: labels::class_of(change.class, assessment),
-                certainty: change.certainty,
-                flags: change.flags.iter().copied().collect(),
-                action: labels::action(&change.actions),
-                verb: verb(change, planned),
-                story: None,
-                effects: change_notes::explanations(assessment),
-                state: labels::preview(change.preview.state),
-                notes,
-                reasons: assessment.map(change_notes::reasons).unwrap_or_default(),
-                fields,
-                causes,
-                is_denied: denied.contains(change.id.to_string().as_str()),
-                quotes: change_notes::quotes(&given, change, detail),
-                cascade: dependents.iter().filter(|id| cascade.contains(id)).cloned().collect(),
-                dependents,
-                comments_lost,
-            };
-            built::retell(&mut item, plan, change);
-            item
+    let item = |((index, change), number): ((usize, &Change), usize)| {
+        let (assessment, planned) = (assessments.get(index), planned.get(&change.id).copied());
+        let reasons = assessment.into_iter().flat_map(|one| &one.reasons);
+        let mut causes: Vec<Pointer> = reasons.map(|reason| reason.path.clone()).collect();
+        causes.extend(change.replace_paths.iter().cloned());
+        let mut notes = change_notes::preview(change);
+        notes.extend(planned.into_iter().flat_map(change_notes::origin));
+        notes.extend(change_notes::object(change, in_tree, detail));
+        let comments_lost = losses.objects.get(&change.id).copied().unwrap_or_default();
+        if comments_lost > 0 {
+            let lost = labels::count(comments_lost.into(), "comment");
+            notes.push(vec![Span::text(format!("{lost} lost: the document is rewritten."))]);
+        }
+        let dependents: Vec<ResourceId> =
+            direct.get(&change.id).into_iter().flatten().copied().cloned().collect();
+        let cascade = match dependents.is_empty() {
+            true => BTreeSet::new(),
+            false => dependency_paths::cascading_deletes(effect, change),
         };
+        let mut item = ChangeItem {
+            number,
+            index,
+            id: change.id.clone(),
+            class: change.class,
+            class_word: labels::class_of(change.class, assessment),
+            certainty: change.certainty,
+            flags: change.flags.iter().copied().collect(),
+            action: labels::action(&change.actions),
+            verb: verb(change, planned),
+            story: None,
+            effects: change_notes::explanations(assessment),
+            state: labels::preview(change.preview.state),
+            notes,
+            reasons: assessment.map(change_notes::reasons).unwrap_or_default(),
+            causes,
+            is_denied: denied.contains(change.id.to_string().as_str()),
+            quotes: change_notes::quotes(&given, change, detail),
+            cascade: dependents.iter().filter(|id| cascade.contains(id)).cloned().collect(),
+            dependents,
+            comments_lost,
+        };
+        built::retell(&mut item, plan, change);
+        item
+    };
     order.into_iter().zip(1..).map(item).collect()
 }
 

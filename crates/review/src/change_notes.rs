@@ -26,7 +26,6 @@ const CAVEAT_RULES: [&str; 5] = [
 ];
 /// Nothing that merges an edit deletes the old object.
 const REPLACED_BY_DEPLOYER: &str = "Deploying this fails until the old object is deleted: by hand, by Flux with force, or by Argo CD with Force=true,Replace=true.";
-const UNKNOWN_VALUES: &str = "Known after apply: ";
 /// Rules that [`origin`] says better.
 const ORIGIN_RULES: [&str; 3] = ["module.moved", "module.moved-from", "module.imported"];
 
@@ -47,11 +46,6 @@ pub(super) fn explanations(assessment: Option<&Assessment>) -> Vec<Span> {
 pub(super) fn is_effect(reason: &Reason) -> bool {
     let rule = reason.rule.as_str();
     !reason.says.is_empty() && !CAVEAT_RULES.contains(&rule) && !ORIGIN_RULES.contains(&rule)
-}
-
-/// Whether a note lists the values that are known only after the apply.
-pub(super) fn is_about_unknown_values(note: &Line) -> bool {
-    note.first() == Some(&Span::text(UNKNOWN_VALUES))
 }
 
 /// Notes on where a module's resource comes from, and why the program replaces it.
@@ -138,13 +132,8 @@ fn describe_deferral(change: &Change) -> Option<Line> {
     ])
 }
 
-/// Notes on replacement, deletion, field ownership and server-generated fields.
-pub(super) fn object(
-    change: &Change,
-    fields: &[FieldView],
-    in_tree: bool,
-    detail: Detail,
-) -> Vec<Line> {
+/// Notes on replacement, deletion and field ownership.
+pub(super) fn object(change: &Change, in_tree: bool, detail: Detail) -> Vec<Line> {
     let mut notes = Vec::new();
     if !change.replace_paths.is_empty() {
         let replaced = change.actions == [Step::Delete, Step::Create];
@@ -189,7 +178,6 @@ pub(super) fn object(
         line.extend(pointers(&change.without_effect, detail));
         notes.push(line);
     }
-    notes.extend(unknown_values(change, &Vec::from_iter(fields), detail));
     notes
 }
 
@@ -203,7 +191,7 @@ pub(super) fn unknown_values(
     let unknown: Vec<&Pointer> = change.unknown.iter().filter(|path| !is_shown(path)).collect();
     let name = |path: &&Pointer| Span::name(path.segments().collect::<Vec<_>>().join("."));
     let names = comma_list(&unknown, detail, name);
-    (!unknown.is_empty()).then(|| [vec![Span::text(UNKNOWN_VALUES)], names].concat())
+    (!unknown.is_empty()).then(|| [vec![Span::text("Known after apply: ")], names].concat())
 }
 
 /// One note for each field manager that loses fields.

@@ -65,7 +65,13 @@ impl FieldView {
     /// Whether it is an annotation that makes pods restart for a change of another object.
     pub(super) fn is_checksum(&self) -> bool {
         let annotation = self.path.as_str().split_once("/metadata/annotations/");
+        // The shortest checksum of Helm is Adler-32, in decimal.
+        let is_digest = |value: &String| {
+            let digits = value.trim_matches('"');
+            digits.len() >= 8 && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
+        };
         annotation.is_some_and(|(_, name)| name.starts_with("checksum"))
+            && [&self.before, &self.after].into_iter().flatten().all(is_digest)
     }
 
     /// Whether it only accompanies other changes: a label, a description, or a value that the target

@@ -6,7 +6,7 @@ use countersign_plan::diff;
 use serde_json::{Value, json};
 
 use super::view_model::Page;
-use super::{Detail, built, first_sentence, span};
+use super::{ChangeContext, ChangeReview, Detail, built, span};
 
 /// Builds a document of kind `Review`. It contains untrusted text verbatim, so print it with
 /// [`super::escape::json`].
@@ -54,6 +54,8 @@ pub fn json(page: &Page<'_>) -> Value {
             "setAside": aside,
         })
     });
+    // The environment has a member of its own, so the summary need not name it.
+    let context = ChangeContext { environments_are_guessed: true, ..ChangeContext::default() };
     let words: Vec<&str> = brief.states.iter().map(|state| state.word()).collect();
     json!({
         "apiVersion": api_version,
@@ -64,7 +66,7 @@ pub fn json(page: &Page<'_>) -> Value {
         "environment": proposal.environment,
         "target": {"name": proposal.target, "identity": effect.target},
         "rules": rules,
-        "summary": span::plain(&first_sentence::lead(page.plan, &items).line, Detail::Full),
+        "summary": ChangeReview::new(std::slice::from_ref(page), context).lead().sentence,
         "states": words,
         "class": effect.worst_class(),
         "complete": effect.complete,

@@ -3,19 +3,16 @@
 //! An internal crate of the `countersign` program: any release may change its interface.
 
 pub mod approvals;
-pub mod broken;
 mod built;
-pub mod change;
+mod change;
 mod change_notes;
 mod change_review;
 pub mod comment;
-mod consequence;
 mod cost;
 mod dependency_paths;
 pub mod escape;
 mod excerpt;
 pub mod field_change;
-mod first_sentence;
 pub mod html;
 mod json;
 mod labels;
@@ -37,25 +34,24 @@ pub mod text_diff;
 mod tracking;
 mod unbuilt;
 pub mod untrusted;
-mod update_summary;
 mod version_change;
 mod view_model;
 mod ways_on;
 mod wrap;
 
 pub use approvals::{ApprovalsView, IgnoredApproval};
-pub use change_review::{ChangeContext, ChangeReview, Gap};
+pub use change_review::{ChangeContext, ChangeReview, Gap, Lead};
 pub use json::json;
 pub use log::receipts;
 pub use masking::mask_file;
 pub use message::{error_entry, error_text, listing, message};
 pub use saved_plans::{
-    TerminalPage, markdown, markdown_of_check, masked_pages, masked_text, terminal,
-    terminal_for_signing, terminal_pages,
+    TerminalPage, markdown, markdown_of_check, masked_text, terminal_for_signing, text_for_author,
+    text_for_reviewer,
 };
-pub use terminal::{critical_changes, file_diffs, status, verdict};
+pub use terminal::{file_diffs, status, verdict};
 pub use untrusted::{Untrusted, shell_quote};
-pub use view_model::{DraftOf, Lead, Page};
+pub use view_model::{DraftOf, Page};
 pub use wrap::Style;
 
 /// Identifies the renderer in approvals. The version changes when plans are presented differently.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::ResourceId;
-use countersign_manifest::document::effect::{Effect, Flag, Step, UnreadFile};
+use countersign_manifest::document::effect::{Effect, Flag, UnreadFile};
 use countersign_manifest::document::stack::Stack;
 
 use super::change::ChangeItem;
@@ -28,7 +28,7 @@ pub(super) fn plan_notes(
     detail: Detail,
 ) -> Vec<Line> {
     let mut remarks = Vec::new();
-    let Effect { impact, target, unread, .. } = effect;
+    let Effect { impact, unread, .. } = effect;
     let most = detail.limit(MAX_NAMES);
     remarks.extend(built::notes(effect, detail));
     if effect.has_flag(Flag::PartialPlan) {
@@ -61,13 +61,6 @@ pub(super) fn plan_notes(
         )]);
     }
     remarks.extend(lost_comment_notes(losses, detail));
-    // For an entry point, the plan says what is pruned.
-    let is_directory = target.folder().is_some() && !target.is_entry_point();
-    let deletes = effect.changes.iter().any(|change| change.actions == [Step::Delete]);
-    if is_directory && deletes {
-        let text = "Flux and Argo CD delete objects from the cluster only where pruning is on.";
-        remarks.push(vec![Span::text(text)]);
-    }
     if !effect.complete && !changes.iter().any(ChangeItem::is_blocked) {
         remarks
             .push(vec![Span::text("This plan is not complete: it can be reviewed, not applied.")]);

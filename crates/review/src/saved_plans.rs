@@ -2,65 +2,61 @@
 
 use countersign_project::custody::masked::{Masked, Masker};
 
-use super::{ChangeContext, ChangeReview, Detail, Page, Style};
+use super::{ChangeContext, ChangeReview, Detail, Lead, Page, Style};
 
-/// A review as text.
+/// A review as text, for somebody who is about to sign.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TerminalPage {
     /// The text, ending with a line feed.
     pub text: String,
+    /// Its first line.
+    pub lead: Lead,
     /// Whether `--full` would show no more of what changes.
     pub is_complete: bool,
 }
 
 /// The context of a review for whoever made the change, and so knows its sources.
-fn for_author(style: Style) -> ChangeContext<'static> {
+fn for_author(style: Style, masker: Option<&Masker>) -> ChangeContext<'_> {
     ChangeContext {
         detail: style.detail,
         is_verbose: style.reasons,
         shows_sources: style.detail == Detail::Full,
+        masker,
         ..ChangeContext::default()
     }
 }
 
 /// People sign the sources too, and a build can miss one of their effects.
-fn for_approver(style: Style) -> ChangeContext<'static> {
-    ChangeContext { shows_sources: true, ..for_author(style) }
+fn for_approver(style: Style, masker: Option<&Masker>) -> ChangeContext<'_> {
+    ChangeContext { shows_sources: true, ..for_author(style, masker) }
 }
 
-fn print(review: &ChangeReview<'_>, style: Style) -> TerminalPage {
-    TerminalPage { text: review.text(style), is_complete: review.is_complete() }
+/// Renders plans that were just made as one change. A `masker` hides secrets.
+pub fn text_for_author(pages: &[Page<'_>], style: Style, masker: Option<&Masker>) -> String {
+    ChangeReview::new(pages, for_author(style, masker)).text(style)
 }
 
-/// Renders a plan that was just made.
-pub fn terminal(page: &Page<'_>, style: Style) -> TerminalPage {
-    print(&ChangeReview::new(std::slice::from_ref(page), for_author(style)), style)
+/// Like [`text_for_author`], with the sources.
+pub fn text_for_reviewer(pages: &[Page<'_>], style: Style, masker: Option<&Masker>) -> String {
+    ChangeReview::new(pages, for_approver(style, masker)).text(style)
 }
 
-/// Like [`terminal`], without secrets.
-pub fn masked_text(page: &Page<'_>, style: Style, masker: &Masker) -> Masked {
-    let context = ChangeContext { masker: Some(masker), ..for_author(style) };
-    masker.mask_rendered(&ChangeReview::new(std::slice::from_ref(page), context).text(style))
+/// Like [`text_for_author`], for a reader who must get no secret.
+pub fn masked_text(pages: &[Page<'_>], style: Style, masker: &Masker) -> Masked {
+    masker.mask_rendered(&text_for_author(pages, style, Some(masker)))
 }
 
-/// Renders a plan for somebody who is about to sign it, and so needs no next step.
-pub fn terminal_for_signing(page: &Page<'_>, style: Style) -> TerminalPage {
-    let mut review = ChangeReview::new(std::slice::from_ref(page), for_approver(style));
+/// Renders plans for somebody who is about to sign them, and so needs no next step.
+pub fn terminal_for_signing(pages: &[Page<'_>], style: Style) -> TerminalPage {
+    let mut review = ChangeReview::new(pages, for_approver(style, None));
     for status in &mut review.statuses {
         status.summary.next = None;
     }
-    print(&review, style)
-}
-
-/// Renders several plans as one change, with its sources.
-pub fn terminal_pages(pages: &[Page<'_>], style: Style) -> String {
-    ChangeReview::new(pages, for_approver(style)).text(style)
-}
-
-/// Like [`terminal_pages`], without secrets.
-pub fn masked_pages(pages: &[Page<'_>], style: Style, masker: &Masker) -> Masked {
-    let context = ChangeContext { masker: Some(masker), ..for_approver(style) };
-    masker.mask_rendered(&ChangeReview::new(pages, context).text(style))
+    TerminalPage {
+        text: review.text(style),
+        lead: review.lead(),
+        is_complete: review.is_complete(),
+    }
 }
 
 /// Several plans as one comment, without secrets. The pull request has the sources.

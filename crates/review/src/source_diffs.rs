@@ -24,7 +24,10 @@ pub(super) fn of_plan(
     if !check::of(target).has_built_files(target) {
         for file in plan.effect.files() {
             let masked = masker.map(|masker| masker.file(file));
-            let name = Span::name(&file.path);
+            let name = Span::name(match target.folder() {
+                None | Some("" | ".") => file.path.clone(),
+                Some(folder) => format!("{folder}/{}", file.path),
+            });
             diffs.push(text_diff::diff_file(masked.as_ref().unwrap_or(file), name, detail));
         }
     }

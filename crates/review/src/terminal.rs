@@ -1,7 +1,7 @@
 //! Prints statuses, verdicts and diffs for a terminal, and the parts that a review shares with them.
 //! Colour never carries meaning on its own.
 
-use countersign_manifest::document::effect::{Class, FileChange};
+use countersign_manifest::document::effect::FileChange;
 use countersign_plan::diff::Side;
 use countersign_policy::verdict::Verdict;
 use unicode_width::UnicodeWidthStr as _;
@@ -11,7 +11,7 @@ use super::span::Span;
 use super::text_diff::{self, DiffLine, FileDiff};
 use super::view_model::{FindingView, Page, Quote, StatusSummary};
 use super::wrap::{Style, TerminalWriter, Tone};
-use super::{Detail, consequence, cost, labels, policy_summary, ways_on};
+use super::{Detail, cost, labels, policy_summary, ways_on};
 
 /// Long values stand beside a label of at most this width, and below a wider one.
 const MAX_MARGIN_LABEL: usize = 6;
@@ -23,17 +23,6 @@ pub fn file_diffs(files: &[FileChange], style: Style) -> String {
         file_diff(&mut out, &text_diff::diff_file(file, Span::name(&file.path), Detail::Folded));
     }
     out.finish().trim_end().to_owned() + "\n"
-}
-
-/// Repeats the dangerous consequences, to end an approver's review; empty if there are none.
-pub fn critical_changes(page: &Page<'_>, style: Style) -> String {
-    let (items, _) = page.changes(Detail::Folded);
-    let mut out = TerminalWriter::new(style);
-    for danger in consequence::all(&items).take_while(|consequence| consequence.is_dangerous) {
-        let tone = if danger.class == Class::Outage { Tone::Bad } else { Tone::Critical };
-        out.hanging(0, tone, &danger.word, &format!(": {}", out.plain(&danger.line)), 2);
-    }
-    out.finish()
 }
 
 /// The output of `status`: state, verdict, approvals and next step.
@@ -88,17 +77,16 @@ pub fn verdict(place: &str, verdict: &Verdict, style: Style) -> String {
 
 pub(super) fn title(out: &mut TerminalWriter, brief: &StatusSummary) {
     let StatusSummary { name, environment, states, .. } = brief;
-    let words: Vec<&str> = states.iter().map(|state| state.word()).collect();
-    let painted: Vec<String> =
-        states.iter().map(|state| out.paint(state.tone(), state.word())).collect();
-    let title = format!("PLAN {name}   env {environment}");
-    out.justified(&title, &words.join("   "), &painted.join("   "));
+    let mut columns = vec![format!("PLAN {name}"), format!("env {environment}")];
+    columns.extend(states.iter().map(|state| out.paint(state.tone(), state.word())));
+    out.line(&columns.join("   "));
 }
 
 /// A diff under its title, and an empty line.
 pub(super) fn file_diff(out: &mut TerminalWriter, diff: &FileDiff) {
     out.sentence(0, &diff.title, 2);
-    diff.lines.iter().for_each(|line| diff_line(out, 2, line));
+    // Deeper than the marks of rows, so that no line of a file passes for a row.
+    diff.lines.iter().for_each(|line| diff_line(out, 4, line));
     out.blank_line();
 }
 

@@ -16,7 +16,7 @@ use super::lost_comments::{self, LostComments};
 use super::span::{Line, Span};
 use super::status::{self, ApplyMethod, State};
 use super::untrusted::Untrusted;
-use super::{Detail, first_sentence, unbuilt, ways_on};
+use super::{Detail, unbuilt, ways_on};
 
 /// Lines shown per quote on a folded page.
 const MAX_QUOTE_LINES: usize = 20;
@@ -71,20 +71,9 @@ pub enum DraftOf {
     Input,
 }
 
-/// The first line of a review.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lead {
-    /// The class, or the flag that is worse than it, in capitals.
-    pub word: String,
-    /// Whether it loses data, causes an outage, or has a flag that is as serious.
-    pub is_dangerous: bool,
-    /// What happens. Sanitized, but not masked.
-    pub sentence: String,
-}
-
 /// Quoted untrusted text.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Quote {
+pub(crate) struct Quote {
     /// Our label for its source.
     pub by: String,
     /// The lines.
@@ -95,7 +84,7 @@ pub struct Quote {
 
 /// A policy finding, prepared for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FindingView {
+pub(crate) struct FindingView {
     /// `DENY`, `ACCEPTED`, `WARN` or `NEEDS`.
     pub word: &'static str,
     /// The rule's name and location.
@@ -130,16 +119,9 @@ impl Page<'_> {
         // The changes are needed only if one of them may block the apply.
         let changes = match states.iter().all(|state| *state > State::Denied) {
             true => Vec::new(),
-            false => change::items_without_fields(self, &LostComments::default(), Detail::Folded),
+            false => change::items(self, &LostComments::default(), Detail::Folded),
         };
         self.build_summary(states, &changes)
-    }
-
-    /// What the plan does: the worst consequence, and its sentence as plain text.
-    pub fn lead(&self) -> Lead {
-        let lead = first_sentence::lead(self.plan, &self.changes(Detail::Folded).0);
-        let sentence = super::span::plain(&lead.line, Detail::Folded);
-        Lead { word: lead.word, is_dangerous: lead.is_dangerous, sentence }
     }
 
     fn states(&self) -> BTreeSet<State> {

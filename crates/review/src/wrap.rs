@@ -43,8 +43,6 @@ pub(super) enum Tone {
     Bad,
     /// Needs attention.
     Warning,
-    /// A non-disruptive change.
-    Info,
     /// An addition or a success.
     Good,
     /// Less important.
@@ -58,7 +56,6 @@ impl Tone {
             Self::Critical => Some("1;31"),
             Self::Bad => Some("31"),
             Self::Warning => Some("33"),
-            Self::Info => Some("36"),
             Self::Good => Some("32"),
             Self::Faint => Some("2"),
         }
@@ -205,19 +202,6 @@ impl TerminalWriter {
             // Only annotations start with a backslash, so this cannot pass for a diff line.
             "\\ ".clone_into(&mut sign);
             rest = more;
-        }
-    }
-
-    /// Writes `left` and right-aligned `right`, which moves to the next line if it does not fit.
-    pub(super) fn justified(&mut self, left: &str, right: &str, painted: &str) {
-        let gap = self.width().checked_sub(left.width() + right.width()).filter(|gap| *gap > 1);
-        match gap {
-            _ if right.is_empty() => self.text(0, Tone::Plain, "", left),
-            Some(gap) => self.line(&format!("{left}{:gap$}{painted}", "")),
-            None => {
-                self.text(0, Tone::Plain, "", left);
-                self.line(&format!("    {painted}"));
-            }
         }
     }
 

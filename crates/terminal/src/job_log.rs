@@ -3,27 +3,10 @@
 use countersign_commands::session::masker;
 use countersign_manifest::document::effect::FileChange;
 use countersign_project::custody::masked::Masker;
-use countersign_review::{Page, Style};
 
 use crate::session::Session;
 
 impl Session<'_, '_> {
-    /// Renders a review as text.
-    pub fn render_page(&self, page: &Page<'_>, style: Style) -> String {
-        match self.job_log_masker() {
-            Some(masker) => countersign_review::masked_text(page, style, &masker).to_string(),
-            None => countersign_review::terminal(page, style).text,
-        }
-    }
-
-    /// Renders several reviews as text.
-    pub fn render_pages(&self, pages: &[Page<'_>], style: Style) -> String {
-        match self.job_log_masker() {
-            Some(masker) => countersign_review::masked_pages(pages, style, &masker).to_string(),
-            None => countersign_review::terminal_pages(pages, style),
-        }
-    }
-
     /// Renders edits that are not part of a plan.
     pub fn render_diffs(&self, files: &[FileChange]) -> String {
         let masked: Option<Vec<_>> = self.job_log_masker().map(|masker| {
@@ -32,7 +15,8 @@ impl Session<'_, '_> {
         countersign_review::file_diffs(masked.as_deref().unwrap_or(files), self.style())
     }
 
-    fn job_log_masker(&self) -> Option<Masker> {
+    /// Hides secrets if a pipeline runs this.
+    pub fn job_log_masker(&self) -> Option<Masker> {
         self.is_in_job().then(|| masker::for_context(self))
     }
 

@@ -1,20 +1,25 @@
 //! Prints progress to stderr once a command has run for half a second. Faster commands stay silent.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::io::Write as _;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant as Monotonic};
 
 /// The delay before the first progress message.
 const INITIAL_DELAY: Duration = Duration::from_millis(500);
+/// A step that comes again, or only counts on, is printed at most this often on a terminal.
+const REPEAT_ON_TERMINAL: Duration = Duration::from_secs(2);
+/// The same for a log, where each line stays.
+const REPEAT_IN_LOG: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 struct State {
     began: Monotonic,
     /// Messages waiting to be printed.
     pending: VecDeque<String>,
-    /// The last message printed.
-    last_printed: String,
+    /// When each step was last printed, by its message without the digits.
+    printed: HashMap<String, Monotonic>,
+    repeat_after: Duration,
     finished: bool,
 }
 
@@ -25,11 +30,20 @@ impl State {
             return;
         }
         for line in std::mem::take(&mut self.pending) {
-            if line != self.last_printed {
+            if self.is_due(&line, Monotonic::now()) {
                 let _closed = writeln!(std::io::stderr(), "{line} ...");
-                self.last_printed = line;
             }
         }
+    }
+
+    /// Whether to print this line now. If so, it counts as printed.
+    fn is_due(&mut self, line: &str, now: Monotonic) -> bool {
+        let step: String = line.chars().filter(|c| !c.is_ascii_digit()).collect();
+        let is_recent = self.printed.get(&step).is_some_and(|at| now - *at < self.repeat_after);
+        if !is_recent {
+            self.printed.insert(step, now);
+        }
+        !is_recent
     }
 }
 
@@ -45,10 +59,14 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
 }
 
 impl Progress {
-    pub(super) fn new() -> Self {
-        let (unsaid, said) = (VecDeque::new(), String::new());
-        let state =
-            State { began: Monotonic::now(), pending: unsaid, last_printed: said, finished: false };
+    pub(super) fn new(is_terminal: bool) -> Self {
+        let state = State {
+            began: Monotonic::now(),
+            pending: VecDeque::new(),
+            printed: HashMap::new(),
+            repeat_after: if is_terminal { REPEAT_ON_TERMINAL } else { REPEAT_IN_LOG },
+            finished: false,
+        };
         Self { shared: Arc::new((Mutex::new(state), Condvar::new())), thread_started: false }
     }
 
@@ -103,5 +121,26 @@ fn print_loop((state, changed): &(Mutex<State>, Condvar)) {
             let waited = changed.wait_timeout(held, left);
             held = waited.unwrap_or_else(PoisonError::into_inner).0;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_gets_each_step_once_a_minute() {
+        let progress = Progress::new(false);
+        let mut state = lock(&progress.shared.0);
+        let start = Monotonic::now();
+        let steps = [
+            (0, "examining the plan"),
+            (1, "judging commit 9 of 200"),
+            (2, "examining the plan"),
+            (3, "judging commit 10 of 200"),
+            (61, "judging commit 170 of 200"),
+        ];
+        let printed = steps.map(|(at, line)| state.is_due(line, start + Duration::from_secs(at)));
+        assert_eq!(printed, [true, true, false, false, true]);
     }
 }

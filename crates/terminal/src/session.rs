@@ -66,11 +66,12 @@ impl<'s, 'w> Session<'s, 'w> {
             interrupted: Arc::clone(&process.interrupted),
             cache: Mutex::default(),
         };
+        let progress = Progress::new(process.terminal);
         Self {
             options,
             process,
             context: Arc::new(context),
-            progress: Progress::new(),
+            progress,
             detail: Detail::Folded,
             reviews: Vec::new(),
             needs_separator: false,
@@ -256,14 +257,10 @@ impl User for Session<'_, '_> {
             Event::Note(text) => self.note(text),
             Event::Warning(text) => self.warn(text),
             Event::Prompting => self.pause_progress(),
-            Event::Plan(page) if self.json() => self.reviews.push(countersign_review::json(page)),
-            Event::Plan(page) => {
-                let style = Style { detail: self.detail, ..self.review_style() };
-                let place = page.folder.filter(|_| !self.options.quiet);
-                let text = self.render_page(&Page { folder: place, ..*page }, style);
-                self.print_separator();
-                self.print(&text);
+            Event::Plans(pages) if self.json() => {
+                self.reviews.extend(pages.iter().map(countersign_review::json));
             }
+            Event::Plans(pages) => self.print_new_plans(pages),
             Event::Sending { text, address } => self.print_outgoing(text.as_str(), address),
             Event::Unchanged(_) if self.json() => {}
             Event::Unchanged(target) => {
@@ -303,19 +300,19 @@ impl User for Session<'_, '_> {
         self.print_stderr(&countersign_review::listing(lines, columns));
     }
 
-    fn review(&mut self, page: &Page<'_>) -> bool {
+    fn review(&mut self, pages: &[Page<'_>]) -> bool {
         let style = Style { detail: self.detail, ..self.review_style() };
-        let rendered = countersign_review::terminal_for_signing(page, style);
+        let rendered = countersign_review::terminal_for_signing(pages, style);
         if self.json() {
-            // The plan must be shown before signing, even with `--quiet`.
+            // The plans must be shown before signing, even with `--quiet`.
             self.print_stderr(&rendered.text);
         } else {
             self.print(&rendered.text);
         }
-        self.print_stderr(&countersign_review::critical_changes(
-            &Page { folder: None, ..*page },
-            style,
-        ));
+        // The first line of a long review has left the screen.
+        if rendered.lead.is_dangerous {
+            self.warn(&rendered.lead.sentence);
+        }
         rendered.is_complete
     }
 
@@ -339,6 +336,18 @@ impl Session<'_, '_> {
         if std::mem::replace(&mut self.needs_separator, true) {
             self.print("\n");
         }
+    }
+
+    fn print_new_plans(&mut self, pages: &[Page<'_>]) {
+        let style = Style { detail: self.detail, ..self.review_style() };
+        // Without its folder, a plan has no next step.
+        let pages: Vec<Page<'_>> = pages
+            .iter()
+            .map(|page| Page { folder: page.folder.filter(|_| !self.options.quiet), ..*page })
+            .collect();
+        let masker = self.job_log_masker();
+        self.print_separator();
+        self.print(&countersign_review::text_for_author(&pages, style, masker.as_ref()));
     }
 
     /// Shows the text that is about to be sent to `address`.

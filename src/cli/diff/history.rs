@@ -86,10 +86,8 @@ fn headline(history: &History) -> String {
     format!("{} of the last {examined} commits change what is deployed{of_those}", commits.len())
 }
 
-/// `DATA-LOSS, DENIED`
-fn verdict(commit: &CommitVerdict) -> String {
-    let word = commit.lead.as_ref().map_or("", |lead| &lead.word);
-    format!("{word}{}", if commit.is_denied { ", DENIED" } else { "" })
+fn denial(commit: &CommitVerdict) -> &'static str {
+    if commit.is_denied { " DENIED" } else { "" }
 }
 
 fn sentence(commit: &CommitVerdict) -> &str {
@@ -109,7 +107,7 @@ fn text(history: &History, masker: &Masker) -> String {
     for commit in &riskiest {
         let (id, step) = (commit.short_id(), &commit.step);
         text.push_str(&format!("{id}  {}  {}\n", step.day, clean(&step.subject)));
-        text.push_str(&format!("    {}: {}\n", verdict(commit), clean(sentence(commit))));
+        text.push_str(&format!("    {}{}\n", clean(sentence(commit)), denial(commit)));
     }
     text + &format!(
         "\n`countersign diff {}` shows the whole review of a commit.\n",
@@ -131,7 +129,7 @@ fn markdown(history: &History, masker: &Masker) -> String {
     for commit in history.riskiest(RISKIEST) {
         let (id, subject) = (commit.short_id(), quote(&commit.step.subject, masker));
         let sentence = quote(sentence(commit), masker);
-        text.push_str(&format!("1. {id} {subject}  \n   **{}:** {sentence}\n", verdict(commit)));
+        text.push_str(&format!("1. {id} {subject}  \n   {sentence}{}\n", denial(commit)));
     }
     text
 }

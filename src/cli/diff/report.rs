@@ -67,10 +67,10 @@ impl Report<'_> {
             OutputFormat::Json => session.print_json(&self.json(&pages, &masker)),
             OutputFormat::Html => {
                 let (rules, actions) = (self.rules.policy_sources(), Html::default());
-                let options = HtmlOptions { id: "", rules: &rules, actions: &actions, state: None };
+                let options = HtmlOptions { rules: &rules, actions: &actions, state: None };
                 let title = format!("Review of {}", sanitize_prose(self.subject));
                 let page = self.review(&pages, session, &masker, self.may_be_live, |review| {
-                    html::document(&title, &[html::render(&pages, review, &title, &options)])
+                    html::document(&title, &html::render(&pages, review, &title, &options))
                 });
                 session.print(&page);
             }

@@ -1,6 +1,6 @@
 //! Gives `diff` the targets that `init` would write, where there is no project.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::ReadState;
 use countersign_commands::diff::{Checkout, Diff, Range, Rules};
@@ -78,6 +78,8 @@ impl Discovered {
     pub(super) fn report_to(self, diff: &mut Diff) {
         diff.failures.extend(self.failure);
         diff.build_notes.extend(self.notes);
+        let unfollowed = releases_without_chart(diff);
+        diff.build_notes.extend(unfollowed);
         for (path, note) in self.unbuilt {
             // It is broken instead if the entry point was built before the change.
             if let Some(state) = diff.paths.get_mut(&path)
@@ -88,6 +90,23 @@ impl Discovered {
             }
         }
     }
+}
+
+/// Names the HelmReleases that change in a folder which is built without following them.
+fn releases_without_chart(diff: &Diff) -> Option<String> {
+    let effects = diff.drafts.iter().map(|draft| &draft.plan.document().effect);
+    let changes =
+        effects.filter(|effect| !effect.target.is_entry_point()).flat_map(|effect| &effect.changes);
+    let names: BTreeSet<&str> = changes
+        .filter(|change| {
+            change.id.group == "helm.toolkit.fluxcd.io" && change.before != change.after
+        })
+        .map(|change| change.id.name.as_str())
+        .collect();
+    let names = Vec::from_iter(names).join(", ");
+    (!names.is_empty()).then(|| {
+        format!("the chart of HelmRelease {names}, which no Flux entry point was found for")
+    })
 }
 
 /// The first values in a chart's folder `ci`, where chart-testing expects them.

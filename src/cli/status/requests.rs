@@ -2,10 +2,12 @@
 
 use countersign_commands::PlanState;
 use countersign_commands::pull_requests::open_requests::{self, RequestStatus, RequestSubject};
+use countersign_commands::session::masker;
+use countersign_commands::status::overview::{in_parentheses, summary};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_gate::standing::Terms;
-use countersign_manifest::document::plan::PlanDocument;
+use countersign_project::custody::masked::Masker;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
 use countersign_review::shell_quote;
@@ -25,8 +27,7 @@ pub(super) fn list_all(
     } else if found.is_empty() {
         session.print("No open pull request has such a plan.\n");
     } else {
-        let text: String = found.iter().map(|one| describe(one, session.quiet())).collect();
-        session.print(&text);
+        session.print(&lines(&found, session));
     }
     Ok(Code::Ok)
 }
@@ -48,43 +49,44 @@ pub(super) fn waiting_for_user(session: &mut Session<'_, '_>) -> Option<String> 
     found.retain(|one| {
         one.waits_for().into_iter().any(|who| user.as_ref().is_none_or(|user| user == who))
     });
-    let lines: String = found.iter().map(|one| describe(one, session.quiet())).collect();
+    let lines = lines(&found, session);
     let user = user.as_ref().map_or("approvals", Label::as_str);
     (!found.is_empty()).then(|| format!("Open pull requests that wait for {user}:\n{lines}"))
 }
 
-fn describe(one: &RequestStatus, quiet: bool) -> String {
-    let RequestStatus { number, branch, folder, state, subject } = one;
-    let number = number.map(|number| format!("#{number} ")).unwrap_or_default();
-    let mut text = format!(
-        "  {}\n    {} {}\n",
-        sanitize_prose(&format!("{number}{branch}: {}", state.label())),
-        shell_quote(folder),
-        describe_subject(subject),
-    );
-    if !quiet && *state == PlanState::Waiting {
-        text.push_str(&format!(
-            "    Next: countersign approve --request {}\n",
-            shell_quote(&argument(one))
-        ));
-    }
-    text
+/// One line for all that a pull request has in one state.
+fn lines(found: &[RequestStatus], session: &Session<'_, '_>) -> String {
+    let masker = masker::for_context(session);
+    let requests = found.chunk_by(|a, b| (&a.branch, a.state) == (&b.branch, b.state));
+    requests.filter_map(|parts| line(parts, session.quiet(), &masker)).collect()
 }
 
-fn describe_subject(subject: &RequestSubject) -> String {
-    match subject {
-        RequestSubject::Plan(examined) => {
-            let PlanDocument { proposal, effect, .. } = examined.plan().document();
-            let by = proposal.requested_by.as_ref().map(|who| format!(", by {who}"));
-            let (environment, target) = (&proposal.environment, &proposal.target);
-            format!("in {environment}/{target}, {}{}", effect.worst_class(), by.unwrap_or_default())
-        }
-        RequestSubject::Standing(proposed) => {
-            let Terms { environment, class, expires_at, requested_by, .. } =
-                &proposed.standing.terms;
-            format!("in {environment}, up to {class} until {expires_at}, by {requested_by}")
+fn line(parts: &[RequestStatus], quiet: bool, masker: &Masker) -> Option<String> {
+    let first @ RequestStatus { number, branch, state, .. } = parts.first()?;
+    let number = number.map(|number| format!("#{number} ")).unwrap_or_default();
+    let people = in_parentheses(&parts.iter().flat_map(RequestStatus::waits_for).collect());
+    let mut sentences = vec![format!("{number}{branch}: {}{people}.", state.label())];
+    let mut plans = Vec::new();
+    for part in parts {
+        match &part.subject {
+            RequestSubject::Plan(examined) => plans.push(&**examined),
+            RequestSubject::Standing(proposed) => {
+                let Terms { name, environment, class, expires_at, requested_by, .. } =
+                    &proposed.standing.terms;
+                sentences.push(format!(
+                    "Standing approval {name} in {environment}, up to {class} until {expires_at}, by {requested_by}."
+                ));
+            }
         }
     }
+    if !plans.is_empty() {
+        sentences.push(summary(plans, masker));
+    }
+    if !quiet && *state == PlanState::Waiting {
+        let request = shell_quote(&argument(first));
+        sentences.push(format!("Next: countersign approve --request {request}"));
+    }
+    Some(format!("  {}\n", sanitize_prose(&sentences.join(" "))))
 }
 
 /// How to name the request in a command.

@@ -26,7 +26,7 @@ fn each_commit_is_judged_and_the_riskiest_comes_first() {
             "1 25 % would have needed an acknowledgement",
             "1 25 % had an unknown effect",
             "1 25 % would have passed under a standing approval",
-            "Tidy up DATA-LOSS, DENIED: Deletes PersistentVolumeClaim shop/uploads",
+            "Tidy up DATA-LOSS: deletes PersistentVolumeClaim shop/uploads (1Gi). DENIED",
         ],
     );
     let places = ["Tidy up", "Release", "Scale"].map(|subject| run.stdout.find(subject).unwrap());

@@ -73,7 +73,7 @@ fn who_approves_is_told_that_nobody_waits_and_that_nothing_is_rolled_back() {
         draft: None,
         notes: &[],
     };
-    let text = countersign_review::terminal(&page, Style::default()).text;
+    let text = countersign_review::text_for_author(&[page], Style::default(), None);
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(text.contains("Express mode: it counts as done once"), "{text}");
     assert!(text.contains("If it fails, what was done stays"), "{text}");

@@ -263,9 +263,7 @@ impl Recipient for Collector<'_> {
         part: Part<'_>,
         _: &mut Session<'_>,
     ) -> Result<Option<ProposalMetadata>, WorkflowError> {
-        let name = self.found.name_of(part, false, self.planning)?;
-        let (environment, target) = part.target();
-        Ok(Some(self.planning.metadata(name, &environment, &target)))
+        self.found.metadata_of(part, false, self.planning).map(Some)
     }
 
     fn receive(

@@ -141,8 +141,8 @@ struct Collector<'m> {
 impl User for Collector<'_> {
     fn on_event(&mut self, event: Event<'_>) {
         self.texts.extend(match event {
-            Event::Plan(page) => {
-                Some(countersign_review::masked_text(page, Style::default(), self.masker))
+            Event::Plans(pages) => {
+                Some(countersign_review::masked_text(pages, Style::default(), self.masker))
             }
             Event::Warning(text) => Some(self.masker.mask_message(&format!("{text}\n"))),
             Event::Unchanged(target) => Some(self.masker.mask_message(&unchanged_message(target))),

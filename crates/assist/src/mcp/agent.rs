@@ -18,7 +18,7 @@ impl User for Agent<'_> {
     fn on_event(&mut self, event: Event<'_>) {
         let masker = self.masker;
         self.output.push(match event {
-            Event::Plan(page) => countersign_review::masked_text(page, Style::default(), masker),
+            Event::Plans(pages) => countersign_review::masked_text(pages, Style::default(), masker),
             Event::Note(text) | Event::Warning(text) => masker.mask_rendered(
                 &countersign_review::message("", masker.mask_message(text).as_str(), None),
             ),

@@ -289,7 +289,7 @@ fn review_plan(asked: &Review, with: &ToolContext) -> Result<Reply, WorkflowErro
         countersign_commands::review(&[plan_folder(&asked.plan)], &mut Session::silent(context))?;
     let detail = if asked.full { Detail::Full } else { Detail::Folded };
     let draw = |page: &Page<'_>| {
-        countersign_review::masked_text(page, Style { detail, ..Style::default() }, masker)
+        countersign_review::masked_text(&[*page], Style { detail, ..Style::default() }, masker)
     };
     let texts = found.iter().map(|one| match &one.content {
         ReviewContent::Examined(examined) => {

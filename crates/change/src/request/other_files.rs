@@ -18,8 +18,7 @@ use super::sources::ChangedSource;
 use super::target_edits::is_plain_cluster;
 use super::{ChangeSet, RequestError, TargetName, TextChange, WorkTree};
 
-/// The name that the plans of these edits have in place of a target.
-pub const OTHER_FILES_TARGET: &str = "other-files";
+pub use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
 
 impl ChangeSet {
     /// For each environment, what its plans of other files must contain: one plan for each new entry

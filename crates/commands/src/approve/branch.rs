@@ -115,20 +115,8 @@ pub(super) fn confirm_and_sign(
     person: &Person,
     session: &mut Session<'_>,
 ) -> Result<Vec<SignedDecision>, WorkflowError> {
-    for one in &waiting {
-        confirm::show_plan(&one.desk, person, session);
-    }
-    let lacks_digests = (1..waiting.len()).contains(&args.digest.len());
-    for one in &waiting {
-        confirm::confirm_risks(args, &one.desk, session).map_err(|error| {
-            let hint = "several plans wait for you: pass the digest of each, separated by commas";
-            if lacks_digests { error.hint(hint) } else { error }
-        })?;
-    }
-    match waiting.as_slice() {
-        [only] => confirm::confirm_digest(args, &only.desk, session)?,
-        several => confirm::confirm_plan_count(args, several.len(), session)?,
-    }
+    let plans: Vec<&PlanUnderReview<'_>> = waiting.iter().map(|pending| &pending.desk).collect();
+    confirm::confirm(args, &plans, person, session)?;
     let options = (args.prepare, args.push);
     waiting.into_iter().map(|one| sign(&one.desk, person, one.approval, options, session)).collect()
 }

@@ -1,126 +1,77 @@
-//! Confirmation before signing: shows the plan and what the signature covers, then asks about its
-//! denials, the objects that lose data and the digest. Nothing is signed after a wrong answer.
+//! Confirmation before signing: shows the plans as one change, and asks one question. A script
+//! answers with `--digest`, `--acknowledge` and `--accept`. Nothing is signed after a wrong answer.
 
+use countersign_core::document::denial::Denial;
 use countersign_core::document::exit_code::Code;
-use countersign_gate::OfflineChecks;
 use countersign_manifest::document::effect::{Class, Flag};
-use countersign_manifest::document::operation::ResourceRef;
 use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::{Page, Untrusted};
 
-use super::{Acknowledgement, ApproveRequest, PlanUnderReview, accept};
+use super::{Acknowledgement, ApproveRequest, PlanUnderReview, Question, accept};
 use crate::Session;
 use crate::review::view::PageData;
 use crate::session::keys::Person;
 
-/// A confirmation prompt.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Question {
-    /// What is shown before the prompt. Untrusted text.
-    pub details: Vec<String>,
-    /// The prompt text.
-    pub text: String,
-    /// The required answer.
-    pub(crate) answer: String,
-    /// The flag that supplies the answer non-interactively.
-    pub(super) flag: String,
-}
-
-impl Question {
-    fn new(text: String, answer: String, flag: &str) -> Self {
-        Self { details: Vec::new(), text, answer, flag: flag.to_owned() }
-    }
-}
-
-/// The prompts for signing a single plan, in order.
-pub fn questions(examined: &OfflineChecks) -> Vec<Question> {
-    let plan = examined.plan();
-    let mut all = accept::questions(examined);
-    all.extend(data_loss_questions(plan));
-    all.extend(unknown_effect_question(plan));
-    all.push(digest_question(plan));
-    all
-}
-
-fn data_loss_questions(plan: &Plan) -> Vec<Question> {
-    let flag = "--digest and --acknowledge data-loss";
-    let changes = &plan.document().effect.changes;
-    let mut lost: Vec<_> = changes.iter().zip(plan.assessments()).collect();
-    lost.retain(|(change, _)| change.class == Class::DataLoss);
-    if lost.len() > 3 {
-        let is_known = lost.iter().all(|(_, assessment)| !assessment.is_unexamined_deletion());
-        let effect = if is_known { "lose data" } else { "may lose data" };
-        let text = format!("{} objects {effect}. Type that number to continue:", lost.len());
-        return vec![Question::new(text, lost.len().to_string(), flag)];
-    }
-    let mut questions = Vec::new();
-    for (change, assessment) in lost {
-        let ResourceRef { kind, name, .. } = &change.resource;
-        let effect = if assessment.is_unexamined_deletion() {
-            "is deleted, and no rule examined what is lost"
-        } else {
-            "loses data"
-        };
-        let text = format!("{kind} {name} {effect}. Type its name to continue:");
-        questions.push(Question::new(text, name.clone(), flag));
-    }
-    questions
-}
-
-fn unknown_effect_question(plan: &Plan) -> Option<Question> {
-    let text = "This plan could not be built, so its effect is unknown. Type unknown to continue:";
-    let flag = "--digest and --acknowledge effect-unknown";
-    let is_unknown = plan.document().effect.has_flag(Flag::EffectUnknown);
-    is_unknown.then(|| Question::new(text.to_owned(), "unknown".to_owned(), flag))
-}
-
-fn digest_question(plan: &Plan) -> Question {
-    let text = "Type the first 8 digits of the plan's digest to sign:".to_owned();
-    let answer = plan.digest().to_string().chars().take(8).collect();
-    Question::new(text, answer, "--digest with the sha256 of the plan")
-}
-
-pub(super) fn ask(question: &Question, session: &mut Session<'_>) -> Result<(), WorkflowError> {
-    question.details.iter().for_each(|detail| session.note(&format!("Denied: {detail}")));
-    let answer = session.ask(&question.text, &question.flag)?;
-    check_answer(&answer, &question.answer)
-}
-
-/// Shows the plan, and says what a signature covers.
-pub(super) fn show_plan(
-    reviewed: &PlanUnderReview<'_>,
+/// Shows the plans, and fails unless the person confirms all of them.
+pub(super) fn confirm(
+    args: &ApproveRequest,
+    plans: &[&PlanUnderReview<'_>],
     person: &Person,
     session: &mut Session<'_>,
-) {
-    let place = reviewed.folder.display_path.as_str();
+) -> Result<(), WorkflowError> {
     show_signing_key(person, session);
-    // Commands that name the folder of a copy would not find it.
-    let is_copy = reviewed.examined.submission().editors().is_some();
-    let view = PageData::for_review(&reviewed.examined, session);
-    let whole = view.with_page(Some(place).filter(|_| !is_copy), |page| session.review(page));
+    show_plans(plans, session);
+    for reviewed in plans {
+        if args.digest.is_empty() {
+            accept::check_option(args, reviewed, session)?;
+        } else {
+            check_digest(args, reviewed.examined.plan(), plans.len())?;
+            accept::check_option(args, reviewed, session)?;
+            check_acknowledgements(args, reviewed.examined.plan())?;
+        }
+    }
+    if !args.digest.is_empty() {
+        return Ok(());
+    }
+    let denials = plans.iter().flat_map(|reviewed| reviewed.denials_to_accept());
+    let unnamed: Vec<Denial> =
+        denials.filter(|denial| !args.accept.contains(&denial.rule)).cloned().collect();
+    let plans: Vec<&Plan> = plans.iter().map(|reviewed| reviewed.examined.plan()).collect();
+    Question::new(&plans, &unnamed).ask(session)
+}
+
+/// Shows one review of all plans, and says what the signatures cover.
+fn show_plans(plans: &[&PlanUnderReview<'_>], session: &mut Session<'_>) {
+    let views: Vec<PageData<'_>> =
+        plans.iter().map(|reviewed| PageData::for_review(&reviewed.examined, session)).collect();
+    let approvals: Vec<_> = views.iter().map(PageData::approval_status).collect();
+    let mut pages: Vec<Page<'_>> = Vec::new();
+    for ((reviewed, view), approvals) in plans.iter().zip(&views).zip(&approvals) {
+        // Commands that name the folder of a copy would not find it.
+        let is_copy = reviewed.examined.submission().editors().is_some();
+        let place = (!is_copy).then_some(reviewed.folder.display_path.as_str());
+        pages.push(view.page(approvals.as_ref(), place));
+    }
+    let is_shown_whole = session.review(&pages);
+    for reviewed in plans {
+        warn_of_limits(reviewed, session);
+    }
+    if !is_shown_whole {
+        session.note("Your signature also covers what is only counted above; `--full` shows it.");
+    }
+}
+
+/// Says where a signature does not let the plan through.
+fn warn_of_limits(reviewed: &PlanUnderReview<'_>, session: &mut Session<'_>) {
     if let Some(emergency) = &reviewed.applied_in {
-        let (signer, reason) =
-            (&emergency.signer, countersign_review::Untrusted::value(&emergency.reason));
+        let (signer, reason) = (&emergency.signer, Untrusted::value(&emergency.reason));
         session.warn(&format!("This plan was applied in an emergency, which {signer} approved alone: {reason}. Your signature is the follow-up approval, and applies nothing."));
     }
-    if let Some(frozen) = reviewed.examined.refusals().iter().find(|one| one.is_freeze()) {
+    if let Some(frozen) = reviewed.examined.refusals().iter().find(|refusal| refusal.is_freeze()) {
         session.warn(&format!(
             "{frozen}. Until then, only an emergency approval lets this plan through."
         ));
-    }
-    let count = reviewed.examined.plan().document().effect.changes.len();
-    let changes = match count {
-        0 => "the texts of its files".to_owned(),
-        1 => "its change".to_owned(),
-        _ => format!("all {count} changes"),
-    };
-    let covered = format!("Your signature covers the whole plan.json, with {changes}");
-    match whole {
-        true => session.note(&format!("{covered}, as shown above.")),
-        false if is_copy => session.note(&format!("{covered}, also what is folded above; `--full` shows all of it.")),
-        false => session.note(&format!(
-            "{covered}, also what is folded above; `countersign review {place} --full` shows all of it."
-        )),
     }
 }
 
@@ -138,84 +89,41 @@ pub(crate) fn show_signing_key(person: &Person, session: &mut Session<'_>) {
     }
 }
 
-/// Asks about denials and objects that lose data, or checks `--digest`, `--accept` and `--acknowledge`.
-pub(crate) fn confirm_risks(
-    args: &ApproveRequest,
-    reviewed: &PlanUnderReview<'_>,
-    session: &mut Session<'_>,
-) -> Result<(), WorkflowError> {
-    let plan = reviewed.examined.plan();
-    let changes = &plan.document().effect.changes;
-    let has = |class: Class| changes.iter().filter(move |change| change.class == class);
-    if !args.digest.is_empty() {
-        if !args.digest.contains(&plan.digest()) {
-            return Err(WorkflowError::new(
-                Code::ApprovalInvalid,
-                "--digest is not the digest of this plan",
-            )
-            .because(format!("the plan is {}", plan.digest()))
-            .hint("the plan has changed since you read it, or the digest is mistyped: review it again, and pass its current digest"));
-        }
-        accept::confirm_denials(args, reviewed, session)?;
-        for class in [Class::DataLoss, Class::Outage] {
-            if has(class).next().is_some()
-                && !args.acknowledge.contains(&Acknowledgement::Class(class))
-            {
-                return Err(WorkflowError::new(
-                    Code::Error,
-                    format!(
-                        "the plan has changes of class {class}, and --acknowledge does not name it"
-                    ),
-                )
-                .hint(format!("if this is intended, pass `--acknowledge {class}`")));
-            }
-        }
-        if unknown_effect_question(plan).is_some()
-            && !args.acknowledge.contains(&Acknowledgement::EffectUnknown)
+/// Fails unless `--digest` names this plan, which is one of `count`.
+fn check_digest(args: &ApproveRequest, plan: &Plan, count: usize) -> Result<(), WorkflowError> {
+    if args.digest.contains(&plan.digest()) {
+        return Ok(());
+    }
+    let error = WorkflowError::new(Code::ApprovalInvalid, "--digest is not the digest of this plan")
+        .because(format!("the plan is {}", plan.digest()))
+        .hint("the plan has changed since you read it, or the digest is mistyped: review it again, and pass its current digest");
+    if args.digest.len() < count {
+        let hint = "several plans wait for you: pass the digest of each, separated by commas";
+        return Err(error.hint(hint));
+    }
+    Err(error)
+}
+
+/// Fails unless `--acknowledge` names each danger of the plan.
+fn check_acknowledgements(args: &ApproveRequest, plan: &Plan) -> Result<(), WorkflowError> {
+    let effect = &plan.document().effect;
+    for class in [Class::DataLoss, Class::Outage] {
+        if effect.changes.iter().any(|change| change.class == class)
+            && !args.acknowledge.contains(&Acknowledgement::Class(class))
         {
-            let message = "the effect of the plan is unknown, and --acknowledge does not name that";
+            let message = format!(
+                "the plan has changes of class {class}, and --acknowledge does not name it"
+            );
             return Err(WorkflowError::new(Code::Error, message)
-                .hint("if you have read its source diff, pass `--acknowledge effect-unknown`"));
+                .hint(format!("if this is intended, pass `--acknowledge {class}`")));
         }
-        return Ok(());
     }
-    accept::confirm_denials(args, reviewed, session)?;
-    data_loss_questions(plan)
-        .iter()
-        .chain(&unknown_effect_question(plan))
-        .try_for_each(|question| ask(question, session))
-}
-
-/// Asks for the digest of the one plan that is signed.
-pub(crate) fn confirm_digest(
-    args: &ApproveRequest,
-    reviewed: &PlanUnderReview<'_>,
-    session: &mut Session<'_>,
-) -> Result<(), WorkflowError> {
-    if !args.digest.is_empty() {
-        return Ok(());
+    if effect.has_flag(Flag::EffectUnknown)
+        && !args.acknowledge.contains(&Acknowledgement::EffectUnknown)
+    {
+        let message = "the effect of the plan is unknown, and --acknowledge does not name that";
+        return Err(WorkflowError::new(Code::Error, message)
+            .hint("if you have read its source diff, pass `--acknowledge effect-unknown`"));
     }
-    ask(&digest_question(reviewed.examined.plan()), session)
-}
-
-/// Asks for the number of plans that are signed at once.
-pub(crate) fn confirm_plan_count(
-    args: &ApproveRequest,
-    plans: usize,
-    session: &mut Session<'_>,
-) -> Result<(), WorkflowError> {
-    if !args.digest.is_empty() {
-        return Ok(());
-    }
-    let question = format!("{plans} plans are shown above. Type that number to sign all of them:");
-    let answer = session.ask(&question, "--digest HEX,HEX")?;
-    check_answer(&answer, &plans.to_string())
-}
-
-fn check_answer(answer: &str, wanted: &str) -> Result<(), WorkflowError> {
-    if answer == wanted {
-        return Ok(());
-    }
-    Err(WorkflowError::new(Code::Error, "declined: nothing was signed")
-        .because(format!("the answer was {answer:?}, not {wanted:?}")))
+    Ok(())
 }

@@ -5,6 +5,7 @@ mod branch;
 mod confirm;
 mod emergency;
 mod push;
+mod question;
 pub mod request;
 mod signature;
 
@@ -36,8 +37,8 @@ use crate::session::keys::{self, Person};
 use crate::{Event, Session};
 
 pub(crate) use confirm::show_signing_key;
-pub use confirm::{Question, questions};
 pub use push::{PushedBranch, signature_branch};
+pub use question::Question;
 use signature::file_name;
 pub(super) use signature::signature_files;
 
@@ -64,8 +65,8 @@ pub struct ApproveRequest {
     pub accept: Vec<AcceptableRule>,
     /// Whether the statement is only written, to be signed by `ssh-keygen`.
     pub prepare: bool,
-    /// The digest of the plan that the person already reviewed, if any. No other plan is signed.
-    pub shown: Option<Digest>,
+    /// The plans that the person has reviewed elsewhere, with their digests. Just these are signed.
+    pub shown: Vec<(PathBuf, Digest)>,
 }
 
 /// A risk that an approver must name before signing.
@@ -86,7 +87,7 @@ pub struct RejectRequest {
     pub reason: String,
     /// As for an approval.
     pub key: Option<String>,
-    /// As for an approval.
+    /// The digest of the plan that the person has reviewed elsewhere. No other plan is rejected.
     pub shown: Option<Digest>,
     /// As for an approval.
     pub push: bool,
@@ -137,29 +138,45 @@ pub fn approve(
     }
     let trusted = session.trusted(false)?;
     session.warn_of_expiry(&trusted.root);
-    let (folders, signed) = match &args.plan {
-        None => branch::approve_pending(args, &trusted, session)?,
-        Some(plan) => {
-            let desk = load_for_review(plan, &trusted, session)?;
-            ensure_unchanged_since_review(args.shown, &desk)?;
-            ensure_approvable(&desk)?;
-            if let Some(stale) = drift_error(&desk, session) {
-                return Err(stale.because("nothing was signed"));
-            }
-            let person =
-                keys::load_person(args.key.as_deref(), args.prepare, &desk.trusted, session)?;
-            let approval = build_approval(args, &desk, &person, session)?;
-            ensure_approval_counts(&desk, &approval)?;
-            confirm::show_plan(&desk, &person, session);
-            confirm::confirm_risks(args, &desk, session)?;
-            confirm::confirm_digest(args, &desk, session)?;
-            let path = session.path(Path::new(&desk.folder.raw_path));
-            let signed = sign(&desk, &person, approval, (args.prepare, args.push), session)?;
-            (vec![path], vec![signed])
-        }
+    let mut named: Vec<(&Path, Option<Digest>)> =
+        args.shown.iter().map(|(plan, digest)| (plan.as_path(), Some(*digest))).collect();
+    named.extend(args.plan.as_deref().map(|plan| (plan, None)));
+    let (folders, signed) = if named.is_empty() {
+        branch::approve_pending(args, &trusted, session)?
+    } else {
+        approve_named(&named, args, &trusted, session)?
     };
     let pushed = args.push.then(|| push::push("Approve", &folders, session)).transpose()?;
     Ok(ApproveOutcome { signed, pushed })
+}
+
+/// Signs all of these plans or none. Returns their folders and the new signatures.
+fn approve_named(
+    plans: &[(&Path, Option<Digest>)],
+    args: &ApproveRequest,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<(Vec<PathBuf>, Vec<SignedDecision>), WorkflowError> {
+    let mut desks = Vec::new();
+    for (plan, shown) in plans {
+        let desk = load_for_review(plan, trusted, session)?;
+        ensure_unchanged_since_review(*shown, &desk)?;
+        ensure_approvable(&desk)?;
+        if let Some(stale) = drift_error(&desk, session) {
+            return Err(stale.because("nothing was signed"));
+        }
+        desks.push(desk);
+    }
+    let rules = desks.first().map_or(trusted, |desk| &desk.trusted);
+    let person = keys::load_person(args.key.as_deref(), args.prepare, rules, session)?;
+    let folders = desks.iter().map(|desk| session.path(Path::new(&desk.folder.raw_path))).collect();
+    let mut waiting = Vec::new();
+    for desk in desks {
+        let approval = build_approval(args, &desk, &person, session)?;
+        ensure_approval_counts(&desk, &approval)?;
+        waiting.push(branch::PendingApproval { desk, approval });
+    }
+    Ok((folders, branch::confirm_and_sign(args, waiting, &person, session)?))
 }
 
 /// A plan to approve or reject, with the results of the offline checks.

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use countersign_gate::standing::Terms;
 use countersign_manifest::document::effect::{Class, Flag};
+use countersign_project::custody::masked::Masker;
 use countersign_project::git::{BranchStep, ObjectId};
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::Lead;
+use countersign_review::{ChangeContext, ChangeReview, Lead};
 
 use super::range::short_id;
 use super::{Checkout, Diff, Draft, Rules, TreeComparer, image_tags};
 use crate::Session;
+use crate::session::masker;
 
 /// After this many commits, their builds leave the memory.
 const COMMITS_PER_BATCH: usize = 25;
@@ -54,10 +56,13 @@ pub struct CommitVerdict {
 }
 
 impl CommitVerdict {
-    fn new(step: BranchStep, diff: &Diff, terms: &Terms, rules: &Rules) -> Self {
-        let leads = diff.drafts.iter().map(|draft| (draft.page().lead(), draft));
-        // Of equals, the last is the maximum, and the first is the one that a review begins with.
-        let worst = leads.rev().max_by_key(|(lead, draft)| (lead.is_dangerous, draft.class()));
+    fn new(step: BranchStep, diff: &Diff, terms: &Terms, rules: &Rules, masker: &Masker) -> Self {
+        let pages: Vec<_> = diff.drafts.iter().map(Draft::page).collect();
+        let context = ChangeContext {
+            environments_are_guessed: !rules.is_project(),
+            masker: Some(masker),
+            ..ChangeContext::default()
+        };
         let is_unknown = |draft: &Draft| draft.plan.document().effect.has_flag(Flag::EffectUnknown);
         let is_complete = diff.modules.is_empty() && diff.failures.is_empty();
         let is_covered = |draft: &Draft| {
@@ -68,7 +73,7 @@ impl CommitVerdict {
         let class = diff.class().unwrap_or(Class::None);
         Self {
             step,
-            lead: worst.map(|(lead, _)| lead),
+            lead: (!pages.is_empty()).then(|| ChangeReview::new(&pages, context).lead()),
             class,
             changes: diff
                 .drafts
@@ -126,6 +131,7 @@ pub fn judge_history(
 ) -> Result<History, WorkflowError> {
     let steps = checkout.tree().repository().branch_steps(tip, count)?;
     let terms = image_tags::terms(rules, session)?;
+    let masker = masker::for_context(session);
     // A line for each build of each commit would hide the progress.
     let mut silent = Session::silent(&session.shared_context());
     let mut comparer = TreeComparer::new(checkout.tree(), rules, &silent)?;
@@ -147,7 +153,7 @@ pub fn judge_history(
         history.examined += 1;
         history.missing_downloads.append(&mut diff.missing_downloads);
         if !diff.is_empty() {
-            history.commits.push(CommitVerdict::new(step, &diff, &terms, rules));
+            history.commits.push(CommitVerdict::new(step, &diff, &terms, rules, &masker));
         }
     }
     Ok(history)

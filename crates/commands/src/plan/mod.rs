@@ -14,6 +14,7 @@ pub mod input;
 mod kustomize;
 mod observation;
 mod other_files;
+mod outcome;
 mod pull_request;
 mod request;
 mod schema;
@@ -37,6 +38,7 @@ pub use self::modules::saved::plan_saved;
 pub(super) use self::observation::observe_and_plan;
 use self::observation::observe_with;
 pub use self::observation::plan_from_input;
+pub use self::outcome::{CreatedPlan, PlanOutcome};
 use self::planner::Part;
 pub use self::pull_request::{PullRequestOptions, PullRequestOutcome, plan_pull_request};
 pub(crate) use self::replacements::plan_with_replacements;
@@ -44,50 +46,22 @@ pub use self::request::{AgentRequest, PlanRequest, PlanSource, SetRequest, Stack
 use countersign_change::proposal::Source;
 use countersign_change::request::{OTHER_FILES_TARGET, RULES_TARGET};
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::{Digest, Label};
-use countersign_gate::evaluate_policies;
+use countersign_core::document::ids::Digest;
 use countersign_gate::policy::live_text::{StorablePlan, withhold_live_text};
-use countersign_manifest::document::effect::FileChange;
+use countersign_gate::{OfflineChecks, evaluate_policies, required_quorum};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_project::config::Config;
 use countersign_project::files::{self, Folder};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::{ApprovalsView, Page};
 
 use crate::review::unrendered::render_note;
+use crate::review::{ReviewContent, review};
+use crate::rules::rule_history::rules_before;
 use crate::session::keys::{self, Machine};
 use crate::targets::reader::{ensure_known_environment, select, selected};
 use crate::{Event, Session};
-
-/// A plan that was made.
-#[derive(Debug)]
-pub struct CreatedPlan {
-    /// Its folder, as the user would type it.
-    pub place: String,
-    /// The plan.
-    pub plan: Plan,
-    /// Whether it was written, and not only compared.
-    pub written: bool,
-}
-
-/// The result of planning.
-#[derive(Debug, Default)]
-pub struct PlanOutcome {
-    /// The plans that change something, in the order in which they were shown.
-    pub plans: Vec<CreatedPlan>,
-    /// Whether edited files were planned.
-    pub from_edits: bool,
-    /// Targets that already match the proposal.
-    pub unchanged: Vec<Label>,
-    /// Without `sign-sources`, the edits to the sources of built manifests, which no plan has.
-    pub sources: Vec<FileChange>,
-    /// Edited files that belong to no target.
-    pub strays: Vec<String>,
-    /// Whether the configuration exempts files.
-    pub has_exempt: bool,
-}
 
 /// The inputs shared by all plans of one command.
 pub struct PlanningContext<'a> {
@@ -191,7 +165,10 @@ pub fn plan_rendered_edits(
         // Rendered manifests are changed by editing their sources.
         let found = edits::find(planning, session)?;
         if found.has_rendered_changes(&planning.trusted.config) {
-            return planning.plan_each_target(&found, session).map(Some);
+            let done = PlanOutcome::of_edits(session, |done, session| {
+                planning.plan_each_target(&found, done, session)
+            })?;
+            return Ok(Some(done));
         }
     }
     Ok(None)
@@ -222,7 +199,7 @@ pub fn read_proposal(
     }
 }
 
-/// Plans a proposal against its target, then writes and shows the plan.
+/// Plans a proposal against its target, then writes the plan.
 ///
 /// # Errors
 /// [`WorkflowError`], with what to do next.
@@ -236,7 +213,9 @@ pub fn plan_proposal(
     if plan.is_empty() && edits::inputs_are_in_work_tree(planning, session) {
         let found = edits::find(planning, session)?;
         if !found.targets.is_empty() {
-            return planning.plan_each_target(&found, session);
+            return PlanOutcome::of_edits(session, |done, session| {
+                planning.plan_each_target(&found, done, session)
+            });
         }
     }
     let mut done = PlanOutcome::default();
@@ -277,6 +256,14 @@ impl<'a> PlanningContext<'a> {
 
     /// Plans what was edited in the work tree.
     pub fn plan_edits(&self, session: &mut Session<'_>) -> Result<PlanOutcome, WorkflowError> {
+        PlanOutcome::of_edits(session, |done, session| self.plan_all_edits(done, session))
+    }
+
+    fn plan_all_edits(
+        &self,
+        done: &mut PlanOutcome,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
         let config = &self.trusted.config;
         let mut whole = modules::targets(self.args, config);
         let needs_history = whole.is_empty()
@@ -288,23 +275,21 @@ impl<'a> PlanningContext<'a> {
             edits::find_if_committed(self, session)?
         };
         let Some(mut found) = found else {
-            let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
-            self.plan_modules(whole, None, &mut done, session)?;
-            return Ok(done);
+            return self.plan_modules(whole, None, done, session);
         };
-        let mut done = self.plan_each_target(&found, session)?;
+        self.plan_each_target(&found, done, session)?;
         done.has_exempt = !config.requests.exempt.is_empty();
         let texts = self.module_texts(&mut whole, &found, session)?;
-        self.save_parts(&[], &texts, &found, &mut done, session)?;
-        self.plan_modules(whole, Some(&found), &mut done, session)?;
+        self.save_parts(&[], &texts, &found, done, session)?;
+        self.plan_modules(whole, Some(&found), done, session)?;
         // A request changes either targets or rules.
         if done.plans.is_empty()
             && self.args.target.as_ref().is_none_or(|name| name.as_str() == RULES_TARGET)
         {
             let texts = self.rule_texts(&found, session)?;
-            self.save_parts(&[], &texts, &found, &mut done, session)?;
+            self.save_parts(&[], &texts, &found, done, session)?;
         }
-        let current = self.save_parts(&[], &found.other_files, &found, &mut done, session)?;
+        let current = self.save_parts(&[], &found.other_files, &found, done, session)?;
         self.delete_superseded(&found, &current, session)?;
         // A release is compared as a whole, so it needs no edit.
         if done.plans.is_empty()
@@ -312,23 +297,22 @@ impl<'a> PlanningContext<'a> {
             && (self.args.base.is_none() || !self.earlier.is_empty())
         {
             found.targets = edits::unedited_releases(self);
-            let PlanOutcome { plans, unchanged, .. } = self.plan_each_target(&found, session)?;
-            (done.plans, done.unchanged) = (plans, unchanged);
+            self.plan_each_target(&found, done, session)?;
         }
-        Ok(done)
+        Ok(())
     }
 
     /// Creates one plan per edited target.
     fn plan_each_target(
         &self,
         found: &EditsToPlan,
+        done: &mut PlanOutcome,
         session: &mut Session<'_>,
-    ) -> Result<PlanOutcome, WorkflowError> {
-        let mut done = PlanOutcome { from_edits: true, ..PlanOutcome::default() };
-        self.save_parts(&found.targets, &found.unbuilt, found, &mut done, session)?;
+    ) -> Result<(), WorkflowError> {
+        self.save_parts(&found.targets, &found.unbuilt, found, done, session)?;
         done.sources = found.changes.unsigned_source_texts(&found.tree, &self.trusted.config)?;
         done.strays = found.changes.strays(&self.trusted.config);
-        Ok(done)
+        Ok(())
     }
 
     /// Whether a request needs this plan for its edits, even if the cluster has them already.
@@ -338,7 +322,7 @@ impl<'a> PlanningContext<'a> {
             && self.cluster_of(&plan.document().proposal).is_some()
     }
 
-    /// Writes and shows the plan, unless it has no effect.
+    /// Writes the plan and adds it to `done`, unless it has no effect.
     pub fn finish(
         &self,
         plan: Plan,
@@ -350,7 +334,7 @@ impl<'a> PlanningContext<'a> {
         // In a request, the plan of a module also binds its code, even if no resource changes.
         let binds_code = self.args.base.is_some() && plan.document().effect.module().is_some();
         if !plan.is_empty() || binds_code || self.changes_record(&plan, session) {
-            return self.write_and_show(plan, notes, input, done, session);
+            return self.write_and_evaluate(plan, notes, input, done, session);
         }
         self.check_locked(&plan, session)?;
         let target = plan.document().proposal.target.clone();
@@ -368,8 +352,8 @@ impl<'a> PlanningContext<'a> {
         Ok(())
     }
 
-    /// Writes the plan (or compares it, with `--locked`), evaluates the policies and shows it.
-    fn write_and_show(
+    /// Writes the plan (or compares it, with `--locked`), and adds it to `done`.
+    fn write_and_evaluate(
         &self,
         plan: Plan,
         notes: &[String],
@@ -389,11 +373,11 @@ impl<'a> PlanningContext<'a> {
             let written = write::write(root, &shown, plan, &envelope)?;
             session.note(&written);
         }
-        self.show(storable, &[notes, pinned.as_slice()].concat(), !args.locked, done, session)
+        self.evaluate(storable, &[notes, pinned.as_slice()].concat(), !args.locked, done, session)
     }
 
-    /// Evaluates the policies and shows a plan that is in its folder. `written` is false if it was there.
-    fn show(
+    /// Adds a plan that is in its folder to `done`, with its verdict. `written` is false if it was there.
+    fn evaluate(
         &self,
         StorablePlan { plan, verdict }: StorablePlan,
         notes: &[String],
@@ -413,36 +397,29 @@ impl<'a> PlanningContext<'a> {
                 ))
                 .hint("fix the policies, then `countersign policy check` the plan")
         })?;
-        // Leave existing approvals for `status` to evaluate.
-        let standing = match args.detail.is_none() || write::has_decisions(root, &plan) {
-            true => None,
-            false => countersign_gate::required_quorum(
-                &plan,
-                &crate::rules::rule_history::rules_before(plan.bytes(), trusted),
-                &verdict,
-            )
-            .ok(),
+        let signed = write::has_decisions(root, &plan).then(|| examine(project, &plan, session));
+        let (verdict, quorum) = match signed {
+            Some(Some(examined)) => {
+                (examined.verdict().cloned().unwrap_or(verdict), examined.quorum().cloned())
+            }
+            None if args.detail.is_some() => {
+                let quorum = required_quorum(&plan, &rules_before(plan.bytes(), trusted), &verdict);
+                (verdict, quorum.ok())
+            }
+            Some(None) | None => (verdict, None),
         };
-        let standing = standing.as_ref().map(|standing| ApprovalsView {
-            standing,
-            expires: None,
-            ignored: &[],
-            reasons: &[],
-        });
-        let notes = &[notes, render_note(plan.document(), session).as_slice()].concat();
-        session.notify(Event::Plan(&Page {
-            plan: plan.document(),
-            digest: plan.digest(),
-            assessments: plan.assessments(),
-            verdict: Some(&verdict),
-            approvals: standing.as_ref(),
-            folder: Some(&shown),
-            in_pull_request: false,
-            draft: None,
-            notes,
-        }));
-        done.plans.push(CreatedPlan { place: shown, plan, written });
+        let notes = [notes, render_note(plan.document(), session).as_slice()].concat();
+        done.plans.push(CreatedPlan { place: shown, plan, written, verdict, quorum, notes });
         Ok(())
+    }
+}
+
+/// Counts the signatures that a plan has kept. `status` says why, if they cannot be counted.
+fn examine(project: &Path, plan: &Plan, session: &mut Session<'_>) -> Option<Box<OfflineChecks>> {
+    let folder = project.join("plans").join(plan.document().proposal.name.as_str());
+    match review(&[folder], session).ok()?.pop()?.content {
+        ReviewContent::Examined(examined) => Some(examined),
+        ReviewContent::PlanOnly(..) => None,
     }
 }
 

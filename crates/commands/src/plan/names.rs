@@ -1,6 +1,8 @@
 //! Names the plans of edits after their branch, without taking the name of a plan that must stay.
 
-use countersign_change::request::{RULES_TARGET, TargetEdits, TextChange, taken_names};
+use countersign_change::request::{
+    ProposalMetadata, RULES_TARGET, TargetEdits, TextChange, taken_names,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::SourceScope;
@@ -11,11 +13,21 @@ use super::planner::Part;
 use super::{PlanningContext, existing, write};
 
 impl EditsToPlan {
-    /// The name for the plan of a part. A text gets the very name of `--name` only if it `is_alone`.
+    /// The names for the plan of a part. A text gets the very name of `--name` only if it `is_alone`.
     ///
     /// # Errors
     /// There is no branch to name it after, or the name gets too long.
-    pub fn name_of(
+    pub fn metadata_of(
+        &self,
+        part: Part<'_>,
+        is_alone: bool,
+        context: &PlanningContext<'_>,
+    ) -> Result<ProposalMetadata, WorkflowError> {
+        let (environment, target) = part.target();
+        Ok(context.metadata(self.name_of(part, is_alone, context)?, &environment, &target))
+    }
+
+    fn name_of(
         &self,
         part: Part<'_>,
         is_alone: bool,

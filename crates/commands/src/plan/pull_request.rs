@@ -80,8 +80,14 @@ pub fn plan_pull_request(
     let mut modules = modules::targets(args, &planning.trusted.config);
     let mut texts = found.unbuilt.clone();
     texts.extend(planning.module_texts(&mut modules, &found, session)?);
-    let mut updater =
-        Updater { asked, context: &planning, found: &found, valid: &valid, names: Vec::new() };
+    let mut updater = Updater {
+        asked,
+        context: &planning,
+        found: &found,
+        valid: &valid,
+        names: Vec::new(),
+        written: PlanOutcome::default(),
+    };
     let planner = found.planner(&planning);
     planner.plan(&found.targets, &texts, &mut updater, session)?;
     // A request changes either targets or rules.
@@ -91,9 +97,8 @@ pub fn plan_pull_request(
     }
     texts.extend(found.other_files.iter().cloned());
     planner.plan(&[], &texts, &mut updater, session)?;
-    let mut names = updater.names;
     let withdrawn =
-        planning.delete_superseded(&found, &names.iter().cloned().collect(), session)?;
+        planning.delete_superseded(&found, &updater.names.iter().cloned().collect(), session)?;
     let mut fault = None;
     if asked.may_run {
         session.enable_sandbox();
@@ -102,15 +107,13 @@ pub fn plan_pull_request(
         for planned in planning.plan_in_parallel(proposals, session)? {
             // One failure must not block the other plans.
             let made = planned.and_then(|(plan, notes, input)| {
-                planning.write_unless_present(plan, &notes, input, &found, &valid, session)
+                updater.write_unless_present(plan, &notes, input, session)
             });
-            match made {
-                Ok(name) => names.push(name),
-                Err(error) => _ = fault.get_or_insert(error),
-            }
+            fault = fault.or(made.err());
         }
     }
-    Ok(PullRequestOutcome { names, withdrawn, error: fault })
+    updater.written.show(session);
+    Ok(PullRequestOutcome { names: updater.names, withdrawn, error: fault })
 }
 
 /// Writes the plans that a pull request lacks.
@@ -122,6 +125,7 @@ struct Updater<'u> {
     valid: &'u [(String, Plan)],
     /// The plans that were kept or written.
     names: Vec<String>,
+    written: PlanOutcome,
 }
 
 impl Updater<'_> {
@@ -146,6 +150,34 @@ impl Updater<'_> {
             }
         }
     }
+
+    /// Writes a plan unless the pull request has one that does the same.
+    fn write_unless_present(
+        &mut self,
+        plan: Plan,
+        notes: &[String],
+        input: Digest,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        let new = &plan.document().proposal;
+        let does_the_same = |other: &PlanDocument| {
+            let old = &other.proposal;
+            other.effect.target.folder().is_none()
+                && (&old.environment, &old.target, &old.operations)
+                    == (&new.environment, &new.target, &new.operations)
+                && old.tracking.forgets == new.tracking.forgets
+                && self.found.changes.have_same_sources(&[other], &new.sources)
+                && observe::differences(other, &live_text::as_planned(other, plan.document()))
+                    .is_empty()
+        };
+        let present = self.valid.iter().find(|(_, other)| does_the_same(other.document()));
+        let name = present.map_or_else(|| new.name.to_string(), |(name, _)| name.clone());
+        if present.is_none() {
+            self.context.write_and_evaluate(plan, notes, input, &mut self.written, session)?;
+        }
+        self.names.push(name);
+        Ok(())
+    }
 }
 
 impl Recipient for Updater<'_> {
@@ -158,9 +190,7 @@ impl Recipient for Updater<'_> {
             self.names.extend(kept);
             return Ok(None);
         }
-        let name = self.found.name_of(part, false, self.context)?;
-        let (environment, target) = part.target();
-        Ok(Some(self.context.metadata(name, &environment, &target)))
+        self.found.metadata_of(part, false, self.context).map(Some)
     }
 
     fn receive(
@@ -171,13 +201,12 @@ impl Recipient for Updater<'_> {
     ) -> Result<(), WorkflowError> {
         let Some(planned) = planned? else { return Ok(()) };
         let Planned { plan, notes, input, .. } = planned.accepted()?;
-        let Self { context, found, valid, .. } = *self;
+        let context = self.context;
         if matches!(part, Part::Text(_)) {
             self.names.push(plan.document().proposal.name.to_string());
-            context.finish(plan, &notes, input, &mut PlanOutcome::default(), session)?;
+            context.finish(plan, &notes, input, &mut self.written, session)?;
         } else if !plan.is_empty() || context.covers_edits(&plan, part) {
-            let name = context.write_unless_present(plan, &notes, input, found, valid, session)?;
-            self.names.push(name);
+            self.write_unless_present(plan, &notes, input, session)?;
         }
         Ok(())
     }
@@ -223,34 +252,5 @@ impl PlanningContext<'_> {
         }
         let has_sources = found.changes.have_same_sources(&kept, &edits.sources);
         (open.is_empty() && !names.is_empty() && has_sources).then_some(names)
-    }
-
-    /// Writes a plan unless one of the `valid` ones does the same. Returns the name of the one that counts.
-    fn write_unless_present(
-        &self,
-        plan: Plan,
-        notes: &[String],
-        input: Digest,
-        found: &EditsToPlan,
-        valid: &[(String, Plan)],
-        session: &mut Session<'_>,
-    ) -> Result<String, WorkflowError> {
-        let new = &plan.document().proposal;
-        let does_the_same = |other: &PlanDocument| {
-            let old = &other.proposal;
-            other.effect.target.folder().is_none()
-                && (&old.environment, &old.target, &old.operations)
-                    == (&new.environment, &new.target, &new.operations)
-                && old.tracking.forgets == new.tracking.forgets
-                && found.changes.have_same_sources(&[other], &new.sources)
-                && observe::differences(other, &live_text::as_planned(other, plan.document()))
-                    .is_empty()
-        };
-        if let Some((name, _)) = valid.iter().find(|(_, other)| does_the_same(other.document())) {
-            return Ok(name.clone());
-        }
-        let name = new.name.to_string();
-        self.write_and_show(plan, notes, input, &mut PlanOutcome::default(), session)?;
-        Ok(name)
     }
 }

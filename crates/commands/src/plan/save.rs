@@ -1,4 +1,4 @@
-//! What `plan` does with the plans of edits: it writes and shows them.
+//! What `plan` does with the plans of edits: it writes them.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ struct Saver<'s> {
 }
 
 impl PlanningContext<'_> {
-    /// Plans, writes and shows these parts of `found`. Returns the names of the plans of other files.
+    /// Plans and writes these parts of `found`. Returns the names of the plans of other files.
     pub(super) fn save_parts(
         &self,
         edits: &[TargetEdits],
@@ -46,12 +46,11 @@ impl Recipient for Saver<'_> {
         _: &mut Session<'_>,
     ) -> Result<Option<ProposalMetadata>, WorkflowError> {
         let is_alone = self.has_one_part && self.done.plans.is_empty();
-        let name = self.found.name_of(part, is_alone, self.context)?;
+        let metadata = self.found.metadata_of(part, is_alone, self.context)?;
         if matches!(part, Part::Text(text) if text.scope == SourceScope::Edits) {
-            self.other_files.insert(name.to_string());
+            self.other_files.insert(metadata.name.to_string());
         }
-        let (environment, target) = part.target();
-        Ok(Some(self.context.metadata(name, &environment, &target)))
+        Ok(Some(metadata))
     }
 
     fn receive(
@@ -68,7 +67,7 @@ impl Recipient for Saver<'_> {
         };
         let Planned { plan, notes, input, .. } = planned.accepted()?;
         if self.context.covers_edits(&plan, part) {
-            self.context.write_and_show(plan, &notes, input, self.done, session)
+            self.context.write_and_evaluate(plan, &notes, input, self.done, session)
         } else {
             self.context.finish(plan, &notes, input, self.done, session)
         }

@@ -4,7 +4,6 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::basis::Basis;
 use countersign_core::document::statement::{Decision, PlannerPredicate};
 use countersign_gate::{CheckedApproval, OfflineChecks};
-use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 use countersign_review::approvals::{DecisionReason, IgnoredApproval};
 use countersign_review::html::PolicySources;
@@ -39,11 +38,6 @@ impl<'e> PageData<'e> {
         let mut data = Self::new(examined);
         data.notes.extend(render_note(examined.plan().document(), context));
         data
-    }
-
-    /// The plan that the page shows.
-    pub fn plan(&self) -> &Plan {
-        self.examined.plan()
     }
 
     /// Calls `show` with the page. `place` is the plan's path.

@@ -30,8 +30,8 @@ pub enum Event<'e> {
     Note(&'e str),
     /// A message that must be shown even in quiet mode.
     Warning(&'e str),
-    /// A plan was created or found to be unchanged, and is ready to display.
-    Plan(&'e Page<'e>),
+    /// The plans of one change were created or found to be unchanged, and are ready to display.
+    Plans(&'e [Page<'e>]),
     /// A target already matches the proposal.
     Unchanged(&'e Label),
     /// A decision was signed, or prepared.
@@ -71,8 +71,8 @@ pub trait User {
     /// Shows the lines that the next prompt is about, with their indentation.
     fn show_listing(&mut self, _lines: &[String]) {}
 
-    /// Shows a plan before it is signed. Returns whether it was shown in full.
-    fn review(&mut self, _page: &Page<'_>) -> bool {
+    /// Shows plans before they are signed. Returns whether they were shown in full.
+    fn review(&mut self, _pages: &[Page<'_>]) -> bool {
         false
     }
 
@@ -189,8 +189,8 @@ impl<'u> Session<'u> {
         self.user.ask(question, flag)
     }
 
-    pub(super) fn review(&mut self, page: &Page<'_>) -> bool {
-        self.user.review(page)
+    pub(super) fn review(&mut self, pages: &[Page<'_>]) -> bool {
+        self.user.review(pages)
     }
 
     pub(super) fn input(&mut self) -> &mut dyn Read {

@@ -2,6 +2,7 @@
 
 pub mod applied;
 pub(super) mod history;
+pub mod overview;
 mod text;
 pub mod emergencies;
 

@@ -47,16 +47,37 @@ fn survey_project(
     project: &Path,
     session: &mut Session<'_>,
 ) -> Result<(Survey, Vec<String>), WorkflowError> {
-    let environment = git_environment(GIT_TIMEOUT, session);
-    let scratch = checkout::temp_folder("render", session)?;
-    if files::git_work_tree_above(project).is_ok_and(|top| top.is_none()) {
-        let repository = Repository::create_bare(scratch.path(), environment)?;
-        let files = repository.import_folder(project)?;
-        return survey_with(settings, repository, "", &files, Depth::Full, session);
+    let ProjectFiles { repository, checkout, files, _scratch } =
+        ProjectFiles::of(project, session)?;
+    match checkout {
+        Some(tree) => survey_checkout(settings, &tree, &files, Depth::Full, session),
+        None => survey_with(settings, repository, "", &files, Depth::Full, session),
     }
-    let tree = WorkTree::discover(project, &environment)?;
-    let files = tree.repository().snapshot_work_tree(&scratch)?;
-    survey_checkout(settings, &tree, &files, Depth::Full, session)
+}
+
+/// The current files of a project, as a tree in Git.
+struct ProjectFiles {
+    repository: Repository,
+    /// `None` for a project outside Git, whose files are in a temporary repository.
+    checkout: Option<WorkTree>,
+    files: ObjectId,
+    _scratch: files::Scratch,
+}
+
+impl ProjectFiles {
+    fn of(project: &Path, session: &mut Session<'_>) -> Result<Self, WorkflowError> {
+        let environment = git_environment(GIT_TIMEOUT, session);
+        let scratch = checkout::temp_folder("render", session)?;
+        if files::git_work_tree_above(project).is_ok_and(|top| top.is_none()) {
+            let repository = Repository::create_bare(scratch.path(), environment)?;
+            let files = repository.import_folder(project)?;
+            return Ok(Self { repository, checkout: None, files, _scratch: scratch });
+        }
+        let tree = WorkTree::discover(project, &environment)?;
+        let repository = tree.repository().clone();
+        let files = repository.snapshot_work_tree(&scratch)?;
+        Ok(Self { repository, checkout: Some(tree), files, _scratch: scratch })
+    }
 }
 
 /// The entry points among the project's files that no target declares.
@@ -64,19 +85,9 @@ pub fn undeclared_entry_points(
     config: &Config,
     session: &mut Session<'_>,
 ) -> Result<Vec<DirectoryTarget>, WorkflowError> {
-    let (project, environment) = (session.project()?, git_environment(GIT_TIMEOUT, session));
-    let scratch = checkout::temp_folder("render", session)?;
-    let (repository, prefix, files);
-    if files::git_work_tree_above(&project).is_ok_and(|top| top.is_none()) {
-        repository = Repository::create_bare(scratch.path(), environment)?;
-        prefix = String::new();
-        files = repository.import_folder(&project)?;
-    } else {
-        let tree = WorkTree::discover(&project, &environment)?;
-        repository = tree.repository().clone();
-        prefix = tree.prefix().to_owned();
-        files = repository.snapshot_work_tree(&scratch)?;
-    }
+    let ProjectFiles { repository, checkout, files, _scratch } =
+        ProjectFiles::of(&session.project()?, session)?;
+    let prefix = checkout.map(|tree| tree.prefix().to_owned()).unwrap_or_default();
     let builds = builds::start(repository, prefix, session)?;
     Ok(builds.undeclared_entry_points(config, &files).map_err(WorkflowError::general)?.targets)
 }

@@ -5,6 +5,9 @@ use countersign_core::document::ids::{IdParts, ResourceId};
 
 use super::operation::ResourceRef;
 
+/// The name that a plan of edits which no target reads has in place of a target.
+pub const OTHER_FILES_TARGET: &str = "other-files";
+
 /// The `apiVersion` of these ids. It cannot collide with a real API group, which is either built in
 /// or contains a dot.
 const VERSION: &str = "countersign/v1";

@@ -19,15 +19,17 @@ use crate::{Detail, Page};
 const BUILT_IN: &str = "countersign.";
 
 /// The built-in warnings that only repeat a class, a flag or a note of a row.
-const REPEATING_WARNINGS: [&str; 7] = [
+const REPEATING_WARNINGS: [&str; 6] = [
     "blast_radius.outage",
     "destruction.data_loss_possible",
     "destruction.irreversible",
     "plan.force",
     "plan.unread",
     "plan.without_effect",
-    "security.",
 ];
+
+/// The warnings of security are named after flags, which rows have as tags, except these.
+const WARNINGS_WITHOUT_TAG: [&str; 2] = ["security.system", "security.unpinned_image"];
 
 /// What a finding does to a change. The most serious comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -131,7 +133,10 @@ pub(crate) fn of_plan(
 
 fn repeats_row(finding: &Finding) -> bool {
     let name = finding.rule.strip_prefix(BUILT_IN);
-    name.is_some_and(|name| REPEATING_WARNINGS.iter().any(|start| name.starts_with(start)))
+    name.is_some_and(|name| {
+        REPEATING_WARNINGS.contains(&name)
+            || (name.starts_with("security.") && !WARNINGS_WITHOUT_TAG.contains(&name))
+    })
 }
 
 /// A built-in rule has the name that `--accept` takes.

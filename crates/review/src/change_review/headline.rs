@@ -10,7 +10,7 @@ use super::object::{Mark, ObjectChange, Restart};
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::Entry;
-use super::{ChangeContext, group_by, new_object, renames};
+use super::{ChangeContext, ChangeReview, group_by, new_object, renames};
 use crate::built::{self, VersionStep};
 use crate::field_change::FieldView;
 use crate::span::{Line, Span, plain};
@@ -33,8 +33,29 @@ pub(crate) struct Headline {
     pub(crate) errors: Vec<Placed<Line>>,
 }
 
+/// The first line of a review, as plain text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lead {
+    /// Whether it begins with an alarm, such as `DATA-LOSS`.
+    pub is_dangerous: bool,
+    /// What happens. Sanitized, and masked if its review is.
+    pub sentence: String,
+}
+
+impl ChangeReview<'_> {
+    /// The first line, with the first error of a broken build.
+    pub fn lead(&self) -> Lead {
+        let Headline { alarm, line, errors } = &self.headline;
+        let mut sentence = alarm.clone().unwrap_or_default() + &plain(line, Detail::Folded);
+        if let Some(error) = errors.first() {
+            sentence = format!("{sentence} {}", plain(&error.line(), Detail::Folded));
+        }
+        Lead { is_dangerous: alarm.is_some(), sentence }
+    }
+}
+
 /// The first sentence, without its place and full stop.
-struct Lead {
+struct Opening {
     action: Line,
     plans: PlanSet,
     /// The positions of the entries that it tells of.
@@ -66,7 +87,7 @@ pub(crate) fn headline(
             .or_else(|| new_images(&entries))
             .or_else(|| about_one(0, &entries)),
     };
-    let Some(Lead { action, plans: lead_plans, told }) = lead else {
+    let Some(Opening { action, plans: lead_plans, told }) = lead else {
         return Headline { line: without_rows(plans, context), ..Headline::default() };
     };
     let place = places.in_sentence(&lead_plans);
@@ -85,7 +106,11 @@ pub(crate) fn headline(
             [vec![Span::text(" ")], capitalize(upgrade.action), vec![Span::text(".")]].concat(),
         );
     }
-    let counts = [restarts(&entries), others(&entries, &told)];
+    let mut counts = [restarts(&entries), others(&entries, &told)];
+    if alarm.is_some() {
+        // Beside a danger, other dangers matter more than restarts.
+        counts.reverse();
+    }
     sentences.extend(counts.into_iter().flatten().map(|count| vec![Span::text(count)]));
     for sentence in sentences {
         let width = plain(&line, Detail::Folded).width() + plain(&sentence, Detail::Folded).width();
@@ -124,7 +149,7 @@ fn alarm(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<(String, u
 }
 
 /// `chart argo-cd 9.5.0 -> 9.7.1`, if exactly one chart or base gets another version.
-fn chart_upgrade(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<Lead> {
+fn chart_upgrade(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<Opening> {
     let mut steps = Vec::new();
     for (position, plan) in plans.iter().enumerate() {
         match built::version_step(&plan.page.plan.effect) {
@@ -139,7 +164,7 @@ fn chart_upgrade(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<Le
     let action =
         [vec![Span::text(format!("{noun} ")), Span::name(name)], old_to_new(old, new)].concat();
     // The sentence does not say which objects are the chart's, so it counts none as others.
-    Some(Lead { action, plans: PlanSet::from_iter(plans), told: (0..entries.len()).collect() })
+    Some(Opening { action, plans: PlanSet::from_iter(plans), told: (0..entries.len()).collect() })
 }
 
 /// The chart and its two versions, from the label `helm.sh/chart: NAME-VERSION`.
@@ -156,7 +181,7 @@ fn chart_step(object: &ObjectChange) -> Option<(&'static str, &str, &str, &str)>
 }
 
 /// `image web 1.4 -> 1.5`, or `3 images change`.
-fn new_images(entries: &[&Entry<'_>]) -> Option<Lead> {
+fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
     let mut uses = Vec::new();
     for (position, entry) in entries.iter().enumerate() {
         let fields = entry.first.description.fields();
@@ -189,11 +214,11 @@ fn new_images(entries: &[&Entry<'_>]) -> Option<Lead> {
     };
     let told: BTreeSet<usize> = uses.iter().map(|(_, position, _)| *position).collect();
     let plans = uses.iter().flat_map(|(.., plans)| plans.iter().copied()).collect();
-    Some(Lead { action, plans, told })
+    Some(Opening { action, plans, told })
 }
 
 /// What happens to one object: `deletes Service shop/web`.
-fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Lead> {
+fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Opening> {
     let entry = entries.get(position)?;
     let object = entry.first;
     let mut name = vec![Span::Object(entry.id.clone())];
@@ -201,12 +226,26 @@ fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Lead> {
     if let Some(size) = new_object::claimed_size(&object.change).filter(|_| is_lost) {
         name.extend([Span::text(" ("), Span::name(size), Span::text(")")]);
     }
+    // Objects that change alike share a row, and a sentence.
+    let mut told = BTreeSet::from([position]);
+    if object.renamed_to.is_none() {
+        let is_alike = |other: &Entry<'_>| {
+            (&other.plans, &other.first.story) == (&entry.plans, &object.story)
+                && other.first.renamed_to.is_none()
+                && other.first.description == object.description
+        };
+        told.extend(
+            entries.iter().enumerate().filter(|(_, other)| is_alike(other)).map(|(at, _)| at),
+        );
+    }
+    if let more @ 1.. = told.len() - 1 {
+        name.push(Span::text(format!(" and {more} more")));
+    }
     let with_verb = |verb: &str| [vec![Span::text(verb)], name.clone()].concat();
     let story = object.story.as_ref().map(|story| {
         built::action(story, object.description.verb, object.description.risk.class, &name)
     });
 
-    let mut told = BTreeSet::from([position]);
     let action = match (story, &object.renamed_to, object.description.verb) {
         (Some(action), ..) => lowercase_verb(action),
         (_, Some(new), _) if new.name == object.id.name => [
@@ -229,7 +268,7 @@ fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Lead> {
         (_, None, "keep") => with_verb("affects "),
         (_, None, verb) => with_verb(&format!("{verb}s ")),
     };
-    Some(Lead { action, plans: entry.plans.clone(), told })
+    Some(Opening { action, plans: entry.plans.clone(), told })
 }
 
 /// Names the only field that changes, if it is short.

@@ -4,22 +4,23 @@
 use super::field_values::ShownField;
 use super::findings::PolicyFinding;
 use super::object::Part;
-use super::plan_status::PlanStatus;
+use super::plan_status::StatusLines;
 use super::rows::Row;
 use super::{ChangeReview, Gap};
 use crate::comment::{sentence, table_head, table_row};
 use crate::escape::{code_span, longest_run};
 use crate::excerpt::Excerpt;
 use crate::sanitize::{TextKind, escape_workflow_command, sanitize};
-use crate::span::{self, Span};
+use crate::span::{self, Line, Span};
 use crate::text_diff::{DiffLine, FileDiff};
+use crate::view_model::StatusSummary;
 use crate::{Detail, labels};
 
 /// GitHub allows 65,536 characters, and the poster may add some.
 const MAX_COMMENT_BYTES: usize = 60_000;
 /// What stands above the table may take this much, and so may each kind of thing below it.
 const MAX_SECTION_BYTES: usize = 6_000;
-/// A cell with more lines than this folds.
+/// The lines of a cell beyond these fold.
 const MAX_OPEN_LINES: usize = 4;
 /// The details of a gap are cut at this width.
 const MAX_GAP_COLUMNS: usize = 400;
@@ -57,8 +58,11 @@ impl ChangeReview<'_> {
         let mut gaps: Vec<String> =
             self.unread.iter().map(|unread| printer.line(&unread.line())).collect();
         gaps.extend(self.context.gaps.iter().map(gap));
-        let statuses = self.statuses.iter().map(|status| printer.status(status)).collect();
-        let foot = [notes, findings, closing, gaps, statuses]
+        let StatusLines { plans, common } = StatusLines::new(&self.statuses, false);
+        let mut statuses: Vec<String> =
+            plans.iter().map(|(summary, lines)| printer.status(summary, lines)).collect();
+        statuses.extend(common.iter().map(|line| printer.line(line)));
+        let foot = [findings, notes, closing, gaps, statuses]
             .map(|section| printer.paragraphs(section))
             .concat();
 
@@ -85,13 +89,11 @@ impl Printer {
         line.iter().map(render).collect()
     }
 
-    fn status(self, status: &PlanStatus) -> String {
-        let summary = &status.summary;
+    fn status(self, summary: &StatusSummary, own_lines: &[Line]) -> String {
         let mut title = format!("Plan {} for {}", code_span(&summary.name), summary.environment);
         title.extend(summary.states.iter().map(|state| format!(" **{}**", state.word())));
         let mut lines = vec![title];
-        lines
-            .extend(status.facts.iter().chain(&status.closing_lines()).map(|line| self.line(line)));
+        lines.extend(own_lines.iter().map(|line| self.line(line)));
         lines.push(format!("`sha256 {}`", summary.digest));
         lines.join("<br>")
     }
@@ -165,7 +167,7 @@ impl Printer {
     fn row(self, row: &Row, has_places: bool) -> TableRow {
         let description = &row.description;
         let subject = self.line(&row.subject);
-        let mut cells = vec![code_span(description.mark.sign()), subject.clone()];
+        let mut cells = vec![description.mark.word().to_owned(), subject.clone()];
         if has_places {
             cells.push(self.line(&row.places));
         }
@@ -185,10 +187,11 @@ impl Printer {
                 diffs.push_str(&format!("{subject} {title}\n{}\n", fenced(&diff, 0)));
             }
         }
-        let mut details = match details.len() {
-            0..=MAX_OPEN_LINES => details.join("<br>"),
-            count => folded(&format!("{count} details"), &details.join("<br>")),
-        };
+        let rest = details.split_off(details.len().min(MAX_OPEN_LINES));
+        let mut details = details.join("<br>");
+        if !rest.is_empty() {
+            details.push_str(&folded(&format!("{} more", rest.len()), &rest.join("<br>")));
+        }
         if !row.members.is_empty() {
             details.push_str(&folded("Objects", &self.line(&row.members)));
         }
@@ -236,7 +239,7 @@ fn cut_notice(what: &str) -> String {
 
 fn gap(Gap { lead, details, advice }: &Gap) -> String {
     let details = code_span(&sanitize(details, TextKind::Prose, MAX_GAP_COLUMNS));
-    format!("**{lead}:** {details} {advice}").trim_end().to_owned()
+    format!("**{lead}:** {details}. {advice}").trim_end().to_owned()
 }
 
 fn field(label: &str, values: &[Option<Excerpt>; 2]) -> String {

@@ -20,14 +20,16 @@ mod text;
 mod totals;
 mod unread;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
+use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
 use countersign_project::custody::masked::Masker;
 
 pub(crate) use self::field_values::ShownField;
 pub(crate) use self::findings::{PolicyFinding, Severity};
 use self::headline::Headline;
+pub use self::headline::Lead;
 pub(crate) use self::object::{Mark, Part};
 pub(crate) use self::places::Placed;
 use self::places::Places;
@@ -35,7 +37,7 @@ use self::plan_changes::PlanChanges;
 pub(crate) use self::plan_status::PlanStatus;
 pub(crate) use self::rows::Row;
 use crate::span::{Line, Span};
-use crate::text_diff::FileDiff;
+use crate::text_diff::{DiffLine, FileDiff};
 use crate::{Detail, Page};
 
 /// Up to this many edited files are named.
@@ -107,27 +109,32 @@ impl<'c> ChangeReview<'c> {
         let mut plans: Vec<PlanChanges<'_>> =
             pages.iter().map(|page| PlanChanges::new(page, context)).collect();
         drop_repeated_edits(&mut plans);
+        let mut statuses: Vec<PlanStatus> =
+            plans.iter_mut().filter_map(|plan| plan.status.take()).collect();
+        if statuses.len() > 1 {
+            statuses.iter_mut().for_each(PlanStatus::approve_together);
+        }
         let entries = rows::merge_places(&plans);
         let mut notes = places.merge(plans.iter().map(|plan| plan.notes.clone()));
-        if context.masker.is_some_and(|masker| masker.count() > 0) {
+        let rows = rows::rows(&entries, &places, context.detail);
+        let sources = distinct_sources(&plans);
+        if context.masker.is_some() && hides_secret(&rows, &sources) {
             let text = "What looks like a secret is hidden here; equal numbers mean equal values.";
             notes.push(Placed { item: Part::Note(vec![Span::text(text)]), places: Line::new() });
         }
         let findings = findings::merge(&plans, &places);
-        let statuses: Vec<PlanStatus> =
-            plans.iter().filter_map(|plan| plan.status.clone()).collect();
         // The next step of a saved plan says how to accept its denials.
         let how_to_accept = findings::how_to_accept(&findings).filter(|_| statuses.is_empty());
         Self {
             context,
             headline: headline::headline(&plans, &entries, &places, context),
-            rows: rows::rows(&entries, &places, context.detail),
+            rows,
             omitted: noise::omitted_line(&entries),
             origin: origin(context).filter(|_| !pages.is_empty()),
             findings,
             notes,
             closing: how_to_accept.into_iter().chain(totals::line(&plans, context)).collect(),
-            sources: distinct_sources(&plans),
+            sources,
             statuses,
             unread: places.merge(plans.iter().map(|plan| plan.unread.clone())),
         }
@@ -147,19 +154,39 @@ impl<'c> ChangeReview<'c> {
     }
 }
 
-/// The plan of the edits that no target binds may have an object that the plan of a target has too.
+/// Edits that no target binds have a plan in every environment, and may be those of a base that a
+/// target builds. Their objects are told once.
 fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
     let (of_edits, of_targets): (Vec<_>, Vec<_>) =
         plans.iter_mut().partition(|plan| plan.page.plan.effect.target.is_edits());
+    if of_edits.is_empty() {
+        return;
+    }
+    let mut built = HashSet::new();
+    for object in of_targets.iter().flat_map(|plan| &plan.objects) {
+        built.insert((object.id.clone(), &object.description));
+        // A base often leaves the namespace to its overlays.
+        built.insert((rows::without_namespace(&object.id), &object.description));
+    }
+    let mut told = HashSet::new();
     for plan in of_edits {
+        let target = &plan.page.plan.proposal.target;
+        let is_of_files = target.as_str() == OTHER_FILES_TARGET;
         plan.objects.retain(|object| {
-            !of_targets.iter().flat_map(|other| &other.objects).any(|told| {
-                told.id.name == object.id.name
-                    && told.id.kind == object.id.kind
-                    && told.description == object.description
-            })
+            let is_built = is_of_files && built.contains(&(object.id.clone(), &object.description));
+            !is_built && told.insert((target, object.id.clone(), object.description.clone()))
         });
     }
+}
+
+/// Whether a field or a line of a diff has a masker's placeholder.
+fn hides_secret(rows: &[Row], sources: &[FileDiff]) -> bool {
+    let fields = rows.iter().flat_map(|row| row.description.fields());
+    let values = fields.flat_map(|field| [&field.before, &field.after]).flatten();
+    let lines = sources.iter().flat_map(|diff| &diff.lines).map(|line| match line {
+        DiffLine::Meta(text) | DiffLine::Text(_, _, text) => text,
+    });
+    values.chain(lines).any(|text| text.contains("<hidden "))
 }
 
 /// Several plans may bind the same edit.

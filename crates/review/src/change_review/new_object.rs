@@ -4,6 +4,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::json::text;
 use countersign_risk::objects::class::dangerous_parts;
+use countersign_risk::objects::object_fields::annotation;
 use serde_json::{Map, Value};
 
 use super::group_by;
@@ -44,11 +45,44 @@ const PERMISSION_KINDS: [&str; 5] =
 /// The members that identify an object, and that a row has in its first line.
 const IDENTITY: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
-/// The fields to show of a new object, and whether they are all but its metadata. `causes` are the
-/// paths that risk rules are about.
+/// The labels with which charts describe every object. Others may have an effect of their own.
+const DESCRIPTIVE_LABELS: [&str; 6] =
+    ["app", "app.kubernetes.io", "chart", "helm.sh", "heritage", "release"];
+
+/// The fields to show of a new object, and whether they are all. `causes` are the paths that risk
+/// rules are about.
 pub(super) fn essentials(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>, bool) {
+    let (mut fields, is_whole_body) = essentials_of_body(change, causes);
+    let metadata = change.after.get("metadata").filter(|_| is_manifest(&change.after));
+    let mut is_whole_metadata = true;
+    for (name, value) in metadata.and_then(Value::as_object).into_iter().flatten() {
+        match (name.as_str(), value.as_object()) {
+            ("name" | "namespace", _) => {}
+            _ if field_change::is_blank(Some(value)) => {}
+            ("labels" | "annotations", Some(map)) => {
+                for (key, value) in map {
+                    let prefix = key.split('/').next().unwrap_or_default();
+                    let is_descriptive = name == "labels" && DESCRIPTIVE_LABELS.contains(&prefix);
+                    if is_descriptive || key.starts_with("checksum") || count_values(value) > 1 {
+                        is_whole_metadata = false;
+                    } else {
+                        fields.push(added(&format!("{name}[{key}]"), format_value(value)));
+                    }
+                }
+            }
+            _ => is_whole_metadata = false,
+        }
+    }
+    (fields, is_whole_body && is_whole_metadata)
+}
+
+fn is_manifest(object: &Value) -> bool {
+    object.get("apiVersion").is_some() && object.get("kind").is_some()
+}
+
+fn essentials_of_body(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>, bool) {
     let object = field_change::with_unknown(change);
-    let is_manifest = object.get("apiVersion").is_some() && object.get("kind").is_some();
+    let is_manifest = is_manifest(&object);
     let mut body = object.as_object().cloned().unwrap_or_default();
     body.retain(|name, value| {
         let is_identity = is_manifest && IDENTITY.contains(&name.as_str());
@@ -59,7 +93,7 @@ pub(super) fn essentials(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>
     let is_small = body.values().map(count_values).sum::<usize>() <= MAX_SMALL_VALUES;
     if !is_manifest
         || PERMISSION_KINDS.contains(&change.id.kind.as_str())
-        || (is_small && !has_data)
+        || (is_small && change.id.kind != "Secret")
     {
         return (members_as_fields(change, body), true);
     }
@@ -161,11 +195,20 @@ pub(super) fn body(change: &Change) -> FieldView {
     }
 }
 
-/// What tells a reader which object is deleted: the size of a claim, the name of a cloud resource.
+/// The annotations with which Helm, Flux and Argo CD keep an object that leaves Git.
+const KEEP_ANNOTATIONS: [&str; 3] = [
+    "helm.sh/resource-policy",
+    "kustomize.toolkit.fluxcd.io/prune",
+    "argocd.argoproj.io/sync-options",
+];
+
+/// What tells a reader which object is deleted, such as the size of a claim or the name of a cloud
+/// resource, and whether its controller may keep it.
 pub(super) fn of_deleted(change: &Change) -> Vec<FieldView> {
     let size = claimed_size(change).map(|size| ("storage", size));
     let names = ["name", "id"].map(|name| (name, text(&change.before, &format!("/{name}"))));
-    let mut shown: Vec<_> = size.into_iter().chain(names).collect();
+    let guards = KEEP_ANNOTATIONS.map(|name| (name, annotation(&change.before, name)));
+    let mut shown: Vec<_> = size.into_iter().chain(names).chain(guards).collect();
     shown.retain(|(_, value)| !value.is_empty());
     shown.dedup_by_key(|(_, value)| *value);
     let removed = |(label, value): (&str, &str)| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use countersign_manifest::document::effect::{Change, Class, Effect};
+use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 use countersign_manifest::{hook, object};
 use countersign_plan::diff;
 use countersign_risk::objects::defaults;
@@ -16,6 +16,9 @@ use crate::span::{Line, Span};
 
 /// The labels in which charts repeat their version.
 const VERSION_LABELS: [&str; 3] = ["helm.sh/chart", "chart", "app.kubernetes.io/version"];
+
+/// The members under `sops` that change with each encryption. Who can decrypt is not among them.
+const SOPS_BOOKKEEPING: [&str; 4] = ["created_at", "enc", "lastmodified", "mac"];
 
 /// The maps and lists of built-in kinds that mean the same empty as absent. Others do not, such as
 /// `emptyDir` and `namespaceSelector`.
@@ -45,6 +48,8 @@ const MAX_SCHEMA_LINES: usize = 5;
 pub(crate) enum Omission {
     VersionLabel,
     Checksum,
+    /// What SOPS writes anew whenever it encrypts.
+    Sops,
     Default,
     EmptyField,
     /// The fields of a new object that are not among its essentials.
@@ -59,6 +64,7 @@ impl Omission {
         match self {
             Self::VersionLabel => "version label",
             Self::Checksum => "checksum annotation",
+            Self::Sops => "SOPS metadata field",
             Self::Default => "default value",
             Self::EmptyField => "empty field",
             Self::Body => "new object",
@@ -114,8 +120,10 @@ impl NoiseFilter {
             && metadata == "metadata"
             && is_replaced
         {
-            // A label may be the cause of an outage, as when a Service selects by it.
+            // An object that does not change may select by the label, as a Service or a NetworkPolicy does.
             let is_harmless = change.class < Class::Outage
+                && !change.flags.contains(&Flag::GuardRemoved)
+                && !change.flags.contains(&Flag::Exposure)
                 && (change.replace_paths.is_empty() || hook::is_made_anew(&change.after));
             if map == "labels" && self.unread_labels.contains(&key.as_str()) && is_harmless {
                 return Some(Omission::VersionLabel);
@@ -123,6 +131,13 @@ impl NoiseFilter {
             if map == "annotations" && field.is_checksum() {
                 return Some(Omission::Checksum);
             }
+        }
+        if let [sops, .., key] = segments.as_slice()
+            && sops == "sops"
+            && is_replaced
+            && SOPS_BOOKKEEPING.contains(&key.as_str())
+        {
+            return Some(Omission::Sops);
         }
         is_empty_against_absent(field, &segments, change).then_some(Omission::EmptyField)
     }
@@ -183,8 +198,12 @@ pub(super) fn shorten_schema(change: &Change, fields: &mut Vec<FieldView>) -> Op
             .replace(".properties.", ".");
     }
     let is_addition = |field: &FieldView| {
-        let parent = field.path.as_str().rsplit('/').nth(1);
-        field.is_description() || (field.before.is_none() && parent == Some("properties"))
+        // A property may itself be named `description`.
+        let is_property = field.path.as_str().rsplit('/').nth(1) == Some("properties");
+        // Generators spell out that a list is atomic, which it is anyway.
+        let is_default = field.path.as_str().ends_with("/x-kubernetes-list-type")
+            && (field.before.as_deref(), field.after.as_deref()) == (None, Some("atomic"));
+        if is_property { field.before.is_none() } else { field.is_description() || is_default }
     };
     let additions: Vec<&FieldView> = fields.iter().filter(|field| is_addition(field)).collect();
     let lines = additions.iter().flat_map(|field| field.after.as_deref().unwrap_or("-").lines());
@@ -202,7 +221,7 @@ pub(super) fn omitted_line(entries: &[Entry<'_>]) -> Option<Line> {
     let mut total = Omitted::new();
     let mut silent_objects = 0;
     for entry in entries {
-        let omitted = &entry.first.omitted;
+        let omitted = &entry.omitted;
         for (kind, count) in omitted {
             *total.entry(*kind).or_default() += count;
         }

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::{IdParts, ResourceId};
+use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
 use countersign_risk::objects::assessment::{Assessment, Reason};
 
@@ -50,6 +51,16 @@ impl Mark {
             Self::Replace => "-/+",
         }
     }
+
+    /// In the small type of a comment, `~` and `-` look alike.
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Self::Create => "add",
+            Self::Update => "change",
+            Self::Delete => "destroy",
+            Self::Replace => "replace",
+        }
+    }
 }
 
 /// One thing that is told about a change.
@@ -82,7 +93,9 @@ pub(crate) struct Risk {
 impl Risk {
     pub(crate) fn of(item: &ChangeItem, is_verbose: bool) -> Self {
         let is_routine = |flag: Flag| {
-            matches!(flag, Flag::UnpinnedImage | Flag::System | Flag::EffectUnknown)
+            // For an object, the gaps of the review say what was not built.
+            matches!(flag, Flag::UnpinnedImage | Flag::System)
+                || (flag == Flag::EffectUnknown && item.id.group != edited_file::GROUP)
                 || (flag == Flag::Irreversible && item.class == Class::DataLoss)
         };
         let flags = item.flags.iter().copied().filter(|flag| is_verbose || !is_routine(*flag));

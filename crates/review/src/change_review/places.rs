@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::hash::Hash;
 
+use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
+
 use super::group_by;
 use super::object::Part;
 use crate::span::{Line, Span};
@@ -33,15 +35,15 @@ struct Place {
 pub(crate) struct Places {
     /// `None` for the edits that no target reads.
     of_plans: Vec<Option<Place>>,
-    /// Whether the plans have different places.
-    are_several: bool,
+    /// How many different places there are.
+    count: usize,
 }
 
 impl Places {
     pub(crate) fn new(pages: &[Page<'_>], environments_are_guessed: bool) -> Self {
         let of_plans: Vec<Option<Place>> =
             pages.iter().map(|page| place_of(page, pages, environments_are_guessed)).collect();
-        Self { are_several: of_plans.iter().flatten().count() > 1, of_plans }
+        Self { count: of_plans.iter().flatten().collect::<BTreeSet<_>>().len(), of_plans }
     }
 
     fn of(&self, plans: &PlanSet) -> BTreeSet<&Place> {
@@ -50,7 +52,7 @@ impl Places {
 
     /// `dev, qa`; empty if the change has only one place.
     pub(crate) fn list(&self, plans: &PlanSet) -> Line {
-        if !self.are_several {
+        if self.count < 2 {
             return Line::new();
         }
         let names: Vec<Line> =
@@ -62,8 +64,7 @@ impl Places {
     pub(crate) fn in_sentence(&self, plans: &PlanSet) -> Line {
         let places = self.of(plans);
         // The name of the only target tells the reader nothing.
-        if places.is_empty()
-            || !(self.are_several || places.iter().all(|place| place.is_environment))
+        if places.is_empty() || !(self.count > 1 || places.iter().all(|place| place.is_environment))
         {
             return Line::new();
         }
@@ -78,11 +79,7 @@ impl Places {
 
     /// Like [`Self::list`], but empty for all plans.
     pub(crate) fn unless_all(&self, plans: &PlanSet) -> Line {
-        if self.of(plans).len() == self.of_plans.iter().flatten().count() {
-            Line::new()
-        } else {
-            self.list(plans)
-        }
+        if self.of(plans).len() == self.count { Line::new() } else { self.list(plans) }
     }
 
     /// Says once what several plans have. `of_each_plan` is in the order of the plans.
@@ -105,17 +102,25 @@ impl Places {
 
 fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -> Option<Place> {
     let has_target = |page: &&Page<'_>| !page.plan.effect.target.is_edits();
-    if !has_target(&page) {
-        return None;
-    }
     let proposal = &page.plan.proposal;
+    if !has_target(&page) {
+        // An entry point that no target declares has its name in place of a target's.
+        let name = proposal.target.to_string();
+        return (name != OTHER_FILES_TARGET).then_some(Place { name, is_environment: false });
+    }
     let (environment, target) = (proposal.environment.as_str(), proposal.target.as_str());
-    let proposals = || all.iter().filter(has_target).map(|other| &other.plan.proposal);
+    let is_of_entry_point = |page: &&Page<'_>| {
+        page.plan.proposal.target.as_str() != OTHER_FILES_TARGET
+            && page.plan.effect.changes.iter().any(|change| change.id.group != edited_file::GROUP)
+    };
+    let deployed = || all.iter().filter(|page| has_target(page) || is_of_entry_point(page));
+    let proposals = || deployed().map(|other| &other.plan.proposal);
 
     // An environment that the repository does not name is a default, and may well be wrong.
     let folder = page.plan.effect.target.folder().unwrap_or_default();
-    let is_known =
-        !environments_are_guessed || folder.contains(environment) || target.contains(environment);
+    let is_known = !environments_are_guessed
+        || target == environment
+        || folder.split('/').any(|name| name == environment);
     let is_alone =
         proposals().filter(|other| other.environment == proposal.environment).count() == 1;
     // Given files apply nowhere. Their environment is only what policies see.

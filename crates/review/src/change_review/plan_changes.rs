@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Change, Class, Effect};
+use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
+use countersign_manifest::parallel;
 use countersign_plan::built::{marks, secrets};
 use countersign_plan::diff;
 use countersign_risk::objects::assessment::Assessment;
@@ -70,11 +71,16 @@ impl<'p> PlanChanges<'p> {
             None if page.draft.is_none() => lost_comments::count_lost(effect.files()),
             Some(_) | None => LostComments::default(),
         };
-        let items = change::items_without_fields(page, &losses, context.detail);
+        let items = change::items(page, &losses, context.detail);
         let (unread_items, items): (Vec<_>, Vec<_>) =
             items.into_iter().partition(|item| unread::is_unread(effect, item));
 
-        let objects = items.iter().filter_map(|item| describer.describe(item)).collect();
+        // A masker numbers secrets in the order in which it meets them.
+        let objects = match masker {
+            Some(_) => items.iter().map(|item| describer.describe(item)).collect(),
+            None => parallel::map(&items, |item| describer.describe(item)),
+        };
+        let objects = objects.into_iter().flatten().collect();
         let mut plan = Self {
             page,
             objects: renames::pair(objects, &describer),
@@ -131,7 +137,7 @@ impl Describer<'_> {
 
         // A rule could only say again that nothing happens.
         let is_only_noise = item.class == Class::None && parts.is_empty() && !omitted.is_empty();
-        let description = Description {
+        let mut description = Description {
             mark: Mark::of(item),
             verb: item.verb,
             risk: Risk::of(item, self.context.is_verbose),
@@ -140,6 +146,17 @@ impl Describer<'_> {
             effects: assessment.filter(|_| !is_only_noise).map(object::effects).unwrap_or_default(),
             parts,
         };
+        // Git has the old ciphertext.
+        if item.class < Class::DataLoss && change.before.pointer("/sops/mac").is_some() {
+            description.risk.flags.remove(&Flag::Irreversible);
+        }
+        if item.class < Class::Outage
+            && annotation(&change.after, "helm.sh/hook").starts_with("test")
+        {
+            description.restart = Restart::None;
+            description.effects.retain(|_| !description.risk.flags.is_empty());
+            description.effects.push(vec![Span::text("runs with helm test")]);
+        }
         Some(ObjectChange {
             id: object::short_id(&item.id),
             numbers: vec![item.number],
@@ -271,12 +288,10 @@ impl Describer<'_> {
 
     fn notes(&self, item: &ChangeItem) -> Vec<Line> {
         let mut notes = item.notes.clone();
-        // It was made without the fields, so it also names those that are shown.
-        notes.retain(|note| !change_notes::is_about_unknown_values(note));
-
         // Nearly every workload has a Service, which a restart does not interrupt.
-        let names_users = item.class >= Class::Outage || self.context.is_verbose;
-        let is_named = |id: &ResourceId| item.cascade.contains(id) || item.names(id, usize::MAX);
+        let is_harmful = item.class >= Class::Outage || Mark::of(item) == Mark::Delete;
+        let names_users = is_harmful || self.context.is_verbose;
+        let is_named = |id: &ResourceId| item.cascade.contains(id) || item.names(id);
         let users: Vec<&ResourceId> =
             item.dependents.iter().filter(|id| names_users && !is_named(id)).collect();
         let deleted = Vec::from_iter(&item.cascade);
@@ -341,7 +356,7 @@ fn without_objects(effect: &Effect, page: &Page<'_>) -> Option<Line> {
     if !effect.changes.iter().all(|change| built::is_bookkeeping(effect, change)) {
         return None;
     }
-    if let Some((_, line)) = built::lead(effect) {
+    if let Some(line) = built::lead(effect) {
         return Some(line);
     }
     let files = effect.files().iter().map(|file| &file.path);

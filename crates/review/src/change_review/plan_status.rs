@@ -10,11 +10,14 @@ use crate::status::State;
 use crate::view_model::StatusSummary;
 use crate::{Page, labels, policy_summary};
 
+const APPROVE: &str = "countersign approve";
+
 /// The status of one saved plan.
 #[derive(Clone, Debug)]
 pub(crate) struct PlanStatus {
     pub(crate) summary: StatusSummary,
-    /// The target, who asked, and who approved or must.
+    pub(crate) target: Line,
+    /// Who asked, and who approved or must.
     pub(crate) facts: Vec<Line>,
     /// What only auditors ask for: the planner, the policies and the meaning of flags.
     pub(crate) background: Vec<Line>,
@@ -33,10 +36,11 @@ impl PlanStatus {
                 masker.line(line);
             }
         }
-        let mut facts = vec![target(page.plan), attribution(&page.plan.proposal)];
+        let mut facts = vec![attribution(&page.plan.proposal)];
         facts.append(&mut summary.status_lines);
         Some(Self {
             summary,
+            target: target(page.plan),
             facts,
             background: background(page),
             awaits_acceptance: page.verdict.is_some_and(|verdict| verdict.awaits_acceptance()),
@@ -51,17 +55,63 @@ impl PlanStatus {
         }
     }
 
+    /// Without a plan's name, `approve` signs all plans of a change at once.
+    pub(super) fn approve_together(&mut self) {
+        for span in self.summary.next.iter_mut().flatten() {
+            if let Span::Command(command) = span
+                && command.starts_with(APPROVE)
+                && !command.contains(" --")
+            {
+                APPROVE.clone_into(command);
+            }
+        }
+    }
+
+    /// What stands between the title and the digest.
+    fn lines(&self, with_background: bool) -> Vec<Line> {
+        let mut lines = vec![self.target.clone(), self.facts.join(&Span::text(" "))];
+        if with_background {
+            lines.extend(self.background.iter().cloned());
+        }
+        lines.extend(self.closing_lines());
+        lines
+    }
+
     /// What follows the facts: remarks that are no part of the plan, and the next step.
     pub(crate) fn closing_lines(&self) -> Vec<Line> {
-        let mut lines = Vec::new();
-        if !self.summary.extra_lines.is_empty() {
-            lines.push(vec![Span::text("Additional information (not part of the plan):")]);
-            lines.extend(self.summary.extra_lines.iter().cloned());
-        }
+        let mut lines = self.summary.extra_lines.clone();
         if let Some(next) = &self.summary.next {
             lines.push([vec![Span::text("Next: ")], next.clone()].concat());
         }
         lines
+    }
+}
+
+/// The lines about the saved plans of a change.
+pub(super) struct StatusLines<'s> {
+    /// Each plan, with the lines that are its own.
+    pub(super) plans: Vec<(&'s StatusSummary, Vec<Line>)>,
+    /// The lines that several plans all have.
+    pub(super) common: Vec<Line>,
+}
+
+impl<'s> StatusLines<'s> {
+    pub(super) fn new(statuses: &'s [PlanStatus], with_background: bool) -> Self {
+        let mut plans: Vec<_> = statuses
+            .iter()
+            .map(|status| (&status.summary, status.lines(with_background)))
+            .collect();
+        let mut common = Vec::new();
+        if let [(_, first), others @ ..] = plans.as_slice()
+            && !others.is_empty()
+        {
+            common.clone_from(first);
+            common.retain(|line| others.iter().all(|(_, lines)| lines.contains(line)));
+        }
+        for (_, lines) in &mut plans {
+            lines.retain(|line| !common.contains(line));
+        }
+        Self { plans, common }
     }
 }
 

@@ -19,6 +19,15 @@ const MAX_COMPARISONS: usize = 10_000;
 /// The length of the digest that Kustomize appends to the name of a generated object.
 const NAME_DIGEST_LENGTH: usize = 10;
 
+/// The labels that repeat the name of an application, as a path spells them.
+const NAME_LABELS: [&str; 5] = [
+    "app",
+    "app.kubernetes.io~1instance",
+    "app.kubernetes.io~1name",
+    "kubernetes.io~1metadata.name",
+    "release",
+];
+
 /// The part of a name that a rename changes: `shop` and `store` for `shop-db` and `store-db`.
 pub(super) fn changed_part<'n>(old: &'n str, new: &'n str) -> (&'n str, &'n str) {
     let (mut old_part, mut new_part) = (old, new);
@@ -156,15 +165,15 @@ impl Renaming<'_> {
             .any(|(old, new)| !old.is_empty() && old_text.replacen(old, new, 1) == new_text)
     }
 
-    /// Whether a field is the new name, or a label or reference that follows it. What an object
-    /// runs as, or which secret it reads, always matters.
+    /// Whether a field is the new name, or a label that repeats it. Whom an object selects, what it
+    /// runs as, and which claim or secret it uses, always matters.
     fn is_only_name(&self, field: &FieldView) -> bool {
         let path = field.path.as_str();
-        let is_label =
-            ["/labels/", "/matchLabels/", "/selector/"].iter().any(|map| path.contains(map));
-        let is_name = ["/metadata/name", "/metadata/namespace", "/claimName", "/serviceName"]
-            .iter()
-            .any(|end| path.ends_with(end));
+        let is_name = ["/metadata/name", "/metadata/namespace"].contains(&path);
+        let is_label = path.rsplit_once('/').is_some_and(|(map, key)| {
+            (map.ends_with("/metadata/labels") || map == "/spec/selector/matchLabels")
+                && NAME_LABELS.contains(&key)
+        });
         let texts = field.before.as_deref().zip(field.after.as_deref());
         (is_label || is_name) && texts.is_some_and(|(old, new)| self.explains(old, new))
     }

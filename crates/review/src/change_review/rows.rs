@@ -4,16 +4,17 @@
 use std::collections::{BTreeSet, HashSet};
 
 use countersign_core::document::ids::{IdParts, ResourceId};
-use countersign_manifest::document::edited_file;
+use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_manifest::document::root_module::MODULE_GROUP;
 
 use super::group_by;
+use super::noise::Omitted;
 use super::object::{Description, Mark, ObjectChange, Part, Restart};
 use super::places::{Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use crate::Detail;
 use crate::field_change::FieldView;
-use crate::span::{Line, Span, plural_of};
+use crate::span::{Line, Span, comma_list, plural_of};
 
 /// How many different changes must share a field for it to get a row of its own.
 const MIN_SHARING: usize = 3;
@@ -28,6 +29,10 @@ pub(crate) struct Entry<'e> {
     /// Without a namespace, if that differs between the plans.
     pub(crate) id: ResourceId,
     pub(crate) plans: PlanSet,
+    /// Its namespaces, if they differ between the plans.
+    namespaces: BTreeSet<&'e str>,
+    /// The most noise of each kind that any of the plans has.
+    pub(crate) omitted: Omitted,
 }
 
 /// One or more objects, and what happens to each of them.
@@ -49,10 +54,13 @@ pub(crate) fn merge_places<'e>(plans: &'e [PlanChanges<'_>]) -> Vec<Entry<'e>> {
     let mut keyed = Vec::new();
     for (position, plan) in plans.iter().enumerate() {
         // Environments often differ in their namespaces. Within one plan, a namespace tells objects apart.
+        // So it does among the files that no target reads, which belong to no environment.
+        let has_place = plan.page.plan.proposal.target.as_str() != OTHER_FILES_TARGET;
         let by_name = plan.objects.iter().map(|object| (without_namespace(&object.id), object));
         for (name, namesakes) in group_by(by_name) {
             for object in &namesakes {
-                let id = if namesakes.len() == 1 { name.clone() } else { object.id.clone() };
+                let is_alone = has_place && namesakes.len() == 1;
+                let id = if is_alone { name.clone() } else { object.id.clone() };
                 let new_name = object.renamed_to.as_ref().map(|id| &id.name);
                 let new_namespace = object.renamed_to.as_ref().map(|id| &id.namespace);
                 let moves_to = new_namespace.filter(|namespace| **namespace != object.id.namespace);
@@ -64,7 +72,20 @@ pub(crate) fn merge_places<'e>(plans: &'e [PlanChanges<'_>]) -> Vec<Entry<'e>> {
     for (_, members) in group_by(keyed) {
         let Some(&(_, first)) = members.first() else { continue };
         let has_one_id = members.iter().all(|(_, object)| object.id == first.id);
+        let mut namespaces = BTreeSet::new();
+        let mut omitted = Omitted::new();
+        for (_, object) in &members {
+            if !has_one_id {
+                namespaces.insert(object.id.namespace.as_str());
+            }
+            for (kind, count) in &object.omitted {
+                let most = omitted.entry(*kind).or_default();
+                *most = (*most).max(*count);
+            }
+        }
         entries.push(Entry {
+            namespaces,
+            omitted,
             first,
             id: if has_one_id { first.id.clone() } else { without_namespace(&first.id) },
             plans: members.iter().map(|(plan, _)| *plan).collect(),
@@ -74,7 +95,7 @@ pub(crate) fn merge_places<'e>(plans: &'e [PlanChanges<'_>]) -> Vec<Entry<'e>> {
     entries
 }
 
-fn without_namespace(id: &ResourceId) -> ResourceId {
+pub(super) fn without_namespace(id: &ResourceId) -> ResourceId {
     IdParts { namespace: String::new(), ..IdParts::clone(id) }.into()
 }
 
@@ -118,11 +139,10 @@ pub(crate) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Ve
             continue;
         }
         if entry.first.description.parts.is_empty()
-            && !entry.first.omitted.is_empty()
+            && !entry.omitted.is_empty()
             && rest.verb == "update"
         {
-            rest.parts
-                .push(Part::Note(vec![Span::text(super::noise::only_cause(&entry.first.omitted))]));
+            rest.parts.push(Part::Note(vec![Span::text(super::noise::only_cause(&entry.omitted))]));
         }
         // A rename has a name of its own to tell.
         let alone = entry.first.renamed_to.as_ref().map(|_| &entry.id);
@@ -194,6 +214,15 @@ fn row(members: &[&Entry<'_>], description: Description, places: &Places) -> Row
         description,
         numbers: members.iter().flat_map(|entry| &entry.first.numbers).copied().collect(),
     };
+    // The namespace of an object that exists is known; that of a new one is part of the change.
+    let namespaces: BTreeSet<&str> =
+        members.iter().flat_map(|entry| &entry.namespaces).copied().collect();
+    if row.description.mark == Mark::Create && !namespaces.is_empty() {
+        let names = comma_list(&Vec::from_iter(namespaces), Detail::Full, |name| Span::name(*name));
+        row.description
+            .parts
+            .insert(0, Part::Note([vec![Span::text("In namespaces ")], names].concat()));
+    }
     if members.len() <= MAX_IN_SUBJECT {
         let names: Vec<Line> = members.iter().map(|entry| name(entry)).collect();
         row.subject = names.join(&Span::text(", "));

@@ -6,7 +6,7 @@ use super::field_values::ShownField;
 use super::findings::{PolicyFinding, Severity};
 use super::object::{Mark, Part};
 use super::places::Placed;
-use super::plan_status::PlanStatus;
+use super::plan_status::{PlanStatus, StatusLines};
 use super::rows::Row;
 use super::{ChangeReview, Gap};
 use crate::sanitize::sanitize_prose;
@@ -57,10 +57,8 @@ impl ChangeReview<'_> {
         for gap in self.context.gaps {
             out.line(&gap.text());
         }
-        for status in &self.statuses {
-            out.blank_line();
-            print_status(&mut out, status);
-        }
+        out.blank_line();
+        print_statuses(&mut out, &self.statuses);
 
         let text = out.finish().trim_end().to_owned() + "\n";
         match self.context.masker {
@@ -70,15 +68,15 @@ impl ChangeReview<'_> {
     }
 }
 
-/// The digest is always on the last line.
-fn print_status(out: &mut TerminalWriter, status: &PlanStatus) {
-    terminal::title(out, &status.summary);
-    let shows_background = out.reasons() || out.detail() == Detail::Full;
-    let background = status.background.iter().filter(|_| shows_background);
-    for line in status.facts.iter().chain(background).chain(&status.closing_lines()) {
-        out.sentence(0, line, 2);
+fn print_statuses(out: &mut TerminalWriter, statuses: &[PlanStatus]) {
+    let StatusLines { plans, common } =
+        StatusLines::new(statuses, out.reasons() || out.detail() == Detail::Full);
+    for (summary, lines) in plans {
+        terminal::title(out, summary);
+        lines.iter().for_each(|line| out.sentence(0, line, 2));
+        out.line(&format!("sha256 {}", summary.digest));
     }
-    out.line(&format!("sha256 {}", status.summary.digest));
+    common.iter().for_each(|line| out.sentence(0, line, 2));
 }
 
 fn print_row(out: &mut TerminalWriter, row: &Row) {

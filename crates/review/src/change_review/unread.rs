@@ -1,14 +1,15 @@
 //! Tells of the parts of a plan that could not be built. Policies count their objects as deleted,
 //! and a review must not read as if they were.
 
-use countersign_manifest::document::effect::{Class, Effect};
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 use countersign_manifest::document::json::text;
 
 use super::{ChangeContext, group_by};
 use crate::built::{self, Story};
 use crate::change::ChangeItem;
 use crate::span::{Line, Span, comma_list};
-use crate::{Detail, broken, change_notes, labels, unbuilt};
+use crate::{Detail, labels, unbuilt};
 
 /// Whether an item stands for a gap, and not for a known change.
 pub(super) fn is_unread(effect: &Effect, item: &ChangeItem) -> bool {
@@ -23,7 +24,20 @@ fn is_application(item: &ChangeItem) -> bool {
 /// An object that is only missing from the new side because that does not build.
 fn is_missing(effect: &Effect, item: &ChangeItem) -> bool {
     item.is_unbuilt()
-        || effect.changes.get(item.index).is_some_and(|change| broken::is_missing(effect, change))
+        || effect
+            .changes
+            .get(item.index)
+            .is_some_and(|change| lacks_in_broken_build(effect, change))
+}
+
+/// The plan of a broken build has the objects that are now missing, so that breaking a build never
+/// needs fewer approvers. They are no deletions.
+fn lacks_in_broken_build(effect: &Effect, change: &Change) -> bool {
+    let is_of_overlay = effect.target.source_scope().is_some()
+        && change.after.is_null()
+        && change.flags.contains(&Flag::EffectUnknown)
+        && change.id.group != edited_file::GROUP;
+    (is_of_overlay || unbuilt::is_unbuilt(effect, change)) && effect.is_broken()
 }
 
 /// The application or folder that the headline names.
@@ -57,7 +71,7 @@ pub(super) fn lines(
         }
     }
     let notes = items.iter().filter(|item| is_application(item)).flat_map(|item| &item.notes);
-    lines.extend(notes.filter(|note| !change_notes::is_about_unknown_values(note)).cloned());
+    lines.extend(notes.cloned());
 
     let missing: Vec<_> =
         items.iter().filter(|item| !is_application(item)).map(|item| &item.id).collect();

@@ -14,7 +14,7 @@ use super::super::text_diff::FileDiff;
 use super::super::view_model::Quote;
 use super::rule_source::{self, SourceLine};
 use super::text::{self, Html};
-use super::{HtmlOptions, diff};
+use super::{PolicySources, diff};
 
 /// With more rows than this, only dangerous ones begin open.
 const MAX_OPEN_ROWS: usize = 20;
@@ -82,8 +82,8 @@ struct ParagraphTemplate {
     line: Html,
 }
 
-/// The rows. `id` is the prefix of their anchors.
-pub(super) fn rows(rows: &[Row], id: &str, detail: Detail) -> Html {
+/// The rows.
+pub(super) fn rows(rows: &[Row], detail: Detail) -> Html {
     // A change may have a row of its own and a shared one. The first gets its anchor.
     let mut anchored = BTreeSet::new();
     let mut printed = Vec::new();
@@ -97,7 +97,7 @@ pub(super) fn rows(rows: &[Row], id: &str, detail: Detail) -> Html {
             class: risk.class,
             is_dangerous: risk.is_dangerous(),
             is_open: risk.is_dangerous() || rows.len() <= MAX_OPEN_ROWS,
-            anchors: numbers.map(|number| format!("{id}change-{number}")).collect(),
+            anchors: numbers.map(|number| format!("change-{number}")).collect(),
             mark: description.mark.sign(),
             action: match description.mark {
                 Mark::Create => "create",
@@ -155,7 +155,7 @@ fn values_of_field(label: &str, [old, new]: [Option<Excerpt>; 2]) -> Html {
 /// A finding, with the lines of its rule.
 pub(super) fn finding(
     finding: &Placed<PolicyFinding>,
-    options: &HtmlOptions<'_>,
+    rules: &PolicySources,
     detail: Detail,
 ) -> Html {
     let (file, line) = &finding.item.source;
@@ -164,6 +164,6 @@ pub(super) fn finding(
         is_denial: finding.item.severity == Severity::Denied,
         title: text::line(&finding.title(), detail),
         message: text::line(&finding.item.message, detail),
-        source: rule_source::source(options.rules.get(file).map_or("", String::as_str), *line),
+        source: rule_source::source(rules.get(file).map_or("", String::as_str), *line),
     })
 }

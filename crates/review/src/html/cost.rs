@@ -26,14 +26,13 @@ struct CostRow<'i> {
 #[derive(Template)]
 #[template(path = "cost.html")]
 struct CostTemplate<'c> {
-    id: &'c str,
     currency: String,
     rows: Vec<CostRow<'c>>,
     more: usize,
 }
 
 /// Renders the table; `None` if no cost changes.
-pub(super) fn render(cost: &Cost, items: &[ChangeItem], id: &str) -> Option<Html> {
+pub(super) fn render(cost: &Cost, items: &[ChangeItem]) -> Option<Html> {
     let known: BTreeMap<String, &ChangeItem> =
         items.iter().map(|item| (item.id.to_string(), item)).collect_map();
     // Compare the maximum cost of autoscaled workloads.
@@ -61,5 +60,5 @@ pub(super) fn render(cost: &Cost, items: &[ChangeItem], id: &str) -> Option<Html
         name => format!(" in {}", Untrusted::name(name)),
     };
     let more = lines.len().saturating_sub(MAX_ROWS);
-    (!rows.is_empty()).then(|| Html::from_template(&CostTemplate { id, currency, rows, more }))
+    (!rows.is_empty()).then(|| Html::from_template(&CostTemplate { currency, rows, more }))
 }

@@ -20,18 +20,18 @@ struct DocumentTemplate<'d> {
     script: Html,
     /// Hashes of both, for a Content Security Policy that allows no other styles or scripts.
     digests: [String; 2],
-    articles: &'d [Html],
+    article: &'d Html,
 }
 
 /// The whole document.
-pub fn document(title: &str, articles: &[Html]) -> String {
+pub fn document(title: &str, article: &Html) -> String {
     let digest = |text: &str| STANDARD.encode(Sha256::digest(text));
     let document = DocumentTemplate {
         title,
         style: Html::from_static(STYLE),
         script: Html::from_static(SCRIPT),
         digests: [digest(STYLE), digest(SCRIPT)],
-        articles,
+        article,
     };
     Html::from_template(&document).into_string()
 }

@@ -69,8 +69,7 @@ pub(super) struct Node {
 
 #[derive(Template)]
 #[template(path = "graph.html")]
-struct GraphTemplate<'g> {
-    id: &'g str,
+struct GraphTemplate {
     nodes: Vec<Node>,
     /// Each dependency, as the indexes of the dependent and of what it needs.
     uses: Vec<(usize, usize)>,
@@ -79,8 +78,8 @@ struct GraphTemplate<'g> {
     truncated: bool,
 }
 
-/// Draws the graph; `None` if nothing depends on a change. `id` prefixes the anchors.
-pub(super) fn draw(effect: &Effect, items: &[ChangeItem], id: &str) -> Option<Html> {
+/// Draws the graph; `None` if nothing depends on a change.
+pub(super) fn draw(effect: &Effect, items: &[ChangeItem]) -> Option<Html> {
     let mut objects = objects(effect, items);
     let needs = dependencies(effect, &objects);
     if needs.is_empty() {
@@ -101,7 +100,7 @@ pub(super) fn draw(effect: &Effect, items: &[ChangeItem], id: &str) -> Option<Ht
     let drawings =
         [("wide", layout::in_columns(&nodes, &uses)), ("narrow", layout::stacked(&nodes, &uses))];
     let (uses, truncated) = (uses.into_iter().collect(), effect.impact.truncated);
-    Some(Html::from_template(&GraphTemplate { id, nodes, uses, drawings, truncated }))
+    Some(Html::from_template(&GraphTemplate { nodes, uses, drawings, truncated }))
 }
 
 fn objects<'i>(
@@ -304,7 +303,7 @@ impl Node {
     }
 }
 
-impl GraphTemplate<'_> {
+impl GraphTemplate {
     /// The dependents of a node.
     fn users(&self, at: &usize) -> Vec<String> {
         let users = self.uses.iter().filter(|(_, to)| to == at);

@@ -15,28 +15,25 @@ use askama::Template;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Class;
 
-use super::change_review::PlanStatus;
-use super::consequence::{self, Consequence};
+use super::change_review::{PlanStatus, Severity};
 use super::lost_comments::LostComments;
 use super::span::{Line, Span};
 use super::status::State;
 use super::view_model::Page;
 use super::wrap::Tone;
-use super::{ChangeContext, ChangeReview, Detail, change, first_sentence, labels};
+use super::{ChangeContext, ChangeReview, Detail, change, labels};
 
 pub use document::{SCRIPT, STYLE, document};
 pub use history::receipt;
 pub use rule_source::PolicySources;
 pub use text::Html;
 
-/// Consequences on the page where a plan is signed.
-const MAX_SIGNED_CONSEQUENCES: usize = 8;
+/// The page where a plan is signed repeats this many rows of its review.
+const MAX_ROWS_BEFORE_SIGNING: usize = 8;
 
 /// HTML-specific inputs for rendering a [`Page`].
 #[derive(Clone, Copy, Debug)]
 pub struct HtmlOptions<'e> {
-    /// Prefix for anchors, because one document may hold several plans.
-    pub id: &'e str,
     /// The policies, to show the rule of a finding.
     pub rules: &'e PolicySources,
     /// Buttons for acting on the plan.
@@ -48,13 +45,14 @@ pub struct HtmlOptions<'e> {
 #[derive(Template)]
 #[template(path = "plan.html")]
 struct ReviewTemplate<'r> {
-    id: &'r str,
     title: Html,
     /// `None` for a change that is only shown.
     plan: Option<SavedPlan<'r>>,
+    /// The other plans of the change.
+    other_plans: Vec<SavedPlan<'r>>,
     /// The worst class.
     class: Class,
-    alarm: Option<&'r str>,
+    is_dangerous: bool,
     headline: Html,
     errors: Html,
     findings: Html,
@@ -70,6 +68,7 @@ struct ReviewTemplate<'r> {
 
 /// What the head of a page says about a plan that can be signed.
 struct SavedPlan<'p> {
+    name: &'p str,
     environment: &'p str,
     /// Each with its CSS class.
     states: Vec<(&'p str, &'p str)>,
@@ -79,20 +78,21 @@ struct SavedPlan<'p> {
 }
 
 #[derive(Template)]
-#[template(path = "consequence.html")]
-struct ConsequenceTemplate<'c> {
-    one: &'c Consequence,
+#[template(path = "headline.html")]
+struct HeadlineTemplate<'h> {
+    class: Class,
+    alarm: Option<&'h str>,
     line: Html,
 }
 
-/// Renders a saved plan, with its sources, as one HTML element.
-pub fn article(page: &Page<'_>, detail: Detail, options: &HtmlOptions<'_>) -> Html {
+/// Renders the saved plans of a change, with their sources, as one HTML element.
+pub fn article(pages: &[Page<'_>], detail: Detail, options: &HtmlOptions<'_>) -> Html {
     let context = ChangeContext { detail, shows_sources: true, ..ChangeContext::default() };
-    let pages = std::slice::from_ref(page);
-    render(pages, &ChangeReview::new(pages, context), page.plan.proposal.name.as_str(), options)
+    let title = pages.first().map_or("", |page| page.plan.proposal.name.as_str());
+    render(pages, &ChangeReview::new(pages, context), title, options)
 }
 
-/// Renders the review of some `pages` as one HTML element. It has the status of the first saved plan.
+/// Renders the review of some `pages` as one HTML element. Its head is about the first saved plan.
 pub fn render(
     pages: &[Page<'_>],
     review: &ChangeReview<'_>,
@@ -117,34 +117,34 @@ pub fn render(
 
     let (graph, cost) = match pages {
         [page] => {
-            let items = change::items_without_fields(page, &LostComments::default(), detail);
+            let items = change::items(page, &LostComments::default(), detail);
             let cost = page.verdict.and_then(|verdict| verdict.cost.as_ref());
             (
-                graph::draw(&page.plan.effect, &items, options.id),
-                cost.and_then(|cost| cost::render(cost, &items, options.id)),
+                graph::draw(&page.plan.effect, &items),
+                cost.and_then(|cost| cost::render(cost, &items)),
             )
         }
         _ => (None, None),
     };
     Html::from_template(&ReviewTemplate {
-        id: options.id,
         title: Html::text(title),
         plan: status.map(|status| saved_plan(status, options)),
-        class: review
-            .rows
+        other_plans: review
+            .statuses
             .iter()
-            .map(|row| row.description.risk.class)
-            .max()
-            .unwrap_or(Class::None),
-        alarm: review.headline.alarm.as_deref(),
-        headline: text::line(&review.headline.line, detail),
+            .skip(1)
+            .map(|status| saved_plan(status, options))
+            .collect(),
+        class: worst_class(review),
+        is_dangerous: review.headline.alarm.is_some(),
+        headline: headline(review),
         errors: Html::join(errors.map(|line| changes::paragraph(&line, detail))),
         findings: Html::join(
-            review.findings.iter().map(|finding| changes::finding(finding, options, detail)),
+            review.findings.iter().map(|finding| changes::finding(finding, options.rules, detail)),
         ),
         foot: Html::join(foot.iter().map(|line| changes::paragraph(line, detail))),
         actions: options.actions,
-        changes: changes::rows(&review.rows, options.id, detail),
+        changes: changes::rows(&review.rows, detail),
         files: Html::join(review.sources.iter().map(|diff| changes::lines(diff, detail))),
         graph,
         cost,
@@ -166,41 +166,53 @@ fn saved_plan<'p>(status: &'p PlanStatus, options: &HtmlOptions<'p>) -> SavedPla
     let digest = status.summary.digest.to_string();
     let (start, rest) = digest.split_at_checked(8).unwrap_or((&digest, ""));
     SavedPlan {
+        name: &status.summary.name,
         environment: &status.summary.environment,
         states,
-        facts: facts::render(&status.facts),
+        facts: facts::render(&[std::slice::from_ref(&status.target), &status.facts].concat()),
         digest: [start.to_owned(), rest.to_owned()],
     }
 }
 
-/// The sentence that says what a plan does.
+/// The line that says what a plan does.
 pub fn lead(page: &Page<'_>) -> Html {
-    sentence(&first_sentence::lead(page.plan, &page.changes(Detail::Folded).0))
+    headline(&ChangeReview::new(std::slice::from_ref(page), ChangeContext::default()))
 }
 
-/// The worst that a plan does, a sentence each, and a count of the other changes.
-pub fn consequences(page: &Page<'_>) -> Html {
-    let (items, _) = page.changes(Detail::Folded);
-    let worst: Vec<Consequence> = consequence::all(&items).take(MAX_SIGNED_CONSEQUENCES).collect();
-    let changes = items.iter().filter(|item| item.has_effect()).count();
-    let more = changes - worst.iter().map(|one| one.count).sum::<usize>();
-    let more = (more > 0)
-        .then(|| Html::text(&format!("and {}", labels::count(more as u64, "more change"))));
-    match worst.is_empty() {
-        true => sentence(&first_sentence::lead(page.plan, &items)),
-        false => Html::join(worst.iter().map(sentence).chain(more)),
+/// The start of a review, for the page where it is signed: the worst rows, and every denial.
+pub fn before_signing(pages: &[Page<'_>], rules: &PolicySources) -> Html {
+    let review = ChangeReview::new(pages, ChangeContext::default());
+    let detail = review.context.detail;
+    let (worst, others) = review.rows.split_at(review.rows.len().min(MAX_ROWS_BEFORE_SIGNING));
+    let mut parts = vec![headline(&review), changes::rows(worst, detail)];
+    if !others.is_empty() {
+        let count = labels::count(others.len() as u64, "less serious row");
+        parts.push(changes::paragraph(&[Span::text(format!("and {count}"))], detail));
     }
+    // Other approvers may have accepted a denial already.
+    let denials =
+        review.findings.iter().filter(|finding| finding.item.severity <= Severity::Accepted);
+    parts.extend(denials.map(|finding| changes::finding(finding, rules, detail)));
+    Html::join(parts)
 }
 
-fn sentence(one: &Consequence) -> Html {
-    Html::from_template(&ConsequenceTemplate { one, line: text::line(&one.line, Detail::Folded) })
+fn headline(review: &ChangeReview<'_>) -> Html {
+    Html::from_template(&HeadlineTemplate {
+        class: worst_class(review),
+        alarm: review.headline.alarm.as_deref(),
+        line: text::line(&review.headline.line, review.context.detail),
+    })
+}
+
+fn worst_class(review: &ChangeReview<'_>) -> Class {
+    review.rows.iter().map(|row| row.description.risk.class).max().unwrap_or(Class::None)
 }
 
 /// The CSS class for a state or an outcome.
 fn css_class(tone: Tone) -> &'static str {
     match tone {
         Tone::Good => "good",
-        Tone::Warning | Tone::Plain | Tone::Info | Tone::Faint => "open",
+        Tone::Warning | Tone::Plain | Tone::Faint => "open",
         Tone::Critical | Tone::Bad => "bad",
     }
 }

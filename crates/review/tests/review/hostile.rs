@@ -88,7 +88,8 @@ pub(super) fn assert_harmless(text: &str) {
 
 #[test]
 fn a_hostile_plan_on_a_terminal_is_only_text() {
-    let rendered = with(|page| countersign_review::terminal_for_signing(page, Style::default()));
+    let rendered =
+        with(|page| countersign_review::terminal_for_signing(&[*page], Style::default()));
     assert_harmless(&rendered.text);
     assert!(!rendered.is_complete, "a line of 10 MB is cut, and that is said");
     assert_snapshot!(rendered.text);
@@ -110,15 +111,22 @@ fn a_hostile_plan_in_the_comment_stays_in_its_cells() {
         countersign_review::markdown_of_check(std::slice::from_ref(page), false, &masker)
             .to_string()
     });
-    assert_harmless(&text);
+    assert_stays_in_cells(&text);
+}
+
+/// Fails if the Markdown of the hostile plan has any element but its table of two rows.
+pub(super) fn assert_stays_in_cells(text: &str) {
+    assert_harmless(text);
     let (mut rows, mut is_fenced) = (0, false);
-    for event in Parser::new_ext(&text, Options::all()) {
+    for event in Parser::new_ext(text, Options::all()) {
         match event {
             Event::Html(html) | Event::InlineHtml(html) => {
                 let ours = ["<br>", "<details>", "<summary>", "</summary>", "</details>"];
                 assert!(ours.contains(&html.trim()), "{html}");
             }
-            Event::Start(Tag::Link { .. } | Tag::Image { .. }) => panic!("{event:?} in {text}"),
+            Event::Start(Tag::Link { .. } | Tag::Image { .. } | Tag::Heading { .. }) => {
+                panic!("{event:?} in {text}")
+            }
             Event::Start(Tag::TableRow) => rows += 1,
             Event::Start(Tag::CodeBlock(_)) => is_fenced = true,
             Event::End(TagEnd::CodeBlock) => is_fenced = false,
@@ -129,6 +137,7 @@ fn a_hostile_plan_in_the_comment_stays_in_its_cells() {
         }
     }
     assert_eq!(rows, 2, "{text}");
+    assert_eq!(text.matches("<details><summary>").count(), text.matches("</summary>").count());
 }
 
 #[test]

@@ -11,8 +11,8 @@ use super::hostile::{assert_harmless, with};
 use super::plans::{WEB, change, directory, drop_pg, edge, one_file, page, verdict};
 
 fn article(page: &Page<'_>, rules: &PolicySources) -> String {
-    let extras = HtmlOptions { id: "", rules, actions: &Html::default(), state: None };
-    html::article(page, Detail::Folded, &extras).into_string()
+    let extras = HtmlOptions { rules, actions: &Html::default(), state: None };
+    html::article(&[*page], Detail::Folded, &extras).into_string()
 }
 
 #[test]
@@ -147,8 +147,8 @@ fn danger_has_a_sign_of_its_own_and_comes_before_everything_else() {
 fn the_status_of_a_list_does_not_hide_that_a_plan_is_blocked() {
     let (rules, actions) = Default::default();
     let state = Some(("denied", "bad"));
-    let options = HtmlOptions { id: "", rules: &rules, actions: &actions, state };
-    let text = html::article(&page(&drop_pg()), Detail::Folded, &options).into_string();
+    let options = HtmlOptions { rules: &rules, actions: &actions, state };
+    let text = html::article(&[page(&drop_pg())], Detail::Folded, &options).into_string();
     let (head, _) = text.split_once("</header>").unwrap();
     assert!(head.contains(">BLOCKED</strong>") && head.contains(">denied</strong>"), "{head}");
 }

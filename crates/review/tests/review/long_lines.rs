@@ -30,7 +30,7 @@ fn shown(plan: &PlanDocument, detail: Detail) -> TerminalPage {
     };
     let markdown = super::markdown(&[page], detail);
     let rendered =
-        countersign_review::terminal_for_signing(&page, Style { detail, ..Style::default() });
+        countersign_review::terminal_for_signing(&[page], Style { detail, ..Style::default() });
     if detail == Detail::Folded {
         assert!(markdown.len() <= 65_000);
     }

@@ -1,6 +1,6 @@
 //! Tests of `review`.
 
-mod consequence;
+mod first_line;
 mod hostile;
 mod html;
 mod large;

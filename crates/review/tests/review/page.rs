@@ -18,7 +18,7 @@ use super::plans::{
 };
 
 fn text(page: &Page<'_>) -> String {
-    countersign_review::terminal(page, Style::default()).text
+    countersign_review::text_for_author(&[*page], Style::default(), None)
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn the_digest_is_the_last_line_and_no_line_is_wider_than_the_page() {
     let plan = drop_pg();
     for width in [60, 80, 120] {
         let style = Style { width, ..Style::default() };
-        let text = countersign_review::terminal(&page(&plan), style).text;
+        let text = countersign_review::text_for_author(&[page(&plan)], style, None);
         let last = format!("sha256 {}", Digest::of(b"plan"));
         assert_eq!(text.lines().last(), Some(last.as_str()));
         for line in text.lines().filter(|line| !line.starts_with("sha256")) {
@@ -147,28 +147,13 @@ fn the_digest_is_the_last_line_and_no_line_is_wider_than_the_page() {
 }
 
 #[test]
-fn the_gravest_changes_are_named_once_more() {
-    let plan = drop_pg();
-    let judgements = judgements(&plan, &DROP_PG_SAYS);
-    let page = Page { assessments: &judgements, ..page(&plan) };
-    assert_eq!(
-        countersign_review::critical_changes(&page, Style::default()),
-        "DATA-LOSS: Deletes PersistentVolumeClaim shop/pg-data: the volume may be deleted\n  \
-         with its claim (not certain); StatefulSet shop/pg still uses it.\n\
-         OUTAGE: Replaces Deployment shop/api.\n"
-    );
-    let plan = scale_web();
-    assert_eq!(
-        countersign_review::critical_changes(&Page { plan: &plan, ..page }, Style::default()),
-        ""
-    );
-}
-
-#[test]
 fn colour_says_nothing_that_words_do_not() {
     let plan = drop_pg();
-    let coloured =
-        countersign_review::terminal(&page(&plan), Style { colour: true, ..Style::default() }).text;
+    let coloured = countersign_review::text_for_author(
+        &[page(&plan)],
+        Style { colour: true, ..Style::default() },
+        None,
+    );
     assert!(coloured.contains("\u{1b}[1;31mDATA-LOSS\u{1b}[0m"));
     let mut plain = String::new();
     let mut rest = coloured.as_str();
@@ -197,7 +182,7 @@ fn changes_are_shown_the_most_dangerous_first() {
         .collect();
     let plan: PlanDocument = serde_json::from_value(directory("x", &changes, &[])).unwrap();
     let verbose = Style { reasons: true, ..Style::default() };
-    let text = countersign_review::terminal(&page(&plan), verbose).text;
+    let text = countersign_review::text_for_author(&[page(&plan)], verbose, None);
     let rows = text.lines().filter(|line| line.starts_with("  ~ "));
     let classes: Vec<_> = rows.map(|line| line.split_whitespace().last().unwrap()).collect();
     assert_eq!(classes, ["DATA-LOSS", "OUTAGE", "DISRUPTIVE", "MUTATING", "ADDITIVE", "NONE"]);

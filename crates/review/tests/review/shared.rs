@@ -23,16 +23,12 @@ fn chart(count: usize) -> Vec<Value> {
 fn shown(changes: &[Value]) -> [String; 3] {
     let plan: PlanDocument = serde_json::from_value(directory("chart", changes, &[])).unwrap();
     let page = page(&plan);
-    let options = HtmlOptions {
-        id: "",
-        rules: &PolicySources::new(),
-        actions: &Html::default(),
-        state: None,
-    };
-    let html = html::article(&page, Detail::Folded, &options).into_string();
+    let options =
+        HtmlOptions { rules: &PolicySources::new(), actions: &Html::default(), state: None };
+    let html = html::article(&[page], Detail::Folded, &options).into_string();
     let html = html.replace("<mark>", "").replace("</mark>", "");
     [
-        countersign_review::terminal(&page, Style::default()).text,
+        countersign_review::text_for_author(&[page], Style::default(), None),
         super::markdown(&[page], Detail::Folded),
         html,
     ]

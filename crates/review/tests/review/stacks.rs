@@ -53,7 +53,7 @@ fn a_stack_says_what_is_replaced_what_may_be_and_who_depends_on_it() {
         draft: None,
         notes: &[],
     };
-    let text = countersign_review::terminal(&page, Style::default()).text;
+    let text = countersign_review::text_for_author(&[page], Style::default(), None);
     let markdown = super::markdown(&[page], Detail::Folded);
     let json = countersign_review::json(&page);
     let found = json["changes"].as_array().unwrap();

@@ -7,7 +7,11 @@ use serde_json::{Value, json};
 use super::plans::{WEB, change, directory, one_file, page};
 
 fn text(plan: &PlanDocument, detail: Detail) -> String {
-    countersign_review::terminal(&page(plan), Style { width: 120, detail, ..Style::default() }).text
+    countersign_review::text_for_author(
+        &[page(plan)],
+        Style { width: 120, detail, ..Style::default() },
+        None,
+    )
 }
 
 fn update(id: &str, before: Value, after: Value, unknown: &[&str]) -> PlanDocument {
@@ -160,7 +164,7 @@ fn an_approver_also_sees_what_the_objects_of_a_file_do_not_tell() {
         (format!("{new}---\n{}", WEB.replace("web:1.4", "twice:1")), "+  image: twice:1"),
     ] {
         let plan = one_file(WEB, &after);
-        let text = countersign_review::terminal_for_signing(&page(&plan), Style::default()).text;
+        let text = countersign_review::terminal_for_signing(&[page(&plan)], Style::default()).text;
         assert!(text.contains(part), "{part:?} is not in {text}");
     }
 }

@@ -43,7 +43,7 @@ fn text(plan: &PlanDocument) -> String {
         draft: None,
         notes: &[],
     };
-    countersign_review::terminal(&page, Style::default()).text
+    countersign_review::text_for_author(&[page], Style::default(), None)
 }
 
 /// The sentences that say how the plan reaches what is not next to a change.

@@ -5,7 +5,6 @@ use countersign_project::custody::masked::Masker;
 use countersign_review::{ChangeContext, ChangeReview, Detail, Page, Style};
 use insta::assert_snapshot;
 use proptest::prelude::*;
-use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use serde_json::{Value, json};
 
 use super::hostile::{self, assert_harmless};
@@ -45,9 +44,14 @@ fn plan(environment: &str, changes: &[Value]) -> PlanDocument {
     serde_json::from_value(plan).unwrap()
 }
 
+/// The page as `diff` has it.
+fn draft<'p>(page: &Page<'p>) -> Page<'p> {
+    Page { draft: Some(countersign_review::DraftOf::Target), ..*page }
+}
+
 /// The text and the Markdown.
 fn print(plans: &[PlanDocument], context: ChangeContext<'_>) -> [String; 2] {
-    let pages: Vec<Page<'_>> = plans.iter().map(page).collect();
+    let pages: Vec<Page<'_>> = plans.iter().map(|plan| draft(&page(plan))).collect();
     let review = ChangeReview::new(&pages, context);
     [review.text(Style { width: 200, ..Style::default() }), review.markdown()]
 }
@@ -75,8 +79,8 @@ proptest! {
             for (object, edits) in objects.iter().enumerate() {
                 let (mut before, mut after) = (json!({}), json!({}));
                 for (field, ((path, noise), edit)) in FIELDS.iter().zip(edits).enumerate() {
-                    let new_value = format!("field{field}value{edit}");
-                    with_field(&mut before, path, json!(format!("field{field}value0")));
+                    let new_value = format!("f00d{field:02}feed{edit}");
+                    with_field(&mut before, path, json!(format!("f00d{field:02}feed0")));
                     with_field(&mut after, path, json!(new_value));
                     if *edit > 0 {
                         expected.push((format!("web{object}"), new_value, *noise));
@@ -273,7 +277,7 @@ fn hostile_review<T>(printer: impl Fn(&ChangeReview<'_>) -> T) -> T {
     let sources = ["a\n[b](https://e.example)".to_owned()];
     let subject = "commit \"@root <b>\u{1b}[2K\"";
     let context = ChangeContext { subject, sources: &sources, ..ChangeContext::default() };
-    hostile::with(|page| printer(&ChangeReview::new(std::slice::from_ref(page), context)))
+    hostile::with(|page| printer(&ChangeReview::new(&[draft(page)], context)))
 }
 
 #[test]
@@ -288,26 +292,82 @@ fn a_hostile_plan_on_a_terminal_is_only_text() {
 #[test]
 fn a_hostile_plan_in_markdown_stays_in_its_cells() {
     let text = hostile_review(|review| review.markdown());
-    assert_harmless(&text);
-    let (mut rows, mut is_fenced) = (0, false);
-    for event in Parser::new_ext(&text, Options::all()) {
-        match event {
-            Event::Html(html) | Event::InlineHtml(html) => {
-                let ours = ["<br>", "<details>", "<summary>", "</summary>", "</details>"];
-                assert!(ours.contains(&html.trim()), "{html}");
-            }
-            Event::Start(Tag::Link { .. } | Tag::Image { .. } | Tag::Heading { .. }) => {
-                panic!("{event:?} in {text}")
-            }
-            Event::Start(Tag::TableRow) => rows += 1,
-            Event::Start(Tag::CodeBlock(_)) => is_fenced = true,
-            Event::End(TagEnd::CodeBlock) => is_fenced = false,
-            Event::Text(said) if !is_fenced => {
-                assert!(!["@root", "https://"].iter().any(|bad| said.contains(bad)), "{said}");
-            }
-            _ => {}
-        }
-    }
-    assert_eq!(rows, 2, "{text}");
-    assert_eq!(text.matches("<details><summary>").count(), text.matches("</summary>").count());
+    hostile::assert_stays_in_cells(&text);
+}
+
+fn manifest(id: &str, metadata: Value, spec: Value) -> Value {
+    let [_, kind, namespace, name] = id.split('/').collect::<Vec<_>>()[..] else { panic!("{id}") };
+    let mut object = json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": spec});
+    object["metadata"]["name"] = json!(name);
+    object["metadata"]["namespace"] = json!(namespace);
+    object
+}
+
+fn create(id: &str, metadata: Value, spec: Value) -> Value {
+    change(id, json!(["create"]), "additive", json!(null), manifest(id, metadata, spec))
+}
+
+fn delete(id: &str, metadata: Value, spec: Value) -> Value {
+    change(id, json!(["delete"]), "mutating", manifest(id, metadata, spec), json!(null))
+}
+
+#[test]
+fn a_new_object_shows_its_namespaces_and_the_metadata_that_may_have_an_effect() {
+    let metadata = json!({
+        "labels": {"app.kubernetes.io/name": "ci", "pod-security.kubernetes.io/enforce": "privileged"},
+        "annotations": {"eks.amazonaws.com/role-arn": "admin"},
+    });
+    let plans = [("dev", "ci"), ("prod", "kube-public")].map(|(environment, namespace)| {
+        let id = format!("/ServiceAccount/{namespace}/ci");
+        plan(environment, &[create(&id, metadata.clone(), json!({}))])
+    });
+    let [text, _] = print(&plans, ChangeContext::default());
+    assert_snapshot!(text);
+}
+
+#[test]
+fn a_rename_shows_what_the_new_name_also_selects_or_enforces() {
+    let level = |level: &str| json!({"labels": {"pod-security.kubernetes.io/enforce": level}});
+    let pod = |claim: &str| json!({"volumes": [{"persistentVolumeClaim": {"claimName": claim}}]});
+    assert_snapshot!(text_of(&[
+        delete("/Namespace//restricted-apps", level("restricted"), json!({})),
+        create("/Namespace//privileged-apps", level("privileged"), json!({})),
+        delete("/Service/a/web", json!({}), json!({"selector": {"app": "web"}})),
+        create("/Service/a/admin", json!({}), json!({"selector": {"app": "admin"}})),
+        delete("/Pod/a/scratch-debug", json!({}), pod("scratch")),
+        create("/Pod/a/payments-debug", json!({}), pod("payments")),
+    ]));
+}
+
+#[test]
+fn noise_of_any_environment_is_counted_and_a_setting_named_checksum_is_no_noise() {
+    let web = |replicas: u32, chart: &str, check: &str| {
+        json!({"metadata": {"labels": {"chart": chart}, "annotations": {"checksum-check": check}},
+               "spec": {"replicas": replicas}})
+    };
+    let plans = [("dev", "c1"), ("prod", "c2")].map(|(environment, chart)| {
+        let (before, after) = (web(2, "c1", "enforce"), web(3, chart, "disabled"));
+        plan(environment, &[update("apps/Deployment/shop/web", before, after)])
+    });
+    let [text, _] = print(&plans, ChangeContext::default());
+    assert_snapshot!(text);
+}
+
+#[test]
+fn what_sops_writes_anew_is_noise_and_a_new_recipient_is_not() {
+    let secret = |version: &str| {
+        let age = json!([{"recipient": "age1a", "enc": version}]);
+        let sops =
+            json!({"mac": version, "lastmodified": version, "age": age, "pgp": [{"fp": version}]});
+        json!({"data": {"a": format!("ENC[{version}]")}, "sops": sops})
+    };
+    let mut edit = update("/Secret/shop/mail", secret("old"), secret("new"));
+    edit["flags"] = json!(["irreversible"]);
+    assert_snapshot!(text_of(&[edit]));
+}
+
+#[test]
+fn a_deleted_object_shows_the_annotation_that_may_keep_it() {
+    let kept = json!({"annotations": {"helm.sh/resource-policy": "keep"}});
+    assert_snapshot!(text_of(&[delete("/PersistentVolumeClaim/shop/data", kept, json!({}))]));
 }

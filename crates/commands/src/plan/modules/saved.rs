@@ -55,6 +55,7 @@ pub fn plan_saved(
     runner.with_rules(session, |session| {
         let planning = PlanningContext::open(args, session)?;
         let done = SavedPlanning { planning: &planning, runner: &runner }.plan(file, session)?;
+        done.show(session);
         if let Some((branch, created)) = push.zip(done.plans.first()) {
             push_plan(created, branch, &runner.tree, session)?;
         }
@@ -99,7 +100,7 @@ impl SavedPlanning<'_> {
                         "{place} has these changes already; its approvals still count."
                     ));
                     let earlier = StorablePlan { plan: earlier, verdict: None };
-                    planning.show(earlier, &notes, false, &mut done, session)?;
+                    planning.evaluate(earlier, &notes, false, &mut done, session)?;
                     return Ok(done);
                 }
                 // That plan must be the one that is merged, or the target would wait for it forever.
@@ -118,7 +119,7 @@ impl SavedPlanning<'_> {
         }
         // The plan of a request binds its code, even if no resource changes.
         if changes.modules.iter().any(|module| module.text.name() == key) {
-            planning.write_and_show(plan, &notes, Digest::of(&input), &mut done, session)?;
+            planning.write_and_evaluate(plan, &notes, Digest::of(&input), &mut done, session)?;
         } else {
             planning.finish(plan, &notes, Digest::of(&input), &mut done, session)?;
         }

@@ -111,6 +111,7 @@ impl Restorer<'_> {
             .map_err(WorkflowError::general)?;
         let mut outcome = PlanOutcome::default();
         self.context.finish(plan, &[], Digest::of(&input), &mut outcome, session)?;
+        outcome.show(session);
         self.done.plans.extend(outcome.plans.into_iter().map(|one| one.place));
         Ok(())
     }

@@ -181,7 +181,12 @@ fn check_schema(context: &RuleContext<'_>, old: &Value, new: &Value, out: &mut F
         }
     }
     if !after.defaults.is_subset(&before.defaults) {
-        out.add(DISRUPTIVE, POSSIBLE, "crd.default", "existing objects get new default values");
+        out.add(
+            DISRUPTIVE,
+            POSSIBLE,
+            "crd.default",
+            "has new defaults, which existing objects may get",
+        );
     }
     let at = "/schema/openAPIV3Schema";
     let tightened = match (old.pointer(at), new.pointer(at)) {

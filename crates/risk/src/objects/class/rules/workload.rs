@@ -186,14 +186,17 @@ const ROLLOUT_RULE: &str = "workload.rolls";
 fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
     let after = context.after();
     let n = number(after, "/spec/replicas").unwrap_or(1).max(0);
-    if n == 0 || is_true_at(after, "/spec/paused") {
-        out.add(
+    if is_true_at(after, "/spec/paused") {
+        return out.add(
             MUTATING,
             CERTAIN,
             ROLLOUT_RULE,
-            "restarts no pod yet, because it is paused or has no replicas",
+            "restarts no pod yet, because it is paused",
         );
-        return;
+    }
+    if n == 0 {
+        let says = "has no replicas, but an autoscaler or a Rollout may run its pods";
+        return out.add(MUTATING, CERTAIN, ROLLOUT_RULE, says);
     }
     let rolling = |name: &str| after.pointer(&format!("/spec/strategy/rollingUpdate/{name}"));
     let recreate = text(after, "/spec/strategy/type") == "Recreate";
