@@ -2,7 +2,7 @@
 
 use countersign_manifest::kustomization::split;
 use countersign_manifest::object;
-use countersign_render::discovery::repository::RepositoryFiles;
+use countersign_render::discovery::repository::{RepositoryFiles, ancestors};
 
 /// Extensions of infrastructure code.
 const INFRASTRUCTURE: &str =
@@ -11,6 +11,9 @@ const INFRASTRUCTURE: &str =
 const DEPLOYER_FILES: &str = ".argocd-source .gitmodules .helmignore .sourceignore .terraform \
     cdk.json chart.lock countersign.toml fleet.y helmfile pulumi. samconfig. serverless. skaffold. \
     tiltfile values";
+/// The code in and below a folder with one of these files describes infrastructure.
+const CODE_DEPLOYERS: [&str; 5] =
+    ["Pulumi.yaml", "Pulumi.yml", "cdk.json", "cdk8s.yaml", "cdktf.json"];
 /// What only a template of CloudFormation or of the Azure Resource Manager contains.
 const TEMPLATE_WORDS: [&str; 3] = ["AWSTemplateFormatVersion", "AWS::", "deploymentTemplate.json"];
 /// A script that has one of these programs and one of these verbs in a line deploys something.
@@ -65,7 +68,7 @@ impl FileKind {
         } else if has_word(DOCUMENTATION, extension) {
             Self::Documentation
         } else if has_word(CODE, extension) {
-            Self::Code
+            if is_infrastructure_code(path, files) { Self::Deployed } else { Self::Code }
         } else if is_data && is_deployed_data(path, files) {
             Self::Deployed
         } else if is_settings_name(&name) {
@@ -95,6 +98,14 @@ pub(super) fn extension(name: &str) -> &str {
 /// Whether a file or folder has the name of a licence or of a tool's settings.
 pub(super) fn is_settings_name(name: &str) -> bool {
     begins_with_any(SETTINGS, &name.to_lowercase())
+}
+
+fn is_infrastructure_code(path: &str, files: &RepositoryFiles) -> bool {
+    let has = |folder: &str, name: &str| {
+        files.contains(format!("{folder}/{name}").trim_start_matches('/'))
+    };
+    let mut folders = ancestors(split(path).0).chain([""]);
+    folders.any(|folder| CODE_DEPLOYERS.iter().any(|name| has(folder, name)))
 }
 
 /// A file that cannot be read counts as deployed.
