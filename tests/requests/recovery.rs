@@ -88,8 +88,12 @@ fn in_a_cluster_only_a_plan_of_the_same_objects_is_a_correction() {
     git(&folder, &["add", "--all"]);
     git(&folder, &["commit", "--quiet", "--message", "Start"]);
     let job = || shop.run(&["ci", "merged", "--base", "HEAD^"]);
-    let web =
-        |tag: &str| applies(&project.deployment("web", &format!("r.example/never-ready:{tag}")));
+    let web = |tag: &str| {
+        let mut deployment = project.deployment("web", &format!("r.example/web:{tag}"));
+        // No node has this label, so the pods never become ready.
+        deployment["spec"]["template"]["spec"]["nodeSelector"] = json!({"pool": "none"});
+        applies(&deployment)
+    };
     let map = |name: &str| applies(&project.map(name, &json!({"a": "1"})));
 
     let mut operations = json!([web("1"), map("after")]);
