@@ -66,7 +66,7 @@ fn an_approved_correction_supersedes_it() {
     );
 }
 
-/// Plans and approves operations, and merges the plan. With `waits`, no Deployment becomes ready.
+/// Plans and approves operations, and merges the plan. With `waits`, the apply waits only a second.
 fn merge(project: &KubeProject<'_>, name: &str, operations: &Value, waits: bool) {
     let (shop, folder) = (&project.shop, project.shop.path("shop"));
     let mut asked: Value = serde_json::from_str(&proposal(operations)).unwrap();
@@ -88,15 +88,16 @@ fn in_a_cluster_only_a_plan_of_the_same_objects_is_a_correction() {
     git(&folder, &["add", "--all"]);
     git(&folder, &["commit", "--quiet", "--message", "Start"]);
     let job = || shop.run(&["ci", "merged", "--base", "HEAD^"]);
-    let web = |tag: &str| {
-        let mut deployment = project.deployment("web", &format!("r.example/web:{tag}"));
-        // No node has this label, so the pods never become ready.
+    let web = |tag: &str| project.deployment("web", &format!("r.example/web:{tag}"));
+    let never_ready = |tag: &str| {
+        let mut deployment = web(tag);
+        // No node has this label.
         deployment["spec"]["template"]["spec"]["nodeSelector"] = json!({"pool": "none"});
         applies(&deployment)
     };
     let map = |name: &str| applies(&project.map(name, &json!({"a": "1"})));
 
-    let mut operations = json!([web("1"), map("after")]);
+    let mut operations = json!([never_ready("1"), map("after")]);
     operations[0]["id"] = json!("web");
     operations[1]["dependsOn"] = json!(["web"]);
     merge(&project, "first", &operations, true);
@@ -105,7 +106,7 @@ fn in_a_cluster_only_a_plan_of_the_same_objects_is_a_correction() {
     job().exits(15).says(&["plans/first stopped half-way", "no correction"]);
     assert_eq!(project.data("other"), Value::Null);
 
-    merge(&project, "second", &json!([web("2")]), true);
+    merge(&project, "second", &json!([never_ready("2")]), true);
     let corrected = job().exits(22).says(&["/after of plans/first is not written"]);
     assert!(corrected.stdout.contains("supersedes it"), "{corrected:#?}");
     let status = || shop.run(&["status", "plans/second"]).exits(0).stdout;
@@ -118,7 +119,7 @@ fn in_a_cluster_only_a_plan_of_the_same_objects_is_a_correction() {
         "plans/second"
     );
 
-    merge(&project, "third", &json!([web("3")]), false);
+    merge(&project, "third", &json!([applies(&web("3"))]), false);
     job().exits(0);
     assert!(status().contains("A later plan has taken its place"));
 }
