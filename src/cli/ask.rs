@@ -16,13 +16,19 @@ use super::evidence::ScopeArgs;
 #[derive(Debug, Args)]
 pub(super) struct AskArgs {
     /// The question, or with --plan the change that you want
-    #[arg(value_name = "QUESTION")]
-    question: String,
+    #[arg(value_name = "QUESTION", required_unless_present = "file")]
+    question: Option<String>,
     #[command(flatten)]
     place: ScopeArgs,
     /// Ask the model to propose a change and plan it, without applying it
     #[arg(long)]
     plan: bool,
+    /// Have the model turn this chat answer into exact edits (`-` for standard input)
+    #[arg(short, long, value_name = "FILE|-", requires = "plan")]
+    file: Option<PathBuf>,
+    /// Also write the model's edits to the work tree, for a pull request
+    #[arg(long, requires = "plan")]
+    edit: bool,
     /// Name of the plan; defaults to the name that the model proposes
     #[arg(long, requires = "plan")]
     name: Option<Label>,
@@ -55,9 +61,11 @@ pub(super) fn run(args: &AskArgs, session: &mut Session<'_, '_>) -> Result<Code,
     use serde_json::json;
 
     let request = AskRequest {
-        evidence: args.place.request(&args.question),
+        evidence: args.place.request(args.question.as_deref().unwrap_or_default()),
         model: args.model.clone(),
         plans: args.plan,
+        advice: args.file.clone(),
+        edits_work_tree: args.edit,
         name: args.name.clone(),
         requested_by: args.requested_by.clone(),
         detail: Some(Detail::Folded).filter(|_| !session.json()),

@@ -53,7 +53,7 @@ impl ScopeArgs {
         let Self { about, env, target, cost } = self.clone();
         let question =
             Question { text: question.to_owned(), about, with_cost: cost, ignored: Vec::new() };
-        EvidenceRequest { question, env, target }
+        EvidenceRequest { question, env, target, is_for_edits: false }
     }
 }
 

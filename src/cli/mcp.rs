@@ -17,6 +17,9 @@ pub(super) struct McpArgs {
     /// Also offer the `plan_apply` tool, which applies approved plans
     #[arg(long)]
     apply: bool,
+    /// Write the agent's edits to the work tree, and plan all that the branch changes
+    #[arg(long)]
+    edit: bool,
     /// Allow running the agent's edits of root modules, in a sandbox (needs bubblewrap)
     #[arg(long)]
     sandbox: bool,
@@ -52,8 +55,11 @@ pub(super) fn run(args: &McpArgs, session: &mut Session<'_, '_>) -> Result<Code,
 fn serve(args: &McpArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     use countersign_assist::mcp;
 
-    let allowed =
-        mcp::Permissions { apply: args.apply && can_apply(session)?, run_modules: args.sandbox };
+    let allowed = mcp::Permissions {
+        apply: args.apply && can_apply(session)?,
+        run_modules: args.sandbox,
+        edit: args.edit,
+    };
     let context = session.context();
     if let Some(port) = args.http {
         mcp::serve_http(&context, allowed, port, &mut |address| {
@@ -98,6 +104,7 @@ fn configuration(
     session: &Session<'_, '_>,
 ) -> Result<(&'static str, Value), WorkflowError> {
     let mut arguments = vec![json!("mcp")];
+    arguments.extend(args.edit.then(|| json!("--edit")));
     arguments.extend(args.sandbox.then(|| json!("--sandbox")));
     if args.apply {
         arguments.extend([

@@ -36,7 +36,7 @@ pub(super) struct PlanArgs {
     /// Also write the edits of an answer or of --undo to the work tree, for a pull request
     #[arg(help_heading = "What to plan", long, conflicts_with = "locked")]
     edit: bool,
-    /// Say which reading of an answer's block is meant; the question lists the values
+    /// Confirm an answer's block, or say which reading is meant; the question lists the values
     #[arg(help_heading = "What to plan", long, value_name = "LINE=READING", requires = "file")]
     choose: Vec<String>,
     /// Name of the plan, if the proposal has none; by default that of the branch or the stack

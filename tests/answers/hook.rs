@@ -27,6 +27,14 @@ fn denial(shop: &Shop, command: &str, more: &[&str]) -> Option<String> {
 }
 
 #[test]
+fn init_warns_of_a_key_that_an_agent_could_sign_with() {
+    let shop = crate::cli::shop::Shop::bare();
+    for _new_then_joined in 0..2 {
+        shop.run(&["init"]).exits(0).says(&["has no passphrase", "ssh-keygen -p"]);
+    }
+}
+
+#[test]
 fn each_agent_is_denied_in_its_own_protocol_and_gets_the_plan() {
     let shop = project("folder");
     let nested =
@@ -41,9 +49,9 @@ fn each_agent_is_denied_in_its_own_protocol_and_gets_the_plan() {
         assert_eq!(answer.pointer(decision).unwrap(), "deny");
         let reason = answer.pointer(reason).unwrap().as_str().unwrap();
         assert!(
-            ["replicas", "alice", "countersign approve plans/"]
-                .iter()
-                .all(|part| reason.contains(part)),
+            reason.contains("replicas")
+                && reason.contains("alice")
+                && !reason.contains("countersign approve"),
             "{reason}"
         );
         assert_eq!(take_changes(&shop), ["shop Deployment/web /spec/replicas = 5"]);

@@ -2,6 +2,7 @@
 
 mod commands;
 mod edits;
+mod exact;
 mod hook;
 mod kubectl;
 mod limits;
@@ -37,7 +38,18 @@ fn run_git(shop: &Shop, line: &str) -> String {
 }
 
 fn plan(shop: &Shop, answer: &str, more: &[&str]) -> Run {
-    shop.fed(&[&["plan", "-f", "-"], more].concat(), answer.as_bytes())
+    run_confirming(shop, &[&["plan", "-f", "-"], more].concat(), answer)
+}
+
+/// Runs a command, and once more if it asks to confirm inferred edits.
+pub(crate) fn run_confirming(shop: &Shop, line: &[&str], input: &str) -> Run {
+    let run = shop.fed(line, input.as_bytes());
+    let words = run.stderr.split_whitespace().map(|word| word.trim_end_matches(':'));
+    let flags: Vec<&str> = words
+        .filter(|word| word.ends_with("=confirm"))
+        .flat_map(|word| ["--choose", word])
+        .collect();
+    if flags.is_empty() { run } else { shop.fed(&[line, &flags].concat(), input.as_bytes()) }
 }
 
 fn document(shop: &Shop, name: &str) -> Value {
@@ -95,7 +107,7 @@ fn run_cases(name: &str) {
             let (kind, path) = (words.next().unwrap(), format!("../{file}"));
             let line =
                 ["plan", "-f", &path].into_iter().chain(arguments.split_whitespace()).chain(words);
-            let run = shop.run(&line.collect::<Vec<_>>());
+            let run = run_confirming(&shop, &line.collect::<Vec<_>>(), "");
             let changes = take_changes(&shop);
             let is_right = match kind {
                 "plans" => run.code == Some(0) && expected.eq(&changes),

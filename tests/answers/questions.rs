@@ -76,21 +76,38 @@ fn a_question_shows_no_secret() {
 }
 
 #[test]
-fn a_model_gets_the_question_back_but_not_forever() {
-    let (shop, server) = (project("folder"), Server::answering([FLAGS, "`--choose 4=keep`"]));
-    configure(&shop, &server.url(), "chat", r#"send = ["objects", "changes"]"#);
-    let ask = ["ask", "--plan", "turn beta on", "--trusted", "."];
-    shop.run(&ask).exits(0);
-    let question = server.requests()[1].to_string();
-    assert!(question.contains("--choose 4=remove"), "{question}");
-    // The evidence has no values of a ConfigMap, so the question has none.
-    assert!(!question.contains("EUR"), "{question}");
-    assert_eq!(take_changes(&shop), [BETA]);
-
+fn a_model_is_asked_for_exact_edits_and_sees_nothing_of_the_question() {
     let (shop, server) = (project("folder"), Server::answering([FLAGS; 4]));
     configure(&shop, &server.url(), "chat", r#"send = ["objects", "changes"]"#);
-    shop.run(&ask).exits(1).says(&["several ways"]);
-    assert_eq!(server.requests().len(), 3);
+    shop.run(&["ask", "--plan", "turn beta on", "--trusted", "."]).exits(1).says(&["several ways"]);
+    let [_, second, _] = server.requests().try_into().unwrap();
+    let second = second.to_string();
+    assert!(second.contains("not exact") && !second.contains("EUR"), "{second}");
+}
+
+#[test]
+fn an_inferred_edit_is_confirmed_and_the_words_around_it_are_named() {
+    let shop = project("folder");
+    let answer = "This would take `manifests/web.yaml` offline:\n\n```yaml\nspec:\n  replicas: 0\n```\n\nSlow it down.\nThat keeps it serving:\n\n```yaml\nspec:\n  minReadySeconds: 30\n```\n";
+    shop.write("answer.md", answer.replace("Slow it", "Slow `manifests/web.yaml`"));
+    let line = ["plan", "-f", "../answer.md"];
+    shop.run(&line).exits(1).says(&["--choose 4=confirm", "+  replicas: 0", "--choose 12=skip"]);
+    assert!(take_changes(&shop).is_empty());
+    let chosen = shop.run(&[&line[..], &["--choose", "4=skip,12=confirm"]].concat());
+    chosen.exits(0).says(&["lines 1, 8-9 was not read"]);
+    assert_eq!(take_changes(&shop), ["shop Deployment/web /spec/minReadySeconds = 30"]);
+
+    let whole = shop.text("shop/manifests/flags.yaml").replace("west", "east");
+    shop.fed(
+        &["plan", "-f", "-"],
+        format!("manifests/flags.yaml\n```yaml\n{whole}```\n").as_bytes(),
+    )
+    .exits(0);
+    assert_eq!(take_changes(&shop).len(), 1);
+
+    let config = shop.text("shop/countersign.toml");
+    shop.write("shop/countersign.toml", config.replace("edition = 2", "edition = 1"));
+    shop.run(&[&line[..], &["--choose", "4=skip"]].concat()).exits(0);
 }
 
 #[test]

@@ -131,7 +131,7 @@ fn errors_tell_a_model_nothing_of_the_target() {
     let copy = "```yaml\napiVersion: countersign/v1\nkind: Proposal\nname: a\noperations:\n- id: web\n  patch:\n    resource: {apiVersion: apps/v1, kind: Deployment, namespace: shop, name: web}\n    operations:\n    - {op: copy, from: /spec/template/spec/containers/0/env/0/value, path: /metadata/name}\n```";
     let test =
         copy.replace("copy, from", "test, path").replace("path: /metadata/name", "value: guess");
-    let server = Server::answering([copy, &test, "I give up."]);
+    let server = Server::answering([copy, &test, r#"{"summary": "I give up.", "edits": []}"#]);
     let shop = shop(&server);
     let web = shop.text("shop/manifests/shop/web.yaml");
     let secret = web.replace(
@@ -232,11 +232,11 @@ fn a_dry_run_prints_the_request_and_sends_nothing() {
     assert_eq!(server.requests().len(), 0);
 }
 
-/// Both forms of requests are what the makers of the APIs publish as types.
+/// These forms of requests are what the makers of the APIs publish as types.
 #[test]
 fn requests_fit_the_types_of_the_official_clients() {
     let check = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/ask/check_request.py");
-    for wire in ["chat", "messages"] {
+    for wire in ["chat", "messages", "responses"] {
         let shop = Shop::new();
         configure(&shop, "http://127.0.0.1:1", wire, "");
         let request = shop.run(&["ask", "--plan", "more web", "--dry-run"]).exits(0).stdout;

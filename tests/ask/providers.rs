@@ -50,7 +50,7 @@ fn a_cut_answer_is_never_planned() {
         ),
         ("messages", messages(super::SCALE, "max_tokens")),
     ] {
-        let server = Server::replying([reply]);
+        let server = Server::replying([reply.clone(), reply]);
         let shop = Shop::new();
         configure(&shop, &server.url(), wire, r#"send = ["objects", "changes"]"#);
         shop.run(&["ask", "--plan", "more web"])
@@ -82,6 +82,7 @@ fn only_transient_errors_are_retried() {
         (vec![Reply::json(403, &json!({"message": "at the top"}))], 1, 1, "at the top"),
         (vec![failed(401, "")], 1, 1, "`key` of the model"),
         (vec![failed(404, "")], 1, 1, "`url` and `model`"),
+        (vec![failed(400, "")], 1, 1, "what the provider names"),
         (vec![failed(413, "")], 1, 1, "`context-tokens`"),
         (
             vec![
@@ -207,9 +208,43 @@ fn an_empty_or_cut_answer_is_an_error_in_every_format() {
         ("ollama", ollama("length", "It is"), "cut off"),
     ] {
         let (server, shop) = (Server::replying([reply]), Shop::new());
-        configure(&shop, &server.url(), wire, r#"send = ["objects"]"#);
+        configure(&shop, &server.url(), wire, "send = [\"objects\"]\nanswer-tokens = 900");
         shop.run(&["ask", "is web fine?"]).exits(1).says(&[says]);
     }
+}
+
+#[test]
+fn each_format_asks_for_structured_output_and_does_without_if_it_is_refused() {
+    let answer = json!({"summary": "More.", "proposal": super::SCALE.split("```").nth(1).unwrap().trim_start_matches("yaml"), "need": []});
+    let answer = answer.to_string();
+    for (wire, reply, schema) in [
+        ("chat", chat(&answer), "/response_format/json_schema/schema"),
+        ("messages", messages(&answer, "end_turn"), "/output_config/format/schema"),
+        ("responses", responses("completed", &answer), "/text/format/schema"),
+        ("ollama", ollama("stop", &answer), "/format"),
+    ] {
+        let refusal = Reply::json(400, &json!({"error": {"message": "unknown parameter"}}));
+        let (server, shop) = (Server::replying([refusal, reply]), Shop::new());
+        configure(&shop, &server.url(), wire, r#"send = ["objects"]"#);
+        shop.run(&["ask", "--plan", "more web"]).exits(0).prints("replicas  3 -> 5");
+        let [first, second] = server.requests().try_into().unwrap();
+        assert_eq!(
+            first.pointer(schema).unwrap()["required"],
+            json!(["summary", "proposal", "need"])
+        );
+        assert_eq!(second.pointer(schema), None);
+    }
+}
+
+#[test]
+fn an_answer_that_is_cut_off_gets_more_tokens() {
+    let server = Server::replying([ollama("length", "It is"), ollama("stop", "Fine.")]);
+    let shop = Shop::new();
+    configure(&shop, &server.url(), "ollama", r#"send = ["objects"]"#);
+    shop.run(&["ask", "is web fine?"]).exits(0).prints("> Fine.");
+    let limits =
+        server.requests().into_iter().map(|request| request["options"]["num_predict"].clone());
+    assert_eq!(limits.collect::<Vec<_>>(), [4_000, 16_000]);
 }
 
 /// botocore signs the request that was received again, and must arrive at the same signature.

@@ -56,8 +56,15 @@ impl Server {
 
     /// One that answers once and does not count tokens, so that a request can have any size.
     pub(crate) fn without_usage(text: &str) -> Self {
-        let choice = serde_json::json!({"message": {"content": text}, "finish_reason": "stop"});
-        Self::replying([Reply::json(200, &serde_json::json!({"choices": [choice]}))])
+        Self::without_usage_of(&[text.to_owned()])
+    }
+
+    /// The same for several answers.
+    pub(crate) fn without_usage_of(texts: &[String]) -> Self {
+        Self::replying(texts.iter().map(|text| {
+            let choice = serde_json::json!({"message": {"content": text}, "finish_reason": "stop"});
+            Reply::json(200, &serde_json::json!({"choices": [choice]}))
+        }))
     }
 
     pub(super) fn replying(replies: impl IntoIterator<Item = Reply>) -> Self {

@@ -132,7 +132,7 @@ fn an_agent_proposes_people_approve_and_it_follows() {
     client.refuses("plan_propose", &json!({"content": wrong}), "operation");
     let text = client.works("plan_propose", &json!({"content": SMALL, "requested_by": "erin"}));
     let digest = project.digest().to_string();
-    for part in ["beta", "countersign approve plans/change", &digest] {
+    for part in ["beta", "for people only", &digest] {
         assert!(text.contains(part), "{part} is not in {text}");
     }
 
@@ -166,7 +166,7 @@ fn an_edited_file_is_a_proposal() {
     project.edit("manifests/shop/limits.yaml", "\"10\"", "\"20\"");
     let mut client = Client::of(&project);
     let text = client.works("plan_propose", &json!({}));
-    assert!(text.contains("limits") && text.contains("countersign approve plans/"), "{text}");
+    assert!(text.contains("limits") && text.contains("NOT APPROVED"), "{text}");
     client.leaves();
 }
 

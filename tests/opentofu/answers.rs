@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::harness::World;
+use crate::answers::run_confirming;
 use crate::mcp::Client;
 
 const MODULE: &str = "resource \"terraform_data\" \"web\" {\n  input = \"small\"\n}\n\nresource \"terraform_data\" \"db\" {\n  input = \"kept\"\n}\n";
@@ -19,7 +20,7 @@ fn world() -> World {
 #[test]
 fn an_edit_is_planned_on_a_copy_and_approved_once_it_is_in_the_work_tree() {
     let world = world();
-    world.shop.fed(&["plan", "-f", "-", "--name", "large"], ANSWER.as_bytes()).exits(0);
+    run_confirming(&world.shop, &["plan", "-f", "-", "--name", "large"], ANSWER).exits(0);
     assert_eq!(world.shop.text("shop/main.tf"), MODULE);
     assert_eq!(world.change("large", "terraform_data.web")["after"]["input"], "large");
     assert!(!world.effect("large")["changes"].to_string().contains("delete"));
@@ -37,7 +38,8 @@ fn an_agents_code_needs_consent_and_sees_only_the_sandbox() {
     world.shop.write("private", "text");
     let probe =
         format!("fileexists(\"{}\") ? \"seen\" : \"unseen\"", world.shop.path("private").display());
-    let arguments = json!({"content": ANSWER.replace("\"large\"", &probe), "name": "probe"});
+    let arguments =
+        json!({"edits": [{"path": "main.tf", "old": "\"small\"", "new": probe}], "name": "probe"});
     let mut client = Client::start(world.shop.command(&["mcp"]));
     client.refuses("plan_propose", &arguments, "--sandbox");
     client.leaves();
@@ -84,7 +86,7 @@ fn an_answer_edits_no_file_that_the_module_does_not_read() {
     world.commit();
     let answer =
         format!("{ANSWER}\n```diff\n--- a/Makefile\n+++ b/Makefile\n-all:\n+other:\n```\n");
-    let run = world.shop.fed(&["plan", "-f", "-"], answer.as_bytes());
+    let run = run_confirming(&world.shop, &["plan", "-f", "-"], &answer);
     run.exits(1).says(&["no target is made from Makefile"]);
 }
 

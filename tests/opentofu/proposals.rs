@@ -93,7 +93,7 @@ fn a_model_sees_variables_and_resources_and_can_set_a_variable() {
         configure(&world.shop, &server.url(), "chat", r#"send = ["objects", "changes"]"#);
         world.run(&["ask", "--plan", "change the text", "--trusted", "."]).exits(0);
         let request = server.requests()[0].to_string();
-        for part in ["For an OpenTofu", "variable text", "resource/shelf_file.one"] {
+        for part in ["OpenTofu or Terraform module", "variable text", "resource/shelf_file.one"] {
             assert!(request.contains(part), "{part:?} is not in {request}");
         }
         assert!(!request.contains("private-value"), "{request}");

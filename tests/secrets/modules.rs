@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{apply, approve, module};
+use super::{apply, approve, commit, module};
 use crate::cli::shop::Shop;
+use crate::mcp::Client;
 
 fn plan(shop: &Shop, name: &str) -> (String, Value) {
     let review = shop.run(&["plan", "--name", name, "--target", "main"]).exits(0).stdout;
@@ -52,6 +53,28 @@ fn a_hidden_value_that_decides_risk_is_assessed_as_the_worst() {
         assert!(review.contains(part), "{part}: {review}");
     }
     shop.run(&["policy", "check", "plans/change"]).exits(10);
+}
+
+#[test]
+fn the_value_of_a_sensitive_variable_is_hidden_in_its_file_and_in_its_diff() {
+    let code = "variable \"days\" {}\nvariable \"routing\" { sensitive = true }\n\
+                variable \"pin\" { sensitive = true }\n\
+                resource \"terraform_data\" \"app\" { input = [var.days, var.routing, var.pin, nonsensitive(var.pin)] }\n";
+    let shop = module(code, &json!({}));
+    shop.write("shop/a.auto.tfvars", "pin = 4809157\ndays = 30\nrouting = \"canary-old\"\n");
+    commit(&shop);
+    shop.write("shop/a.auto.tfvars", "pin = 4809157\ndays = 90\nrouting = \"canary-new\"\n");
+    plan(&shop, "change");
+    let mut agent = Client::start(shop.command(&["mcp"]));
+    let file = agent.data("file_read", &json!({"path": "a.auto.tfvars"})).to_string();
+    agent.leaves();
+    let comment = shop.run(&["review", "plans/change", "-o", "markdown"]).exits(0).stdout;
+    for text in [file, comment, shop.text("shop/plans/change/plan.json")] {
+        assert!(
+            text.contains("90") && !text.contains("canary") && !text.contains("4809157"),
+            "{text}"
+        );
+    }
 }
 
 #[test]

@@ -1,14 +1,16 @@
-//! Sends a question and evidence to the user's model, and plans its proposal like any other.
+//! Sends a question and evidence to the user's model, and plans its change like any other.
 //! Evidence is shown for confirmation first, unless the trusted configuration allows its kind.
 
 mod conversation;
 mod key;
+mod reply;
+mod user;
 
 use std::cell::Cell;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use countersign_change::proposal;
+use countersign_change::proposal::{self, Input};
 use countersign_commands::evidence::{CollectedEvidence, EvidenceRequest, evidence};
 use countersign_commands::plan::{AgentRequest, PlanOutcome, PlanRequest};
 use countersign_commands::session::{external_access, masker};
@@ -22,17 +24,20 @@ use countersign_project::files::{self, Mode};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
-use countersign_snippets::{choices_in, extract_prose, requested_evidence_ids, writes_placeholder};
-use countersign_target::evidence::{Evidence, estimate_tokens, has_placeholder};
+use countersign_target::evidence::{Evidence, FactIds, estimate_tokens};
 
-use self::conversation::{Conversation, system_prompt};
-use crate::model::{Client, ModelError};
+use self::conversation::{Conversation, change_prompt, question_prompt, task};
+use self::reply::{ChangeForms, Reply};
+use self::user::UserWithModel;
+use crate::model::{AnswerFormat, Client, Completion, ModelError};
 use crate::{answer, plan};
 
-/// The maximum number of requests per question.
+/// The maximum number of answers per question.
 const MAX_REQUESTS: usize = 4;
-/// How many times the model may correct an invalid proposal, or reply to a question about it.
+/// How many times the model may correct a change that does not fit, build or apply.
 const MAX_CORRECTIONS: usize = 2;
+/// The token limit after an answer was cut off, unless the configuration has one.
+const RAISED_ANSWER_TOKENS: usize = 16_000;
 /// The share of the model's input budget that is used for evidence.
 const EVIDENCE_PERCENT: usize = 70;
 /// The evidence limit in tokens. More makes answers slower without improving them.
@@ -45,8 +50,12 @@ pub struct AskRequest {
     pub evidence: EvidenceRequest,
     /// Name of the model in the configuration; by default the only one.
     pub model: Option<Label>,
-    /// Whether to ask for a proposal instead of an explanation.
+    /// Whether to ask for a change instead of an explanation.
     pub plans: bool,
+    /// The file with a chat answer that the model is to turn into the change; `-` is standard input.
+    pub advice: Option<PathBuf>,
+    /// Whether the model's edits are written to the work tree.
+    pub edits_work_tree: bool,
     /// Name of the plan.
     pub name: Option<Label>,
     /// The person who requested the change.
@@ -90,27 +99,54 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<AskOutcome, W
     // The API key is sent to the configured URL, so a pull request must not be able to set it.
     external_access::ensure_confirmed(&trusted.config, session)?;
     session.catch_signals().map_err(WorkflowError::general)?;
-    let found = evidence(&args.evidence, session)?;
+    let advice =
+        args.advice.as_ref().map(|path| read_advice(path, &trusted, session)).transpose()?;
+    let is_files_allowed = entry.send.contains(&EvidenceKind::Files);
+    let is_for_edits = args.plans && (is_files_allowed || session.can_prompt());
+    let mut found = evidence(&EvidenceRequest { is_for_edits, ..args.evidence.clone() }, session)?;
     let headers =
         if args.dry_run { Vec::new() } else { key::read_headers(&name, &entry, session)? };
     let client = Client::new(&entry, &headers).map_err(|error| model_error(&error))?;
-    let system = system_prompt(args.plans, &found.proposal_guides);
-    let room =
-        entry.context_tokens.saturating_sub(entry.answer_tokens + estimate_tokens(system.as_str()));
-    let budget = (room * EVIDENCE_PERCENT / 100).min(MAX_EVIDENCE_TOKENS);
+
+    let forms =
+        ChangeForms { edits: found.has_files(), proposal: !found.proposal_guides.is_empty() };
+    let system =
+        if args.plans { change_prompt(forms, &found.proposal_guides) } else { question_prompt() };
+    let task = task(args, advice.as_deref(), &found.masker);
+    let room = entry
+        .context_tokens
+        .saturating_sub(entry.answer_limit() + estimate_tokens(system.as_str()));
+    let task_tokens = estimate_tokens(task.as_str());
+    if advice.is_some() && task_tokens > room / 2 {
+        return Err(WorkflowError::new(
+            Code::Error,
+            "the file leaves the model no room for the evidence",
+        )
+        .hint("shorten it, or raise `context-tokens` of the model in countersign.toml"));
+    }
+    let budget =
+        (room.saturating_sub(task_tokens) * EVIDENCE_PERCENT / 100).min(MAX_EVIDENCE_TOKENS);
+    if args.plans && is_files_allowed {
+        found.show_files(&format!("{} {task}", args.evidence.question.text), budget / 2);
+    }
     let first = found.within_budget(budget);
+
     let mut asking = ModelExchange {
         args,
         entry: &entry,
         client: &client,
         found: &found,
         system: &system,
+        format: AnswerFormat {
+            max_tokens: entry.answer_limit(),
+            schema: args.plans.then(|| forms.schema()),
+        },
         input_tokens: room,
         evidence: Vec::new(),
         done: AskOutcome { model: entry.model.clone(), ..AskOutcome::default() },
     };
-    let mut conversation = Conversation::new(&first, args.plans);
-    let request = client.request(&system, conversation.messages());
+    let mut conversation = Conversation::new(&first, &task);
+    let request = client.request(&system, conversation.messages(), &asking.format);
     asking.done.request = request.bytes().to_vec();
     if args.dry_run {
         return Ok(asking.done);
@@ -123,6 +159,26 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<AskOutcome, W
     Ok(asking.done)
 }
 
+/// The text of the file of `--file`, without the reasoning of the model that wrote it.
+fn read_advice(
+    path: &Path,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<String, WorkflowError> {
+    let input =
+        if path.as_os_str() == "-" { Input::Stdin } else { Input::Path(session.path(path)) };
+    let sources = proposal::gather(&[input], session.user().input(), &trusted.config.limits);
+    let sources = sources.map_err(WorkflowError::general)?;
+    let [source] = sources.as_slice() else {
+        return Err(WorkflowError::new(Code::Usage, format!("{} is a folder", path.display()))
+            .hint("name the file that has the answer"));
+    };
+    let text = proposal::decode_source(source).and_then(proposal::strip_reasoning);
+    let text =
+        text.map_err(|problem| WorkflowError::new(Code::Error, problem.to_string_with_hint()))?;
+    Ok(text.to_string())
+}
+
 /// The state of a question in progress.
 struct ModelExchange<'a> {
     args: &'a AskRequest,
@@ -130,6 +186,7 @@ struct ModelExchange<'a> {
     client: &'a Client,
     found: &'a CollectedEvidence,
     system: &'a Masked,
+    format: AnswerFormat,
     /// The tokens that system prompt and answer leave for the messages.
     input_tokens: usize,
     /// Digests of the evidence sent so far.
@@ -145,11 +202,63 @@ impl ModelExchange<'_> {
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let mut corrections = 0;
-        // The answer that the model was asked about, the digest of its request, and its choices.
-        let mut questioned: Option<(String, Digest, Vec<String>)> = None;
         loop {
-            let request = self.client.request(self.system, conversation.messages());
-            let number = self.done.requests + 1;
+            let (answer, request) = self.send(conversation, session)?;
+            let text =
+                proposal::strip_reasoning(&answer).ok().filter(|text| !text.trim().is_empty());
+            let text = text.ok_or_else(|| model_error(&ModelError::Empty))?;
+            let masked = self.found.masker.mask_text(&text);
+            let can_correct = corrections < MAX_CORRECTIONS && self.done.requests < MAX_REQUESTS;
+            let reply = if self.args.plans {
+                Reply::to_change_request(&text)
+            } else {
+                Ok(Reply::to_question(&text))
+            };
+            let error = match reply {
+                Ok(Reply::Need(ids)) => {
+                    let more = self.select_more(&ids, conversation, session)?;
+                    conversation.add_evidence(masked, &more);
+                    continue;
+                }
+                Ok(Reply::Words(words)) => {
+                    self.done.explanation = words;
+                    return Ok(());
+                }
+                Ok(Reply::Change(words)) => {
+                    match self.plan_answer(&answer, request, can_correct, session) {
+                        Ok(planned) => {
+                            self.done.explanation = words;
+                            self.done.planned = Some(planned);
+                            return Ok(());
+                        }
+                        Err(error) => error,
+                    }
+                }
+                Err(error) => error,
+            };
+
+            let needs_person = error.hints().iter().any(|hint| hint.contains("--sandbox"));
+            let is_of_the_answer = matches!(error.code(), Code::Error | Code::NotApplyable);
+            if !is_of_the_answer || needs_person || !can_correct {
+                return Err(error.hint(
+                    "rephrase the question, or write the change yourself: `countersign plan -f FILE`",
+                ));
+            }
+            corrections += 1;
+            session.note(&format!("Asking the model to correct its answer: {}.", error.message()));
+            conversation.request_correction(masked, &self.problems_for_model(&error, conversation));
+        }
+    }
+
+    /// Gets one complete answer. Returns it with the digest of its request.
+    fn send(
+        &mut self,
+        conversation: &Conversation,
+        session: &mut Session<'_>,
+    ) -> Result<(String, Digest), WorkflowError> {
+        let number = self.done.requests + 1;
+        loop {
+            let request = self.client.request(self.system, conversation.messages(), &self.format);
             self.save_file(&format!("request-{number}.json"), request.bytes(), session)?;
             let (model, teller) = (self.entry.model.clone(), session.progress_callback());
             session.progress(&format!("asking {model}"));
@@ -160,97 +269,86 @@ impl ModelExchange<'_> {
                     teller(&format!("waiting for {model}, {} s", time.as_secs()));
                 }
             };
-            let answer = self.client.send(&request, &session.interrupted, &tell);
-            let answer = answer.map_err(|error| self.masked_error(&error))?;
-            self.save_file(&format!("answer-{number}.txt"), answer.text.as_bytes(), session)?;
-            self.done.requests = number;
-            self.done.tokens.0 += answer.tokens.0;
-            self.done.tokens.1 += answer.tokens.1;
-            self.done.answer.clone_from(&answer.text);
-            let text =
-                proposal::strip_reasoning(&answer.text).ok().filter(|text| !text.trim().is_empty());
-            let text = text.ok_or_else(|| model_error(&ModelError::Empty))?;
-            let masked = self.found.masker.mask_text(&text);
-            if let Some(ids) = requested_evidence_ids(&text) {
-                if number == MAX_REQUESTS {
-                    return Err(WorkflowError::new(Code::Error, "the model keeps asking for evidence")
-                        .hint("ask about fewer objects with `--about`, or give the model a larger `context-tokens`"));
+            match self.client.send(&request, &session.interrupted, &tell) {
+                Ok(Completion { text, tokens: (read, written) }) => {
+                    self.save_file(&format!("answer-{number}.txt"), text.as_bytes(), session)?;
+                    self.done.requests = number;
+                    self.done.tokens.0 += read;
+                    self.done.tokens.1 += written;
+                    self.done.answer.clone_from(&text);
+                    return Ok((text, request.digest()));
                 }
-                let room = self.input_tokens.saturating_sub(conversation.tokens());
-                let more = self.found.select_by_id(&ids, room * 8 / 10);
-                self.confirm_send(&more, session)?;
-                self.save_file(
-                    &format!("evidence-{}.txt", number + 1),
-                    more.text().as_str().as_bytes(),
-                    session,
-                )?;
-                self.evidence.push(more.digest());
-                conversation.add_evidence(masked, &more);
-                continue;
+                Err(error) => self.relax_format(&error, conversation, session)?,
             }
-            let chosen = choices_in(&text);
-            let (proposed, digest, choices) = match questioned.take() {
-                Some((earlier, digest, choices)) if !chosen.is_empty() => {
-                    self.done.answer.clone_from(&earlier);
-                    (earlier, digest, [choices, chosen].concat())
-                }
-                _ => {
-                    let Some(words) = extract_prose(&text).filter(|_| self.args.plans) else {
-                        // The answer is an explanation, possibly of why nothing is proposed.
-                        self.done.explanation = text.trim_start().to_owned();
-                        return Ok(());
-                    };
-                    self.done.explanation = words;
-                    (answer.text.clone(), request.digest(), Vec::new())
-                }
-            };
-            let error = match self.plan_answer(&proposed, &choices, digest, session) {
-                Ok(planned) => {
-                    self.done.planned = Some(planned);
-                    return Ok(());
-                }
-                Err(error) => error,
-            };
-            let needs_person = error.hints().iter().any(|hint| hint.contains("--sandbox"));
-            let is_of_the_answer = (matches!(error.code(), Code::Error | Code::NotApplyable)
-                || !choices.is_empty())
-                && !needs_person;
-            if !is_of_the_answer || corrections == MAX_CORRECTIONS || number == MAX_REQUESTS {
-                return Err(error.hint(
-                    "rephrase the question, or write the change yourself: `countersign plan -f FILE`",
-                ));
-            }
-            corrections += 1;
-            questioned = Some((proposed, digest, choices));
-            if answer::is_question(&error) {
-                session.note(
-                    "The answer can be read in several ways; asking the model which it means.",
-                );
-                conversation.request_choice(masked, error.listing(), &self.found.masker);
-                continue;
-            }
-            session.note("The proposal cannot be planned; asking the model to correct it.");
-            // The error may quote values from the target that the user has not agreed to send.
-            let problems = masker::redact_quoted(
-                &countersign_review::error_text(&error, None),
-                &conversation.text(),
-            );
-            conversation.request_correction(masked, &self.found.masker.mask_text(&problems));
         }
+    }
+
+    /// Drops the schema or raises the token limit, each once, if that may avoid the error.
+    fn relax_format(
+        &mut self,
+        error: &ModelError,
+        conversation: &Conversation,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        if error.may_reject_schema() && self.format.schema.take().is_some() {
+            session.note("The server refuses the request; asking without structured output.");
+            return Ok(());
+        }
+        let used = estimate_tokens(self.system.as_str()) + conversation.tokens();
+        let raised = RAISED_ANSWER_TOKENS.min(self.entry.context_tokens.saturating_sub(used));
+        let may_raise = self.entry.answer_tokens.is_none() && raised > self.format.max_tokens;
+        if let ModelError::Truncated { tokens } = error
+            && may_raise
+        {
+            session
+                .note(&format!("The answer was cut off; asking again, for up to {raised} tokens."));
+            self.input_tokens = self.input_tokens.saturating_sub(raised - self.format.max_tokens);
+            self.format.max_tokens = raised;
+            self.done.tokens.1 += tokens;
+            return Ok(());
+        }
+        Err(self.masked_error(error))
+    }
+
+    /// The evidence that the model asks for, once the user allows sending it.
+    fn select_more(
+        &mut self,
+        ids: &FactIds,
+        conversation: &Conversation,
+        session: &mut Session<'_>,
+    ) -> Result<Evidence, WorkflowError> {
+        if self.done.requests == MAX_REQUESTS {
+            return Err(WorkflowError::new(Code::Error, "the model keeps asking for evidence")
+                .hint("ask about fewer objects with `--about`, or give the model a larger `context-tokens`"));
+        }
+        let room = self.input_tokens.saturating_sub(conversation.tokens());
+        let more = self.found.select_by_id(ids, room * 8 / 10);
+        self.confirm_send(&more, session)?;
+        let name = format!("evidence-{}.txt", self.done.requests + 1);
+        self.save_file(&name, more.text().as_str().as_bytes(), session)?;
+        self.evidence.push(more.digest());
+        Ok(more)
+    }
+
+    /// An error without the values of the target that the user has not agreed to send.
+    fn problems_for_model(&self, error: &WorkflowError, conversation: &Conversation) -> Masked {
+        if answer::is_question(error) {
+            return Masked::from_static(
+                "It shows only parts of files, so the edits are not exact.\n",
+            );
+        }
+        let text = countersign_review::error_text(error, None);
+        self.found.masker.mask_text(&masker::redact_quoted(&text, &conversation.text()))
     }
 
     /// Plans the answer like any input file.
     fn plan_answer(
         &self,
         answer: &str,
-        choices: &[String],
         request: Digest,
+        can_correct: bool,
         session: &mut Session<'_>,
     ) -> Result<PlanOutcome, WorkflowError> {
-        if writes_placeholder(answer, has_placeholder) {
-            let message = "the proposal has a placeholder from the evidence in place of a value";
-            return Err(WorkflowError::new(Code::Error, message));
-        }
         let host = self.client.address().split('/').nth(2).unwrap_or_default();
         let all: String = self.evidence.iter().map(|digest| format!("{digest}\n")).collect();
         let evidence = match self.evidence.as_slice() {
@@ -267,7 +365,7 @@ impl ModelExchange<'_> {
             model: Some(format!("{host}/{}", self.entry.model)),
             model_digests: Some((request, evidence)),
             detail: self.args.detail,
-            choices: choices.to_vec(),
+            edits_work_tree: self.args.edits_work_tree,
             intent: Intent {
                 request: self.args.evidence.question.text.clone(),
                 summary: String::new(),
@@ -276,11 +374,13 @@ impl ModelExchange<'_> {
                 chose_name: self.args.name.is_none(),
                 may_run_modules: self.args.sandbox,
                 is_intercepted: false,
+                can_correct,
             }),
             ..PlanRequest::default()
         };
         let context = session.shared_context();
-        plan(&args, &mut Session::new(&context, session.user()).with_input(answer))
+        let mut user = UserWithModel { person: session.user(), masker: &self.found.masker };
+        plan(&args, &mut Session::new(&context, &mut user).with_input(answer))
     }
 
     /// Asks before sending evidence, unless the configuration allows all of its kinds.

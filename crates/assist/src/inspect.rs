@@ -271,6 +271,7 @@ impl<'a> Inspector<'a> {
         text.ok_or_else(|| {
             WorkflowError::new(Code::Error, format!("{path} is not a file that a target is made from, or it is not shown"))
                 .hint("file_list has the paths; ignored and hidden files, and those whose secrets cannot be masked, are never shown")
+                .hint("the values of a chart are shown only while it builds, because the build tells which become Secrets")
         })
     }
 }

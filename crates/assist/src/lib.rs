@@ -7,7 +7,9 @@
     allow(unused, reason = "a part that was left out is all that needs it")
 )]
 
+mod agent_text;
 mod answer;
+mod exact_edits;
 mod plan;
 pub mod hook;
 #[cfg(feature = "model")]

@@ -1,10 +1,12 @@
 //! Decides what the input of `plan` is, and has it planned.
 
 use countersign_commands::plan::{self, PlanningContext, input};
-use countersign_commands::{PlanOutcome, PlanRequest, Session};
+use countersign_commands::{PlanOutcome, PlanRequest, PlanSource, Session};
+use countersign_core::document::ids::Digest;
 use countersign_project::workflow_error::WorkflowError;
 
 use crate::answer;
+use crate::exact_edits::EditDocument;
 
 /// Creates, writes and shows plans without changing any target.
 ///
@@ -28,8 +30,19 @@ fn write_plans(
     }
 
     // An error is kept for later: a folder that is rendered need not be readable as manifests.
-    let sources = input::gather(&planning, session);
-    if let Ok(all @ [source]) = sources.as_deref()
+    let mut sources = input::gather(&planning, session);
+    let mut document_digest = None;
+    if let (Ok([source]), PlanSource::Input { set: None, .. }) =
+        (sources.as_deref_mut(), &args.source)
+        && let Some(document) = EditDocument::find(&String::from_utf8_lossy(&source.bytes))?
+    {
+        if !document.has_proposal() {
+            return answer::plan_exact_edits(&document, source, planning, session);
+        }
+        // The plan names the input as it was given, not the Proposal within it.
+        document_digest = Some(Digest::of(&source.bytes));
+        source.bytes = document.proposal.into_bytes();
+    } else if let Ok(all @ [source]) = sources.as_deref()
         && let Some(answer) = answer::read(all, &planning, session)?
     {
         return answer::plan(answer, source, planning, session);
@@ -43,7 +56,8 @@ fn write_plans(
     }
     let from_agent = sources.iter().flatten().filter(|_| args.agent.is_some());
     let typed: Vec<u8> = from_agent.flat_map(|source| source.bytes.iter().copied()).collect();
-    let read = plan::read_proposal(again, sources, &planning, session)?;
+    let mut read = plan::read_proposal(again, sources, &planning, session)?;
+    read.input = document_digest.unwrap_or(read.input);
     if !typed.is_empty() {
         let operations = serde_json::to_value(&read.proposal.operations).unwrap_or_default();
         answer::check_typed(&operations, &typed, &planning.trusted, session)?;

@@ -77,7 +77,7 @@ impl PageMasker {
 /// Masks both texts of a file: its values as they parse, and whatever else its text shows.
 pub fn mask_file(file: &FileChange, masker: &Masker) -> FileChange {
     let mask = |text: &String| {
-        let mut found = Vec::new();
+        let mut found = masker.declared().ranges_in(&file.path, text);
         for document in read::documents(text, &Limits::default()).unwrap_or_default() {
             masker.detector().for_each_secret(&Field::ROOT, &document.value, |field, secret| {
                 found.extend(locate(text, &document.node, field, secret));

@@ -11,9 +11,7 @@ pub mod command;
 pub mod edit;
 mod shell;
 mod steps;
-mod model_answer;
 
-pub use model_answer::{choices_in, extract_prose, requested_evidence_ids, writes_placeholder};
 pub use steps::{
     Answer, Change, DescribedEdit, Doubt, Hedge, Ignored, Location, Snippet, Step, Wording,
     ensure_one_change,

@@ -7,6 +7,7 @@ use countersign_snippets::Location;
 use countersign_snippets::edit::{Reading, Standing};
 
 use super::Resolver;
+use super::confirmation::Inference;
 use super::file_steps::NAME_THE_FILE;
 use super::paths::list_some;
 use super::question::Offer;
@@ -149,6 +150,9 @@ impl Resolver<'_, '_, '_> {
             return Ok(Vec::new());
         }
         let chosen = self.choose(subject, offers, false)?;
-        Ok(outcomes.into_iter().nth(chosen).unwrap_or_default())
+        let readings = outcomes.into_iter().nth(chosen).unwrap_or_default();
+        let edits = readings.iter().filter_map(|(candidate, reading)| candidate.edit(reading));
+        self.inferences.extend(edits.map(|edit| Inference { line: self.line, edit }));
+        Ok(readings)
     }
 }

@@ -22,7 +22,7 @@ use serde_json::{Map, Value, json};
 use super::deploy::{Deployment, DeploymentKind};
 use super::objects::PendingObject;
 use super::overlay::EDIT_SOURCES;
-use super::{Resolved, omissions, private_copy};
+use super::{Resolved, omissions, private_copy, work_tree};
 
 pub(super) fn plan(
     resolved: Resolved,
@@ -81,6 +81,9 @@ pub(super) fn plan(
     let free = args.name.clone().or_else(|| {
         write::available_name(&planning.root, &name, |one| taken.contains(one.as_str()))
     });
+    // Options of a module's run, such as `-replace`, are in no file, so only the copy can plan them.
+    let plans_work_tree =
+        outer.agent.is_some() && outer.edits_work_tree && has_files && module.is_none();
     let (planning, plans) = match kind {
         _ if has_files => {
             if chosen.is_some() {
@@ -117,6 +120,7 @@ pub(super) fn plan(
                 edits: &edits,
                 built_from: &built_from,
                 module: module.transpose()?,
+                skips_modules: plans_work_tree,
                 name: &name,
                 taken,
             };
@@ -144,6 +148,10 @@ pub(super) fn plan(
             (planning, planned.into_iter().collect())
         }
     };
+    plans.iter().try_for_each(|(plan, _)| planning.ensure_will_apply(plan))?;
+    if plans_work_tree {
+        return work_tree::write_and_plan(&[edits, other_edits].concat(), planning, session);
+    }
     let mut done = PlanOutcome { from_edits: plans.len() > 1, ..PlanOutcome::default() };
     if plans.is_empty() {
         return deliver_without_effect(&edits, &planning, session).map(|()| done);

@@ -4,17 +4,13 @@
 use countersign_commands::evidence::source_files::masked_source;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_snippets::edit::diff::FileDiff;
+use countersign_target::evidence::has_placeholder;
 use similar::{DiffTag, TextDiff};
 
 use super::Resolver;
 
 /// How the placeholders of a hidden value and of the data of a Secret begin.
 const PLACEHOLDERS: [&str; 2] = ["<hidden", "(secret "];
-
-/// Whether a text has what an agent is shown in place of a secret.
-pub(super) fn has_placeholder(text: &str) -> bool {
-    text.contains("<hidden")
-}
 
 impl Resolver<'_, '_, '_> {
     /// The text as the agent was shown it; `None` if the caller is no agent, or nothing is hidden.

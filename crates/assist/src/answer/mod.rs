@@ -2,9 +2,11 @@
 //! edited files or into operations, which are then planned like any others.
 
 mod candidates;
+mod confirmation;
 mod copies;
 mod deploy;
 mod described;
+mod exact;
 mod file_commands;
 mod file_steps;
 mod finish;
@@ -24,6 +26,7 @@ mod secrets;
 mod settle;
 mod snippets;
 mod unread;
+mod work_tree;
 
 use std::collections::BTreeSet;
 
@@ -43,7 +46,9 @@ use countersign_manifest::document::proposal::{Intent, Proposal};
 use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
 
+use self::confirmation::Inference;
 use self::deploy::Deployment;
+pub(super) use self::exact::plan_exact_edits;
 use self::objects::PendingObject;
 #[cfg(any(feature = "mcp", feature = "model"))]
 pub(crate) use self::question::is_question;
@@ -119,7 +124,36 @@ pub(super) fn plan(
     }
     let input = Input { answer: &answer, source, trusted: &planning.trusted };
     let resolved = Resolver::new(&source.name, &planning, session)?.settle(input)?;
+    report_unread(&answer.unread_lines, &source.name, &planning, session);
     finish::plan(resolved, planning, session)
+}
+
+/// Names the lines of an answer that are only words.
+fn report_unread(
+    lines: &[u32],
+    input_name: &str,
+    planning: &PlanningContext<'_>,
+    session: &mut Session<'_>,
+) {
+    // One empty line does not end a passage.
+    let passages = lines.chunk_by(|line, next| next - line <= 2).map(|passage| match passage {
+        [first, .., last] => format!("{first}-{last}"),
+        _ => passage.iter().map(u32::to_string).collect(),
+    });
+    let passages = passages.collect::<Vec<_>>().join(", ");
+    if passages.is_empty() {
+        return;
+    }
+    let noun = if lines.len() == 1 { "line" } else { "lines" };
+    let mut text = format!(
+        "{input_name}: the text in {noun} {passages} was not read as edits, so a change that only it describes is not planned."
+    );
+    if planning.args.agent.is_none() {
+        text.push_str(&format!(
+            " `countersign ask --plan -f {input_name}` has a model read all of it."
+        ));
+    }
+    session.warn(&text);
 }
 
 /// Names the blocks and commands that are not planned, by reason.
@@ -227,6 +261,8 @@ struct Resolver<'a, 's, 'u> {
     /// The readings that are chosen, and the questions that the steps so far have raised.
     choices: Choices,
     questions: Vec<Question>,
+    /// What the readings that were taken have changed.
+    inferences: Vec<Inference>,
     /// What the user is told if these are the right readings.
     notes: Vec<String>,
     warnings: Vec<String>,
@@ -274,6 +310,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
             effective: Vec::new(),
             choices: Choices::new(),
             questions: Vec::new(),
+            inferences: Vec::new(),
             notes: Vec::new(),
             warnings: Vec::new(),
         })
@@ -458,6 +495,9 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
     }
 
     fn note(&mut self, text: &str) {
-        self.notes.push(format!("{}: line {}: {text}", self.input_name, self.line));
+        self.notes.push(match self.line {
+            0 => format!("{}: {text}", self.input_name),
+            line => format!("{}: line {line}: {text}", self.input_name),
+        });
     }
 }

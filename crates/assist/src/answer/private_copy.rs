@@ -131,6 +131,8 @@ pub(super) struct Request<'r> {
     pub(super) built_from: &'r BTreeSet<String>,
     /// The plan of a module that a command runs.
     pub(super) module: Option<Proposal>,
+    /// Whether root modules are only checked, because they are planned afterwards.
+    pub(super) skips_modules: bool,
     /// The name that plans start with, and the names that they must not have.
     pub(super) name: &'r str,
     pub(super) taken: BTreeSet<String>,
@@ -237,6 +239,9 @@ fn plan_copy(
     if found.changes.modules.iter().any(is_deleted) {
         return Err(WorkflowError::new(Code::Error, "these edits delete a root module")
             .hint("plan `tofu destroy` first"));
+    }
+    if asked.skips_modules {
+        return Ok(collector.plans);
     }
     planning.add_module_sources(&mut modules, &found)?;
     for planned in planning.plan_in_parallel(modules, session).map_err(asked.on_module_error)? {

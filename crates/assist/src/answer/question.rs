@@ -16,8 +16,14 @@ use countersign_snippets::edit::{Standing, yaml};
 use serde_json::json;
 use similar::{ChangeTag, TextDiff};
 
+use super::confirmation::CONFIRM;
+
 /// How the error with questions begins.
 const MESSAGE: &str = "the answer can be read in several ways, and its author has to choose";
+
+/// The same if each question only asks for a confirmation.
+const UNCONFIRMED: &str =
+    "edits were inferred from parts of files, and their author has to confirm them";
 
 /// How many lines of a diff are shown.
 const MAX_DIFF_LINES: usize = 16;
@@ -59,7 +65,7 @@ impl Offer {
 
 /// Whether an error asks the author of an answer to choose.
 pub(crate) fn is_question(error: &WorkflowError) -> bool {
-    error.message() == MESSAGE
+    [MESSAGE, UNCONFIRMED].contains(&error.message())
 }
 
 /// Reads the values of `--choose`.
@@ -81,6 +87,10 @@ impl Question {
             WorkflowError::new(Code::Usage, format!("line {} has no reading `{name}`", self.id))
                 .hint(format!("choose one of: {}", self.names().join(", ")))
         })
+    }
+
+    fn is_confirmation(&self) -> bool {
+        self.find(CONFIRM).is_ok()
     }
 
     fn names(&self) -> Vec<&str> {
@@ -111,14 +121,18 @@ pub(super) fn ask(
     args: &PlanRequest,
     session: &mut Session<'_>,
 ) -> Result<Choices, WorkflowError> {
-    let masker = masker::for_context(session);
+    // An agent's masker knows more: the values that its targets make into Secrets.
+    let of_agent = session.user().masker().map(|masker| masker.with_more(&[]));
+    let masker = of_agent.unwrap_or_else(|| masker::for_context(session));
     // A model's answer goes back to that model.
     if !session.can_prompt() || args.agent.is_some() {
         return Err(unanswered(questions, input_name, &masker));
     }
     let mut choices = Choices::new();
     for question in questions {
-        session.warn(&format!("{input_name} can be read in several ways."));
+        if !question.is_confirmation() {
+            session.warn(&format!("{input_name} can be read in several ways."));
+        }
         let mut listing = question.listing(&masker, |offer| offer.name.clone());
         listing.push(String::new());
         session.user().show_listing(&listing);
@@ -143,7 +157,9 @@ pub(super) fn ask(
 }
 
 fn unanswered(questions: &[Question], input_name: &str, masker: &Masker) -> WorkflowError {
-    let mut error = WorkflowError::new(Code::Error, MESSAGE);
+    let message =
+        if questions.iter().all(Question::is_confirmation) { UNCONFIRMED } else { MESSAGE };
+    let mut error = WorkflowError::new(Code::Error, message);
     let mut listing = Vec::new();
     for question in questions {
         let choice = |offer: &Offer| format!("{}={}", question.id, offer.name);
@@ -168,6 +184,9 @@ fn unanswered(questions: &[Question], input_name: &str, masker: &Masker) -> Work
 /// The changed lines of a file with one line around them, without its secrets.
 fn short_diff(file: &FileChange, masker: &Masker) -> Vec<String> {
     let mut lines = vec![format!("--- {}", file.path)];
+    if masker.declared().is_withheld(&file.path) {
+        return lines;
+    }
     let Ok((before, after)) =
         secret_values::mask_edit(file.before.as_deref(), file.after.as_deref())
     else {
@@ -181,8 +200,10 @@ fn short_diff(file: &FileChange, masker: &Masker) -> Vec<String> {
         });
     }
     let masker = &masker.with_more(&secrets);
-    let masked =
-        countersign_review::mask_file(&FileChange { path: String::new(), before, after }, masker);
+    let masked = countersign_review::mask_file(
+        &FileChange { path: file.path.clone(), before, after },
+        masker,
+    );
     let [before, after] = [masked.before, masked.after].map(Option::unwrap_or_default);
     let diff = TextDiff::from_lines(&before, &after);
     for (index, group) in diff.grouped_ops(1).iter().enumerate() {

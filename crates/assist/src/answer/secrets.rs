@@ -8,10 +8,10 @@ use countersign_manifest::document::json::all_strings;
 use countersign_project::secrets::{Detector, Field};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_target::evidence::has_placeholder;
 use serde_json::{Value, json};
 
 use super::deploy::DeploymentKind;
-use super::hidden_values::has_placeholder;
 use super::{Resolver, finish};
 
 /// Refuses operations in which a model has typed a secret, or the placeholder of one.

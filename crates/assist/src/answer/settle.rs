@@ -3,11 +3,13 @@
 
 use countersign_change::proposal::Source;
 use countersign_core::document::exit_code::Code;
+use countersign_project::config::Edition;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_snippets::edit::Standing;
 use countersign_snippets::{Answer, Change, Doubt, Hedge, Step};
 
+use super::confirmation::{self, CONFIRM, Inference};
 use super::question::{self, Choices, Offer, Question};
 use super::{Resolved, Resolver};
 
@@ -20,6 +22,7 @@ pub(super) struct Attempt {
     pub(super) failed_lines: Vec<u32>,
     pub(super) result: Result<Resolved, WorkflowError>,
     questions: Vec<Question>,
+    inferences: Vec<Inference>,
     notes: Vec<String>,
     warnings: Vec<String>,
 }
@@ -75,6 +78,16 @@ impl Resolver<'_, '_, '_> {
                     continue;
                 }
             };
+            let unconfirmed = confirmation::questions(&attempt.inferences, input.answer, &chosen);
+            if !unconfirmed.is_empty() && self.config.edition >= Edition::Second {
+                chosen.extend(question::ask(
+                    &unconfirmed,
+                    self.input_name,
+                    self.args,
+                    self.session,
+                )?);
+                continue;
+            }
             attempt.notes.iter().for_each(|note| self.session.note(note));
             attempt.warnings.iter().for_each(|warning| self.session.warn(warning));
             let is_asked = |id: &&String| {
@@ -110,6 +123,8 @@ impl Resolver<'_, '_, '_> {
         chosen: &Choices,
     ) -> (Attempt, Vec<Question>) {
         let (mut choices, mut warnings) = (chosen.clone(), Vec::new());
+        // A confirmation picks no reading.
+        choices.retain(|_, name| name != CONFIRM);
         'attempts: loop {
             let mut first = self.attempt(input, &choices);
             let undecided = first.questions.iter().filter(|one| !choices.contains_key(&one.id));
@@ -219,6 +234,7 @@ impl Resolver<'_, '_, '_> {
             failed_lines,
             result,
             questions,
+            inferences: std::mem::take(&mut self.inferences),
             notes,
             warnings: std::mem::take(&mut self.warnings),
         }

@@ -16,6 +16,7 @@ use countersign_review::{Detail, Style};
 use countersign_snippets::command::read_script;
 
 use self::aim::{Aim, Finder};
+use crate::agent_text::without_signing_commands;
 use crate::plan;
 
 /// Agents cut longer messages off. The review is in the plan's folder.
@@ -71,6 +72,9 @@ pub fn decide(
     if let Some(module) = possible_module {
         return Ok(Decision::Deny(masker.mask_rendered(&unknown_folder_message(&module))));
     }
+    let texts = collector.texts;
+    let masker = masker::for_model(&mut Session::silent(&context))?;
+    let mut collector = Collector { masker: &masker, texts };
     let request = PlanRequest {
         source: PlanSource::files_or_edits(vec![PathBuf::from("-")]),
         env,
@@ -78,7 +82,12 @@ pub fn decide(
         namespace,
         detail: Some(Detail::Folded),
         // The agent was about to run the module itself, without a sandbox.
-        agent: Some(AgentRequest { chose_name: true, may_run_modules: true, is_intercepted: true }),
+        agent: Some(AgentRequest {
+            chose_name: true,
+            may_run_modules: true,
+            is_intercepted: true,
+            can_correct: false,
+        }),
         ..PlanRequest::default()
     };
     let planned = match is_inside {
@@ -86,9 +95,7 @@ pub fn decide(
         false => Err(WorkflowError::new(Code::Error, "it runs outside of the project")
             .hint(format!("run it in {}", project.display()))),
     };
-    let start = Masked::from_static(
-        "Countersign did not run this command: it writes to a target whose changes need an approved plan.\n\n",
-    );
+    let start = "Countersign did not run this command: it writes to a target whose changes need an approved plan.\n\n";
     let text = Masked::concat(&collector.texts);
     let text = text.get(0..text.as_str().floor_char_boundary(MAX_REVIEW_BYTES)).unwrap_or(text);
     let end = match planned {
@@ -119,7 +126,8 @@ pub fn decide(
             )
         }
     };
-    Ok(Decision::Deny(Masked::concat([&start, &text, &masker.mask_rendered(&end)])))
+    let message = without_signing_commands(&format!("{start}{text}{end}"));
+    Ok(Decision::Deny(masker.mask_rendered(&message)))
 }
 
 fn unknown_folder_message(module: &Path) -> String {

@@ -22,16 +22,21 @@ use super::pagination;
 use super::reply::{Plans, Reply};
 use super::tools::ToolContext;
 use crate::answer;
+use crate::exact_edits::{Edit, EditDocument};
 
 /// Upper limit of the `wait` argument.
 const MAX_WAIT_SECONDS: u32 = 86_400;
 /// How many questions an agent gets without a plan in between.
 const MAX_QUESTIONS: usize = 3;
 
-/// The change to plan. Without `content`, `files`, `again` or `delete`, plans the edited files.
+/// The change to plan. Without `edits`, `delete_files`, `content`, `files`, `again` or `delete`, plans the edited files.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Proposed {
+    /// Exact edits of the files that file_list names, applied in order. The best way to change a file
+    edits: Vec<Edit>,
+    /// Paths of files to delete
+    delete_files: Vec<String>,
     /// A unified diff, SEARCH/REPLACE blocks, fenced files under their paths, kubectl or helm upgrade commands (translated, never run), Kubernetes manifests, a proposal (see proposal_schema), or with `stack` a CloudFormation template
     content: Option<String>,
     /// Replies to a question about the same content: the value of each `--choose` that is meant, such as 5=keep
@@ -73,9 +78,14 @@ pub(super) struct Proposed {
 }
 
 impl Proposed {
+    fn has_edits(&self) -> bool {
+        !self.edits.is_empty() || !self.delete_files.is_empty()
+    }
+
     /// Returns a message for each conflicting, incomplete or out-of-range argument.
     fn argument_errors(&self) -> Vec<&'static str> {
-        let gives = self.content.is_some() || !self.files.is_empty();
+        let has_text = self.content.is_some() || !self.files.is_empty();
+        let gives = has_text || self.has_edits();
         let of_stack = !self.parameters.is_empty()
             || !self.tags.is_empty()
             || !self.capabilities.is_empty()
@@ -84,8 +94,12 @@ impl Proposed {
         let again = self.again.is_some();
         let rules = [
             (
+                self.has_edits() && (has_text || self.stack.is_some()),
+                "`edits` and `delete_files` are the whole change: leave out `content`, `files` and `stack`",
+            ),
+            (
                 gives && self.base.is_some(),
-                "`base` is for edited files: leave out `content` and `files`",
+                "`base` is for edited files: leave out `edits`, `content` and `files`",
             ),
             (
                 again && (gives || self.base.is_some()),
@@ -96,7 +110,7 @@ impl Proposed {
                 "`again` keeps name, environment, target and consents of the plan: leave them out",
             ),
             (
-                !self.choose.is_empty() && !gives,
+                !self.choose.is_empty() && !has_text,
                 "`choose` needs the `content` or `files` of its question",
             ),
             (self.delete && gives, "`delete` needs no template: leave out `content` and `files`"),
@@ -121,13 +135,21 @@ impl Proposed {
     }
 
     fn into_request(
-        self,
-        ToolContext { context, may_run_modules, .. }: &ToolContext,
+        mut self,
+        ToolContext { context, allowed, .. }: &ToolContext,
     ) -> Result<(PlanRequest, String), WorkflowError> {
         let contradictions = self.argument_errors();
         if !contradictions.is_empty() {
             let fault = WorkflowError::new(Code::Usage, "the arguments contradict each other");
             return Err(fault.because_all(contradictions));
+        }
+        if self.has_edits() {
+            let document = EditDocument {
+                edits: self.edits,
+                delete_files: self.delete_files,
+                ..EditDocument::default()
+            };
+            self.content = Some(serde_json::to_string(&document).map_err(WorkflowError::general)?);
         }
         let files = self.files.iter().map(|typed| path_in_project(typed, &context.directory));
         let mut file = files.collect::<Result<Vec<_>, _>>()?;
@@ -164,9 +186,10 @@ impl Proposed {
             intent: Intent { request: self.request, summary: String::new() },
             agent: Some(AgentRequest {
                 chose_name: self.again.is_none(),
-                may_run_modules: *may_run_modules,
-                is_intercepted: false,
+                may_run_modules: allowed.run_modules,
+                ..AgentRequest::default()
             }),
+            edits_work_tree: allowed.edit,
             ..PlanRequest::default()
         };
         Ok((request, self.content.unwrap_or_default()))
@@ -219,7 +242,7 @@ pub(super) fn propose(proposed: Proposed, with: &ToolContext) -> Result<Reply, W
     let mut text = pagination::page(&Masked::concat(&text), 1)?;
     if !done.plans.is_empty() {
         let next = Masked::from_static(
-            "\nNothing was changed. Only people approve, each on their own machine; plan_status says what \
+            "\nNo target was changed. Only people approve, each on their own machine; plan_status says what \
              is missing.\n",
         );
         text = Masked::concat([&text, &next]);
@@ -243,7 +266,7 @@ fn count_questions(
                 "the content can be read in several ways, as the last {MAX_QUESTIONS} could"
             );
             return Err(WorkflowError::new(Code::Error, message)
-                .hint("read the file with file_read and give a unified diff, or ask the user"));
+                .hint("read the file with file_read and give `edits`, or ask the user"));
         }
         Err(_) => {}
     }
@@ -253,7 +276,8 @@ fn count_questions(
 /// The plans in these folders, as structured content. The text of a reply does not depend on it.
 pub(super) fn summarize(places: &[PathBuf], with: &ToolContext) -> Plans {
     let context = Arc::new(with.context.with_empty_cache());
-    let found = (!places.is_empty())
-        .then(|| countersign_commands::status(places, &mut Session::silent(&context)).ok());
-    Plans::of(&found.flatten().unwrap_or_default())
+    let mut session = Session::silent(&context);
+    let found =
+        (!places.is_empty()).then(|| countersign_commands::status(places, &mut session).ok());
+    Plans::of(&found.flatten().unwrap_or_default(), &session)
 }

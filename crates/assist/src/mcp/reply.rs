@@ -1,6 +1,7 @@
 //! The result of a tool: masked text, and the same as structured content.
 
-use countersign_commands::PlanStatus;
+use countersign_commands::plan::write::{EDITS_FILE, has_waiting_edits};
+use countersign_commands::{PlanStatus, Session};
 use countersign_core::document::ids::Digest;
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::workflow_error::WorkflowError;
@@ -8,6 +9,8 @@ use rmcp::model::{CallToolResult, ContentBlock};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+
+use crate::agent_text::without_signing_commands;
 
 /// No arguments, or no members besides the text.
 #[derive(Deserialize, Serialize, JsonSchema)]
@@ -27,7 +30,7 @@ impl Reply {
     /// `data` has no values of a target, or only masked ones. Known secrets are hidden in it anyway.
     pub(super) fn new(text: Masked, data: &impl Serialize, masker: &Masker) -> Self {
         let mut data = serde_json::to_value(data).unwrap_or_default();
-        mask_strings(&mut data, masker);
+        rewrite_strings(&mut data, &|text| masker.mask_rendered(text).to_string());
         Self { text, data }
     }
 
@@ -39,6 +42,11 @@ impl Reply {
             &data,
             masker,
         )
+    }
+
+    pub(super) fn remove_signing_commands(&mut self, masker: &Masker) {
+        self.text = masker.mask_rendered(&without_signing_commands(self.text.as_str()));
+        rewrite_strings(&mut self.data, &without_signing_commands);
     }
 
     /// Some clients show a model only the structured content, so that has the text too.
@@ -55,15 +63,27 @@ impl Reply {
     }
 }
 
-fn mask_strings(value: &mut Value, masker: &Masker) {
+fn rewrite_strings(value: &mut Value, rewrite: &dyn Fn(&str) -> String) {
     match value {
-        Value::String(text) => *text = masker.mask_rendered(text).to_string(),
-        Value::Array(items) => items.iter_mut().for_each(|item| mask_strings(item, masker)),
+        Value::String(text) => *text = rewrite(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| rewrite_strings(item, rewrite)),
         Value::Object(members) => {
-            members.values_mut().for_each(|member| mask_strings(member, masker))
+            members.values_mut().for_each(|member| rewrite_strings(member, rewrite));
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
+}
+
+fn plan_name(status: &PlanStatus) -> &str {
+    status.raw_path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
+}
+
+/// What comes before any approval if a plan's edits are only in its patch file.
+pub(super) fn waiting_edits_step(status: &PlanStatus, session: &Session<'_>) -> Option<String> {
+    let name = plan_name(status);
+    has_waiting_edits(name, session).then(|| {
+        format!("its edits are not in the work tree, so the check would fail: run `git apply plans/{name}/{EDITS_FILE}`. A server with `--edit` writes edits itself.")
+    })
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -98,7 +118,7 @@ struct ChangeSummary {
 const MAX_ENTRIES: usize = 100;
 
 impl Plans {
-    pub(super) fn of(found: &[PlanStatus]) -> Self {
+    pub(super) fn of(found: &[PlanStatus], session: &Session<'_>) -> Self {
         let summary = |one: &PlanStatus| {
             let examined = one.examined.as_deref();
             let changes = examined
@@ -115,13 +135,7 @@ impl Plans {
                 .into_iter()
                 .flat_map(|verdict| &verdict.deny);
             PlanSummary {
-                name: one
-                    .raw_path
-                    .trim_end_matches('/')
-                    .rsplit('/')
-                    .next()
-                    .unwrap_or_default()
-                    .to_owned(),
+                name: plan_name(one).to_owned(),
                 state: one.state.word(),
                 digest: one.digest,
                 changes: changes.collect(),
@@ -132,7 +146,7 @@ impl Plans {
                 missing: json!(
                     examined.and_then(|own| own.quorum()).map(|standing| &standing.missing)
                 ),
-                next: one.next.clone(),
+                next: waiting_edits_step(one, session).unwrap_or_else(|| one.next.clone()),
             }
         };
         Self { plans: found.iter().take(MAX_ENTRIES).map(summary).collect() }

@@ -9,7 +9,8 @@ use countersign_commands::evidence::DEFAULT_TOKENS;
 use countersign_commands::ledger::selection::LedgerSelection;
 use countersign_commands::log::log;
 use countersign_commands::review::view::PageData;
-use countersign_commands::{Context, EvidenceRequest, ReviewContent, Session};
+use countersign_commands::session::masker;
+use countersign_commands::{Context, EvidenceRequest, PlanStatus, ReviewContent, Session};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_project::custody::masked::{Masked, Masker};
@@ -24,11 +25,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::Permissions;
 use super::apply::{ApplyTracker, Order, apply};
 use super::pagination::page;
 use super::propose::{Proposed, plan_folder, propose, summarize};
 use super::read;
-use super::reply::{Nothing, Plans, Reply, first_page};
+use super::reply::{Nothing, Plans, Reply, first_page, waiting_edits_step};
 
 /// State passed to every tool call.
 pub(super) struct ToolContext {
@@ -36,7 +38,7 @@ pub(super) struct ToolContext {
     pub(super) masker: Masker,
     /// The applies that this server started; `None` if applying is disabled.
     pub(super) applies: Option<Arc<ApplyTracker>>,
-    pub(super) may_run_modules: bool,
+    pub(super) allowed: Permissions,
     /// How many questions about answers were asked since the last plan.
     pub(super) questions: Arc<AtomicUsize>,
 }
@@ -67,7 +69,20 @@ pub(super) struct Tool {
     output_schema: fn() -> JsonObject,
     /// Whether it writes nothing.
     read_only: bool,
+    output: Output,
     call: ToolHandler,
+}
+
+/// What the result of a tool has, which decides what is taken out of it.
+enum Output {
+    /// Names, or text that was masked when it was gathered.
+    Data,
+    /// The project's files or objects, which may have declared secrets.
+    Sources,
+    /// Messages that were written for people, who are told how to sign.
+    Messages,
+    /// Both of those.
+    Reviews,
 }
 
 /// The only tool that changes a target.
@@ -80,6 +95,7 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<read::Which>,
         output_schema: schema_of::<read::Objects>,
         read_only: true,
+        output: Output::Data,
         call: |given, with| Ok(read::list_objects(&parse_arguments(given)?, with)?),
     },
     Tool {
@@ -88,6 +104,7 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<read::Which>,
         output_schema: schema_of::<read::Object>,
         read_only: true,
+        output: Output::Sources,
         call: |given, with| Ok(read::read_object(&parse_arguments(given)?, with)?),
     },
     Tool {
@@ -96,6 +113,7 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<read::Which>,
         output_schema: schema_of::<read::Dependents>,
         read_only: true,
+        output: Output::Data,
         call: |given, with| Ok(read::read_dependents(&parse_arguments(given)?, with)?),
     },
     Tool {
@@ -104,14 +122,16 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<read::WhichFiles>,
         output_schema: schema_of::<read::Files>,
         read_only: true,
+        output: Output::Data,
         call: |given, with| Ok(read::list_files(parse_arguments(given)?, with)?),
     },
     Tool {
         name: "file_read",
-        description: "The text of one of those files, without its secrets. To change it, give plan_propose a diff",
+        description: "The text of one of those files, without its secrets. To change it, give plan_propose `edits`",
         input_schema: schema_of::<read::WhichFile>,
         output_schema: schema_of::<Nothing>,
         read_only: true,
+        output: Output::Sources,
         call: |given, with| Ok(read::read_file(&parse_arguments(given)?, with)?),
     },
     Tool {
@@ -120,6 +140,7 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<Nothing>,
         output_schema: schema_of::<Nothing>,
         read_only: true,
+        output: Output::Data,
         call: |given, with| {
             let Nothing {} = parse_arguments(given)?;
             Ok(Reply::new(
@@ -131,10 +152,11 @@ const TOOLS: [Tool; 12] = [
     },
     Tool {
         name: "plan_propose",
-        description: "Turn a change into a plan, and say what it does, what policies say and who must approve. Without `content` and `files` it plans the files that were edited. It writes plans/NAME and changes nothing else. All problems are reported at once",
+        description: "Turn a change into a plan, and say what it does, what policies say and who must approve. Without `content` and `files` it plans the files that were edited. It writes plans/NAME, and the edits too if the server has `--edit`; it changes no target. All problems are reported at once",
         input_schema: schema_of::<Proposed>,
         output_schema: schema_of::<Plans>,
         read_only: false,
+        output: Output::Reviews,
         call: |given, with| Ok(propose(parse_arguments(given)?, with)?),
     },
     Tool {
@@ -143,6 +165,7 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<Review>,
         output_schema: schema_of::<Plans>,
         read_only: true,
+        output: Output::Reviews,
         call: |given, with| Ok(review_plan(&parse_arguments(given)?, with)?),
     },
     Tool {
@@ -151,6 +174,7 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<OfPlan>,
         output_schema: schema_of::<Plans>,
         read_only: true,
+        output: Output::Messages,
         call: |given, with| Ok(status(&parse_arguments(given)?, with)?),
     },
     Tool {
@@ -159,6 +183,7 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<OfPlan>,
         output_schema: schema_of::<Receipts>,
         read_only: true,
+        output: Output::Messages,
         call: |given, with| Ok(receipts(&parse_arguments(given)?, with)?),
     },
     Tool {
@@ -167,6 +192,7 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<Asked>,
         output_schema: schema_of::<Facts>,
         read_only: true,
+        output: Output::Data,
         call: |given, with| Ok(evidence(parse_arguments(given)?, with)?),
     },
     Tool {
@@ -175,6 +201,7 @@ const TOOLS: [Tool; 12] = [
         input_schema: schema_of::<Order>,
         output_schema: schema_of::<Nothing>,
         read_only: false,
+        output: Output::Messages,
         call: |given, with| match &with.applies {
             Some(applies) => apply(parse_arguments(given)?, &with.context, applies)
                 .map(|text| Reply::new(with.masker.mask_message(&text), &Nothing {}, &with.masker)),
@@ -187,15 +214,28 @@ const TOOLS: [Tool; 12] = [
 
 impl Tool {
     /// Runs the tool. An error is the one that the equivalent command would report.
-    pub(super) fn call(&self, given: JsonObject, with: &ToolContext) -> CallToolResult {
-        let masker = &with.masker;
-        match (self.call)(given, with) {
-            Ok(reply) => reply.into_result(false),
-            Err(ToolError::Workflow(error)) => Reply::of_error(error, masker).into_result(true),
+    pub(super) fn call(&self, given: JsonObject, mut with: ToolContext) -> CallToolResult {
+        let result = self.run(given, &mut with);
+        let is_error = result.is_err();
+        let mut reply = match result {
+            Ok(reply) => reply,
+            Err(ToolError::Workflow(error)) => Reply::of_error(error, &with.masker),
             Err(ToolError::Output(text)) => {
-                Reply::new(masker.mask_message(&text), &Nothing {}, masker).into_result(true)
+                Reply::new(with.masker.mask_message(&text), &Nothing {}, &with.masker)
             }
+        };
+        if is_error || matches!(self.output, Output::Reviews | Output::Messages) {
+            reply.remove_signing_commands(&with.masker);
         }
+        reply.into_result(is_error)
+    }
+
+    fn run(&self, given: JsonObject, with: &mut ToolContext) -> Result<Reply, ToolError> {
+        // This builds the charts, which the other tools need not wait for.
+        if matches!(self.output, Output::Sources | Output::Reviews) {
+            with.masker = masker::for_model(&mut Session::silent(&with.context))?;
+        }
+        (self.call)(given, with)
     }
 }
 
@@ -305,19 +345,24 @@ fn review_plan(asked: &Review, with: &ToolContext) -> Result<Reply, WorkflowErro
 
 fn status(asked: &OfPlan, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let plans: Vec<_> = asked.plan.iter().map(plan_folder).collect();
-    let found = countersign_commands::status(&plans, &mut Session::silent(&with.context))?;
+    let mut session = Session::silent(&with.context);
+    let found = countersign_commands::status(&plans, &mut session)?;
     if found.is_empty() {
         return Ok(Reply::new(
             Masked::from_static("No plan yet: plan_propose makes one.\n"),
-            &Plans::of(&[]),
+            &Plans::of(&[], &session),
             &with.masker,
         ));
     }
-    let texts: Vec<_> = found.iter().map(|one| one.text(Style::default(), false)).collect();
+    let status_text = |status: &PlanStatus| match waiting_edits_step(status, &session) {
+        Some(step) => format!("{}  Next: {step}\n", status.text(Style::default(), true)),
+        None => status.text(Style::default(), false),
+    };
+    let texts: Vec<_> = found.iter().map(status_text).collect();
     let said = with.applies.as_ref().zip(asked.plan.as_ref());
     let said = said.and_then(|(applies, plan)| applies.status_note(plan)).unwrap_or_default();
     let text = page(&with.masker.mask_message(&(texts.join("\n") + &said)), asked.page)?;
-    Ok(Reply::new(text, &Plans::of(&found), &with.masker))
+    Ok(Reply::new(text, &Plans::of(&found, &session), &with.masker))
 }
 
 fn receipts(asked: &OfPlan, with: &ToolContext) -> Result<Reply, WorkflowError> {
@@ -360,7 +405,7 @@ fn evidence(asked: Asked, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let ToolContext { context, masker, .. } = with;
     let Asked { question, about, environment, target, ids } = asked;
     let question = Question { text: question, about, ..Question::default() };
-    let request = EvidenceRequest { question, env: environment, target };
+    let request = EvidenceRequest { question, env: environment, target, is_for_edits: false };
     let found = countersign_commands::evidence(&request, &mut Session::silent(context))?;
     let found = match ids.is_empty() {
         true => found.within_budget(DEFAULT_TOKENS),

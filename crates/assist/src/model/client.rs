@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 
 #[cfg(feature = "cloudformation")]
 use super::bedrock::signature;
-use super::{Completion, Message, ModelError, Request, endpoint, wire};
+use super::{AnswerFormat, Completion, Message, ModelError, Request, endpoint, wire};
 
 /// Timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -112,8 +112,8 @@ impl Client {
     }
 
     /// Builds a request without sending it.
-    pub fn request(&self, system: &Masked, messages: &[Message]) -> Request {
-        wire::build_request(&self.entry, system, messages)
+    pub fn request(&self, system: &Masked, messages: &[Message], format: &AnswerFormat) -> Request {
+        wire::build_request(&self.entry, system, messages, format)
     }
 
     /// Sends a request and waits for the complete response, retrying transient errors. Calls `tell`

@@ -77,11 +77,15 @@ impl ModelError {
     /// What to do next.
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Refused { status: 400 | 413 | 422, .. } => {
+            _ if self.is_too_long() => {
                 "the request may be too long: lower `context-tokens` of the model, or ask about fewer objects with `--about`"
             }
             Self::Refused { status: 401 | 403, .. } => {
                 "check the `key` of the model in countersign.toml, or its `aws`"
+            }
+            // Gemini refuses a wrong key with 400.
+            Self::Refused { status: 400 | 422, .. } => {
+                "check what the provider names; `key`, `model` and `extra` are in countersign.toml, and `--dry-run` prints the request"
             }
             Self::Refused { status: 402, .. } | Self::QuotaExhausted { .. } => {
                 "add credit to the account, or raise its spending limit"
@@ -109,6 +113,19 @@ impl ModelError {
             }
             Self::Client(_) | Self::TooLarge(_) | Self::Interrupted => "",
         }
+    }
+
+    /// Whether the provider says that the request does not fit the model's window.
+    fn is_too_long(&self) -> bool {
+        let Self::Refused { status, message, .. } = self else { return false };
+        let is_about_length =
+            ["context", "too long", "token count"].iter().any(|words| message.contains(words));
+        *status == 413 || (matches!(status, 400 | 422) && is_about_length)
+    }
+
+    /// Whether the server may have refused the request only because it has a schema.
+    pub fn may_reject_schema(&self) -> bool {
+        matches!(self, Self::Refused { status: 400 | 422 | 500 | 501, .. }) && !self.is_too_long()
     }
 
     /// Whether a retry could succeed.

@@ -32,6 +32,15 @@ pub struct Message {
     pub content: Masked,
 }
 
+/// What is asked of the answer to a request.
+#[derive(Clone, Debug)]
+pub struct AnswerFormat {
+    /// Its maximum number of tokens.
+    pub max_tokens: usize,
+    /// The JSON Schema that it must fit, as JSON text.
+    pub schema: Option<String>,
+}
+
 /// A serialized request body.
 #[derive(Clone, Debug)]
 pub struct Request {

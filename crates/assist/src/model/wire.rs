@@ -7,15 +7,23 @@ use countersign_project::custody::masked::Masked;
 use countersign_target::evidence::object::number;
 use serde_json::{Map, Value, json};
 
-use super::{Completion, Message, ModelError, Request, Role, endpoint};
+use super::{AnswerFormat, Completion, Message, ModelError, Request, Role, endpoint};
 
 /// An upper estimate, used to detect servers that silently truncate the prompt.
 const BYTES_PER_TOKEN: u64 = 6;
 /// Error codes of Anthropic and OpenAI that come with status 429, though waiting does not help.
 const QUOTA_CODES: [&str; 2] = ["enforced_spend_limit_reached", "insufficient_quota"];
 
+/// Stands for the schema while the body is a `Value`, which would sort the schema's members.
+const SCHEMA_SLOT: &str = "<the schema>";
+
 /// Builds a minimal request body.
-pub(super) fn build_request(entry: &ModelEntry, system: &Masked, messages: &[Message]) -> Request {
+pub(super) fn build_request(
+    entry: &ModelEntry,
+    system: &Masked,
+    messages: &[Message],
+    format: &AnswerFormat,
+) -> Request {
     let message = |message: &Message| {
         let role = match message.role {
             Role::User => "user",
@@ -26,7 +34,7 @@ pub(super) fn build_request(entry: &ModelEntry, system: &Masked, messages: &[Mes
     let mut all: Vec<Value> = messages.iter().map(message).collect();
     let mut body: Map<String, Value> = entry.extra.clone().into_iter().collect();
     body.insert("model".to_owned(), json!(entry.model));
-    let (limit, mut field) = (json!(entry.answer_tokens), "messages");
+    let (limit, mut field) = (json!(format.max_tokens), "messages");
     if matches!(entry.wire, Wire::Chat | Wire::Ollama) {
         all.insert(0, json!({"role": "system", "content": system.as_str()}));
     }
@@ -56,7 +64,42 @@ pub(super) fn build_request(entry: &ModelEntry, system: &Masked, messages: &[Mes
         }
     }
     body.insert(field.to_owned(), Value::Array(all));
-    Request { bytes: Value::Object(body).to_string().into_bytes() }
+    // The grammar of llama.cpp excludes a schema.
+    let Some(schema) = format.schema.as_ref().filter(|_| !body.contains_key("grammar")) else {
+        return Request { bytes: Value::Object(body).to_string().into_bytes() };
+    };
+    add_schema_slot(entry.wire, &mut body);
+    // Within a message, the quotes of the slot would be escaped.
+    let text = Value::Object(body).to_string();
+    let text = text.replacen(&format!(":\"{SCHEMA_SLOT}\""), &format!(":{schema}"), 1);
+    Request { bytes: text.into_bytes() }
+}
+
+/// Asks for structured output, unless `extra` has chosen a format.
+fn add_schema_slot(wire: Wire, body: &mut Map<String, Value>) {
+    let (parent, name, format) = match wire {
+        Wire::Chat => (
+            None,
+            "response_format",
+            json!({"type": "json_schema", "json_schema": {"name": "change", "strict": true, "schema": SCHEMA_SLOT}}),
+        ),
+        Wire::Responses => (
+            Some("text"),
+            "format",
+            json!({"type": "json_schema", "name": "change", "strict": true, "schema": SCHEMA_SLOT}),
+        ),
+        Wire::Messages => {
+            (Some("output_config"), "format", json!({"type": "json_schema", "schema": SCHEMA_SLOT}))
+        }
+        Wire::Ollama => (None, "format", json!(SCHEMA_SLOT)),
+    };
+    let members = match parent {
+        Some(parent) => body.entry(parent).or_insert(json!({})).as_object_mut(),
+        None => Some(body),
+    };
+    if let Some(members) = members {
+        members.entry(name).or_insert(format);
+    }
 }
 
 /// Parses a response. An incomplete response is always an error.
@@ -126,7 +169,8 @@ fn declined(why: &str) -> ModelError {
 fn parse_chat(body: &Value) -> Result<Completion, ModelError> {
     let choice = body.pointer("/choices/0").ok_or_else(|| odd("it has no `choices`"))?;
     let tokens = (number(body, "/usage/prompt_tokens"), number(body, "/usage/completion_tokens"));
-    if let Some(refusal) = choice.pointer("/message/refusal").and_then(Value::as_str) {
+    let refusal = text(choice, "/message/refusal");
+    if !refusal.is_empty() {
         return Err(declined(refusal));
     }
     match choice.get("finish_reason").and_then(Value::as_str) {
@@ -219,6 +263,7 @@ mod tests {
         let declined = |why: &str| Err(ModelError::Declined(Some(why.to_owned())));
         for (wire, body, wanted) in [
             (Wire::Chat, chat(json!("stop"), none.clone()), hi.clone()),
+            (Wire::Chat, chat(json!("stop"), json!({"refusal": ""})), hi.clone()),
             (Wire::Chat, chat(json!("length"), none.clone()), cut.clone()),
             (Wire::Chat, chat(json!("content_filter"), none), declined("content filter")),
             (Wire::Chat, chat(json!("stop"), json!({"refusal": "no"})), declined("no")),

@@ -7,6 +7,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::{Limits, read};
 use countersign_project::config::{Config, DownloadConsent, Edition};
+use countersign_project::custody::masked::Masker;
 use countersign_project::git::Difference;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::will_not_apply::BuildReport;
@@ -38,17 +39,12 @@ pub struct BuiltChange {
 
 impl BuiltChange {
     /// Keeps what differs, with paths under `folder`, and which of the `changed` paths are read.
-    pub(super) fn new(
-        diff: BuildDiff,
-        changed: &[Difference],
-        folder: &str,
-        config: &Config,
-    ) -> Self {
+    pub(super) fn new(diff: BuildDiff, changed: &[Difference], folder: &str) -> Self {
         let paths = changed.iter().map(|difference| &difference.path);
         Self {
             files: changed_files(&diff, folder),
             sources: paths.filter(|path| diff.reads(path)).cloned().collect(),
-            secret_values: if config.sign_sources { secret_values(&diff) } else { BTreeSet::new() },
+            secret_values: secret_values(&diff),
             skipped_inputs: None,
             reads: Some(diff.reads),
             notes: diff.notes,
@@ -94,7 +90,17 @@ impl ChangeSet {
             ChangedFile { path: difference.path, before, after, unplannable_reason: None }
         });
         let texts = files.filter_map(|file| file.masked().ok());
-        Ok(texts.filter(|text| text.before != text.after).collect())
+        let mut texts: Vec<FileChange> = texts.filter(|text| text.before != text.after).collect();
+        if !texts.is_empty() {
+            let declared = self.declared_secrets(tree, config)?;
+            let masker = Masker::with_secrets([]);
+            for file in &mut texts {
+                for text in file.before.iter_mut().chain(&mut file.after) {
+                    *text = masker.hide_ranges(text, declared.ranges_in(&file.path, text));
+                }
+            }
+        }
+        Ok(texts)
     }
 
     pub(super) fn build_target(
@@ -121,7 +127,7 @@ impl ChangeSet {
         let mut read: Vec<Difference> = self.source_differences(tree, config).cloned().collect();
         read.retain(|difference| diff.reads(&difference.path));
         let failure = diff.failure.clone();
-        let mut built = BuiltChange::new(diff, &read, &folder, config);
+        let mut built = BuiltChange::new(diff, &read, &folder);
         if let Some(BuildFailure { reason, before_builds, after_builds }) = failure {
             if !before_builds && !after_builds {
                 read.retain(|difference| !tree.is_exempt(&difference.path, config));

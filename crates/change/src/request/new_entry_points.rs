@@ -178,7 +178,7 @@ impl Search<'_> {
     ) -> Result<Option<NewEntryPoint>, WorkflowError> {
         let unknown = self.unknown_inputs(&diff);
         let failure = diff.failure.as_ref().map(|failure| failure.reason.clone());
-        let mut built = BuiltChange::new(diff, &self.changed, "", self.config);
+        let mut built = BuiltChange::new(diff, &self.changed, "");
         if let Some(reason) = failure {
             // A side without objects is no deletion or creation of those of the other side.
             built.files.clear();

@@ -64,8 +64,8 @@ impl SourceChange {
         let content = match texts {
             None => self.digests(),
             Some([before, after]) => SourceContent::Hunks(source_diff::hunks(
-                SourceText { text: before, secrets: &self.secrecy.ranges_in(before) },
-                SourceText { text: after, secrets: &self.secrecy.ranges_in(after) },
+                SourceText { text: before, secrets: &self.secrecy.ranges_in(&self.path, before) },
+                SourceText { text: after, secrets: &self.secrecy.ranges_in(&self.path, after) },
                 context,
             )),
         };

@@ -6,15 +6,45 @@ use std::sync::LazyLock;
 
 use countersign_manifest::{Limits, read, secret_values};
 use countersign_project::config::Config;
-use countersign_project::secrets::{Detector, Field, Genre, text, values};
+use countersign_project::secrets::declared::{DeclaredSecrets, is_hcl_file};
+use countersign_project::secrets::{Detector, Field, Genre, text};
 use regex::Regex;
 use serde_json::Value;
+
+use super::{ChangeSet, RequestError, WorkTree};
+
+impl ChangeSet {
+    /// What either side of the change declares secret.
+    pub(super) fn declared_secrets(
+        &self,
+        tree: &WorkTree,
+        config: &Config,
+    ) -> Result<DeclaredSecrets, RequestError> {
+        let mut declared = DeclaredSecrets::default();
+        let builds = self.built.values().chain(self.new_entry_points.iter().map(|new| &new.built));
+        declared.add_secret_values(builds.flat_map(|built| &built.secret_values));
+        if !self.differences.iter().any(|difference| is_hcl_file(&difference.path)) {
+            return Ok(declared);
+        }
+        let repository = tree.repository();
+        let old_files = repository.tree(&self.before, None)?.into_iter();
+        let old_code = old_files.filter(|file| file.kind.is_file() && is_hcl_file(&file.path));
+        let mut ids: Vec<_> = old_code.map(|file| file.id).collect();
+        for difference in self.differences.iter().filter(|changed| is_hcl_file(&changed.path)) {
+            let new_file = difference.after.as_ref().filter(|entry| entry.kind.is_file());
+            ids.extend(new_file.and_then(|entry| entry.id.clone()));
+        }
+        for code in repository.blobs(&ids, config.limits.max_read_bytes())?.iter().flatten() {
+            declared.add_module_code(&String::from_utf8_lossy(code));
+        }
+        Ok(declared)
+    }
+}
 
 /// What counts as a secret in the sources of one change.
 #[derive(Default)]
 pub(super) struct Secrecy {
-    /// The lines of the built Secrets' values that are unusual enough to be searched for.
-    known: BTreeSet<String>,
+    declared: DeclaredSecrets,
     not_secret: BTreeSet<String>,
 }
 
@@ -25,17 +55,12 @@ impl std::fmt::Debug for Secrecy {
 }
 
 impl Secrecy {
-    pub(super) fn new<'v>(
-        secret_values: impl Iterator<Item = &'v String>,
-        config: &Config,
-    ) -> Self {
-        let lines = secret_values.flat_map(|value| value.lines()).map(str::trim);
-        let known = lines.filter(|line| values::is_distinctive(line)).map(str::to_owned).collect();
-        Self { known, not_secret: config.not_secret() }
+    pub(super) fn new(declared: DeclaredSecrets, config: &Config) -> Self {
+        Self { declared, not_secret: config.not_secret() }
     }
 
-    /// The byte ranges of the secrets in a text, sorted and disjoint.
-    pub(super) fn ranges_in(&self, source: &str) -> Vec<Range<usize>> {
+    /// The byte ranges of the secrets in the text of a file, sorted and disjoint.
+    pub(super) fn ranges_in(&self, path: &str, source: &str) -> Vec<Range<usize>> {
         let mut parsed = BTreeSet::new();
         for document in read::documents(source, &Limits::default()).unwrap_or_default() {
             Detector::new(&self.not_secret).for_each_secret(
@@ -46,7 +71,8 @@ impl Secrecy {
             parsed.extend(generator_literals(&document.value).map(str::to_owned));
         }
         let mut ranges = text::find(source, Genre::Data, &self.not_secret);
-        for secret in self.known.iter().chain(&parsed).filter(|secret| !secret.trim().is_empty()) {
+        ranges.extend(self.declared.ranges_in(path, source));
+        for secret in parsed.iter().filter(|secret| !secret.trim().is_empty()) {
             let starts = source.match_indices(secret.as_str()).map(|(start, _)| start);
             ranges.extend(starts.map(|start| start..start + secret.len()));
         }

@@ -107,9 +107,8 @@ impl ChangeSet {
         let of_other_projects = records_of_other_projects(unread, tree, &self.before, config)?;
         candidates.retain(|difference| !of_other_projects.contains(&difference.path));
 
-        let builds = self.built.values().chain(self.new_entry_points.iter().map(|new| &new.built));
-        let secret_values = builds.flat_map(|built| &built.secret_values);
-        let secrecy = Arc::new(super::source_secrets::Secrecy::new(secret_values, config));
+        let declared = self.declared_secrets(tree, config)?;
+        let secrecy = Arc::new(super::source_secrets::Secrecy::new(declared, config));
         let unknown_inputs = self.inputs_of_unknown_effects();
         let contents = read_contents(tree, &candidates, config)?;
         for (difference, [before, after]) in candidates.into_iter().zip(contents) {

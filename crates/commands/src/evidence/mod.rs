@@ -4,12 +4,14 @@ pub mod module_files;
 pub mod project_files;
 pub mod source_files;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_project::config::TargetPath;
+use countersign_manifest::document::effect::Renderer;
+use countersign_project::config::{Target, TargetPath};
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::Repository;
 use countersign_project::trusted::Trusted;
@@ -19,7 +21,7 @@ use countersign_target::evidence::findings::fact_id;
 use countersign_target::evidence::object::{safe_fields, summarize};
 use countersign_target::evidence::{
     Evidence, EvidenceHeader, Fact, FactIds, FactSet, FoundObject, Inventory, ObjectQuery,
-    Question, Source, Topic,
+    Question, Source, Topic, estimate_tokens,
 };
 
 use crate::Session;
@@ -40,8 +42,6 @@ const MAX_TARGETS: usize = 8;
 /// How many source files are offered, and the size of each.
 const MAX_FILES: usize = 300;
 const MAX_FILE_BYTES: usize = 64 << 10;
-const FILES_GUIDE: &str = "To edit a file, first ask for its id (file/PATH) unless you see it. Then answer with a unified diff in a \
-fenced block in place of a Proposal, with `--- a/PATH` and `+++ b/PATH`, and without the bars of the evidence.\n";
 /// How long git may take.
 const GIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The default token budget.
@@ -56,12 +56,14 @@ pub struct EvidenceRequest {
     pub env: Option<Label>,
     /// Target; by default all of the environment.
     pub target: Option<Label>,
+    /// Whether the model is to edit files. It is then offered those of every target.
+    pub is_for_edits: bool,
 }
 
 /// All gathered facts, before a budget is applied.
 #[derive(Debug)]
 pub struct CollectedEvidence {
-    /// How to write a Proposal, for each kind of target that was read.
+    /// How to write a Proposal, for each kind of target that takes one.
     pub proposal_guides: BTreeSet<&'static str>,
     pub(super) gathered: FactSet,
     pub(super) heading: EvidenceHeader,
@@ -80,6 +82,32 @@ impl CollectedEvidence {
         Evidence::new(&self.question, &self.heading, self.gathered.clone(), tokens, &self.masker)
     }
 
+    /// Whether a model can ask for any file.
+    pub fn has_files(&self) -> bool {
+        self.gathered.facts.iter().any(|fact| fact.source == Source::Files)
+    }
+
+    /// Shows whole files without being asked, as many as fit in `tokens`, which saves the model a
+    /// request. The files whose paths share the most words with `task` come first.
+    pub fn show_files(&mut self, task: &str, tokens: usize) {
+        let task = task.to_lowercase();
+        let files = self.gathered.facts.iter_mut().filter(|fact| fact.source == Source::Files);
+        let mut files: Vec<&mut Fact> = files.collect();
+        files.sort_by_cached_key(|file| {
+            let path = file.id.trim_start_matches("file/").to_lowercase();
+            let words = path.split(['/', '.', '-', '_']).filter(|word| word.len() > 2);
+            let shared = words.filter(|word| task.contains(word)).count();
+            Reverse((file.is_asked_for, task.contains(&path), shared))
+        });
+        let mut room = tokens;
+        for file in files {
+            let size = estimate_tokens(&file.details.join("\n  | ")) + estimate_tokens(&file.id);
+            let Some(rest) = room.checked_sub(size) else { continue };
+            room = rest;
+            file.is_asked_for = true;
+        }
+    }
+
     /// Selects complete facts by id.
     pub fn select_by_id(&self, ids: &FactIds, tokens: usize) -> Evidence {
         Evidence::for_ids(ids, &self.gathered.facts, tokens, &self.masker)
@@ -96,7 +124,7 @@ pub fn evidence(
 ) -> Result<CollectedEvidence, WorkflowError> {
     let trusted = session.trusted(false)?;
     let (environment, targets) = select_targets(request, &trusted)?;
-    let masker = masker::build(&trusted, session)?;
+    let masker = masker::for_model(session)?;
     let mut gathered = FactSet::default();
     let mut proposal_guides = BTreeSet::new();
     let project = session.project()?;
@@ -106,11 +134,13 @@ pub fn evidence(
     if named.iter().any(|one| one.2.as_directory().is_some()) {
         question.ignored = ignored_paths(session)?;
     }
-    for one @ (_, target, _) in named.iter().copied() {
+    for one @ (_, target, settings) in named.iter().copied() {
         let place = (environment.clone(), target.clone());
         let connection = reader.connection(one, session)?;
         let mut of_one = connection.evidence(&question)?;
-        proposal_guides.insert(connection.proposal_guide());
+        if takes_proposal(settings, request) {
+            proposal_guides.insert(connection.proposal_guide());
+        }
         session.progress("reading the history");
         gather_commits(&place, &trusted, session, &mut of_one);
         gather_receipts(&place, session, &mut of_one);
@@ -120,8 +150,7 @@ pub fn evidence(
         }
         gathered.append(of_one);
     }
-    let files = gather_files(&request.question, &named, (&trusted, &masker), session)?;
-    proposal_guides.extend((!files.is_empty()).then_some(FILES_GUIDE));
+    let files = gather_files(request, &named, (&trusted, &masker), session)?;
     gathered.facts.extend(files);
     gather_named(&question, &named, &mut reader, session, &mut gathered);
     let with_cost = &request.question.with_cost;
@@ -141,6 +170,14 @@ pub fn evidence(
         question,
         environment,
         target,
+    })
+}
+
+/// A folder is changed by editing its files. Without those, a Proposal can change a plain folder or
+/// patch an overlay.
+fn takes_proposal(target: &Target, request: &EvidenceRequest) -> bool {
+    target.as_directory().is_none_or(|folder| {
+        !request.is_for_edits && matches!(folder.render, None | Some(Renderer::Kustomize))
     })
 }
 
@@ -264,21 +301,25 @@ fn gather_named(
 
 /// Offers the files of targets that are changed by editing those. They are shown only when asked for.
 fn gather_files(
-    question: &Question,
+    request: &EvidenceRequest,
     targets: &[NamedTarget<'_>],
     (trusted, masker): (&Trusted, &Masker),
     session: &mut Session<'_>,
 ) -> Result<Vec<Fact>, WorkflowError> {
     let mut edited = targets
         .iter()
-        .filter(|one| one.2.render_settings().is_some() || one.2.default_operation().is_some())
+        .filter(|(.., target)| {
+            target.render_settings().is_some()
+                || target.default_operation().is_some()
+                || (request.is_for_edits && target.source_folder().is_some())
+        })
         .peekable();
     if edited.peek().is_none() {
         return Ok(Vec::new());
     }
     let files = ProjectFiles::list(&trusted.config, session)?;
     let paths: BTreeSet<String> = edited.flat_map(|one| files.sources(one.2)).collect();
-    let is_named = |path: &String| question.about.contains(path);
+    let is_named = |path: &String| request.question.about.contains(path);
     let (named, others): (Vec<_>, Vec<_>) = paths.iter().partition(|path| is_named(path));
     let fact = |path: &String| {
         let text = masked_source(

@@ -209,6 +209,7 @@ pub fn plan_proposal(
     session: &mut Session<'_>,
 ) -> Result<PlanOutcome, WorkflowError> {
     let (plan, notes, input) = plan_from_input(planning, read, session)?;
+    planning.ensure_will_apply(&plan)?;
     // A manifest that was edited in place already matches the target, so plan the edit instead.
     if plan.is_empty() && edits::inputs_are_in_work_tree(planning, session) {
         let found = edits::find(planning, session)?;

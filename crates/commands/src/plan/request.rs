@@ -64,6 +64,8 @@ pub struct AgentRequest {
     pub may_run_modules: bool,
     /// Whether the input is a shell command that the agent was about to run.
     pub is_intercepted: bool,
+    /// Whether a change that will not apply is an error, which the model can still correct.
+    pub can_correct: bool,
 }
 
 /// Where a change comes from. In lists of files, `-` is standard input.

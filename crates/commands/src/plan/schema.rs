@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 
 use countersign_change::proposal::{self, Defaults, Source};
 use countersign_core::document::exit_code::Code;
-use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::effect::{FileChange, PreviewState};
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::object;
 use countersign_plan::Plan;
 use countersign_project::config::{Limits, Target, TargetPath};
 use countersign_project::trusted::Trusted;
 use countersign_render::will_not_apply::{self, Origin};
 
-use super::WorkflowError;
+use super::{PlanningContext, WorkflowError};
 
 /// The input that a proposal was read from.
 pub(crate) struct ProposalInput {
@@ -67,6 +68,40 @@ pub(super) fn record_apply_errors(
 ) -> Result<Plan, WorkflowError> {
     let errors = will_not_apply::find(&plan.document().effect, origin, replace)?;
     plan.with_apply_errors(errors).map_err(WorkflowError::general)
+}
+
+impl PlanningContext<'_> {
+    /// Refuses a plan that will not apply, as long as the model that wrote it can correct it.
+    ///
+    /// # Errors
+    /// [`WorkflowError`], with each reason as a cause.
+    pub fn ensure_will_apply(&self, plan: &Plan) -> Result<(), WorkflowError> {
+        if !self.args.agent.is_some_and(|agent| agent.can_correct) {
+            return Ok(());
+        }
+        let effect = &plan.document().effect;
+        let mut reasons = Vec::new();
+        for error in &effect.will_not_apply {
+            let parts = [&error.file, &error.subject, &error.message].map(String::as_str);
+            reasons.push(
+                parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": "),
+            );
+        }
+        for change in
+            effect.changes.iter().filter(|change| change.preview.state == PreviewState::Blocked)
+        {
+            reasons.push(format!(
+                "{}: {}",
+                object::display_id(&change.id),
+                change.preview.because.as_str()
+            ));
+        }
+        if reasons.is_empty() {
+            return Ok(());
+        }
+        Err(WorkflowError::new(Code::NotApplyable, "the change will not apply")
+            .because_all(reasons))
+    }
 }
 
 /// Rejects a plan whose objects do not match their schemas. Each mismatch becomes a cause.

@@ -18,8 +18,9 @@ use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
 use super::PlanningContext;
+use crate::Session;
 use crate::plan_files::receipts::was_applied;
-use crate::session::masking_key;
+use crate::session::{checkout, masking_key};
 
 /// The file beside a plan with the edits that it was made from.
 pub const EDITS_FILE: &str = "edits.patch";
@@ -267,6 +268,14 @@ pub fn write_patch(root: &Folder, plan: &Plan, edits: &[FileChange]) -> Result<(
     };
     let (text, name) = (edits.iter().map(diff).collect::<String>(), &plan.document().proposal.name);
     Ok(root.folder(&format!("plans/{name}"))?.replace(EDITS_FILE, text.as_bytes(), Mode::Open)?)
+}
+
+/// Whether the work tree lacks the edits that a plan was made from. Its pull request would fail the check.
+pub fn has_waiting_edits(name: &str, session: &Session<'_>) -> bool {
+    let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else { return false };
+    let patch = format!("{}plans/{name}/{EDITS_FILE}", tree.prefix());
+    tree.top().join(&patch).is_file()
+        && tree.repository().patch_applies(&patch, tree.prefix()).unwrap_or(true)
 }
 
 /// Whether the subfolder `inner` exists and has more than hidden files.

@@ -12,6 +12,8 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use zeroize::Zeroizing;
 
+pub use super::declared_secrets::masker_for_model as for_model;
+use super::declared_secrets::read_variables;
 use crate::Context;
 
 /// The size limit for a file of secrets.
@@ -38,7 +40,8 @@ pub(crate) fn build(trusted: &Trusted, context: &Context) -> Result<Masker, Work
         context.environment.iter().filter(|(name, _)| variables.iter().any(|one| name == *one));
     values.extend(named.map(|(_, value)| Zeroizing::new(value.as_bytes().to_vec())));
     Ok(Masker::with_secrets(values.iter().map(|value| value.as_slice()))
-        .except_names(trusted.config.not_secret()))
+        .except_names(trusted.config.not_secret())
+        .with_declared(read_variables(&trusted.config, context)))
 }
 
 /// The masker of the project, or without one, a masker for the secrets of the environment.

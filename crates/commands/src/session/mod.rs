@@ -3,6 +3,7 @@
 pub mod builds;
 pub mod checkout;
 pub(crate) mod context;
+mod declared_secrets;
 pub mod external_access;
 pub mod keys;
 pub mod masker;

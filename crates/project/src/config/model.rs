@@ -28,9 +28,9 @@ pub struct ModelEntry {
     /// Maximum tokens of a request and its answer combined.
     #[serde(default = "context")]
     pub context_tokens: usize,
-    /// Maximum tokens of an answer.
-    #[serde(default = "answer")]
-    pub answer_tokens: usize,
+    /// Maximum tokens of an answer, with its reasoning. Default: 4,000, and up to 16,000 once an
+    /// answer was cut off.
+    pub answer_tokens: Option<usize>,
     /// Kinds of evidence to send without asking for confirmation.
     #[serde(default)]
     pub send: BTreeSet<EvidenceKind>,
@@ -41,10 +41,6 @@ pub struct ModelEntry {
 
 fn context() -> usize {
     32_000
-}
-
-fn answer() -> usize {
-    4_000
 }
 
 /// Supported API formats.
@@ -96,6 +92,11 @@ pub enum HeaderValue {
 }
 
 impl ModelEntry {
+    /// The token limit that an answer starts with.
+    pub fn answer_limit(&self) -> usize {
+        self.answer_tokens.unwrap_or(4_000)
+    }
+
     /// The sources of its key and its secret headers.
     pub fn secret_sources(&self) -> impl Iterator<Item = &KeySource> {
         let headers = self.headers.values().filter_map(|value| {
@@ -140,7 +141,7 @@ pub enum EvidenceKind {
     Cost,
     /// Deployed templates and parameters of stacks.
     Templates,
-    /// The files that a rendered target or a root module is made from.
+    /// The files that a target is made from.
     Files,
 }
 
@@ -199,7 +200,8 @@ pub(super) fn validate_model(entry: &ModelEntry) -> Result<(), String> {
             return Err("the command of its `key` is empty".to_owned());
         }
     }
-    if entry.answer_tokens == 0 || entry.context_tokens < entry.answer_tokens.saturating_add(1_000)
+    if entry.answer_limit() == 0
+        || entry.context_tokens < entry.answer_limit().saturating_add(1_000)
     {
         return Err("`context-tokens` must exceed `answer-tokens` by at least 1,000".to_owned());
     }

@@ -14,6 +14,7 @@ use serde_json::Value;
 use zeroize::Zeroizing;
 
 use super::known::KnownSecrets;
+use crate::secrets::declared::DeclaredSecrets;
 use crate::secrets::{Detector, Field, Genre, text};
 
 /// Text from which secrets have been removed.
@@ -60,6 +61,7 @@ pub struct Masker {
     /// Secret values known only to this masker.
     own: Vec<Zeroizing<Vec<u8>>>,
     not_secret: BTreeSet<String>,
+    declared: Arc<DeclaredSecrets>,
     /// The search for known values, and how many were registered when it was built.
     search: Mutex<Option<(usize, Arc<KnownSecrets>)>>,
     numbers: Arc<Mutex<HashMap<Digest, usize>>>,
@@ -81,7 +83,13 @@ impl Masker {
     /// Creates a masker that also hides these values and their common encodings.
     pub fn with_secrets<'v>(values: impl IntoIterator<Item = &'v [u8]>) -> Self {
         let own = values.into_iter().map(|value| Zeroizing::new(value.to_vec())).collect();
-        Self { own, not_secret: BTreeSet::new(), search: Mutex::default(), numbers: Arc::default() }
+        Self {
+            own,
+            not_secret: BTreeSet::new(),
+            declared: Arc::default(),
+            search: Mutex::default(),
+            numbers: Arc::default(),
+        }
     }
 
     /// Does not take these names for those of secrets.
@@ -90,13 +98,29 @@ impl Masker {
         Self { not_secret, ..self }
     }
 
+    /// Also hides, in files, what the repository declares secret.
+    #[must_use]
+    pub fn with_declared(self, declared: DeclaredSecrets) -> Self {
+        Self { declared: Arc::new(declared), ..self }
+    }
+
+    /// What the repository declares secret.
+    pub fn declared(&self) -> &DeclaredSecrets {
+        &self.declared
+    }
+
     /// A masker that knows more values, and shares its numbers with this one.
     #[must_use]
     pub fn with_more(&self, values: &[String]) -> Self {
         let own = self.own.iter().map(|value| value.as_slice());
         let all: BTreeSet<&[u8]> = own.chain(values.iter().map(String::as_bytes)).collect();
         let (not_secret, numbers) = (self.not_secret.clone(), Arc::clone(&self.numbers));
-        Self { not_secret, numbers, ..Self::with_secrets(all) }
+        Self {
+            not_secret,
+            numbers,
+            declared: Arc::clone(&self.declared),
+            ..Self::with_secrets(all)
+        }
     }
 
     /// The detector for structured values.
@@ -124,6 +148,11 @@ impl Masker {
     /// Masks the text of a file, including the ranges in which a parser has `found` secrets.
     pub fn mask_source(&self, text: &str, found: Vec<Range<usize>>) -> Masked {
         self.mask(text, Genre::Data, found)
+    }
+
+    /// Hides only these ranges. The result may have other secrets, so it is not [`Masked`].
+    pub fn hide_ranges(&self, text: &str, ranges: Vec<Range<usize>>) -> String {
+        self.hide(text, ranges).0
     }
 
     /// Masks the strings and numbers of an object.

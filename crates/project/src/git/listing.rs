@@ -6,6 +6,16 @@ use super::run::GitCommand;
 use super::{GitEnvironment, GitError, ObjectId, Repository};
 
 impl Repository {
+    /// Whether a patch fits the work tree. Its paths begin in `folder`.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn patch_applies(&self, patch: &str, folder: &str) -> Result<bool, GitError> {
+        let call = GitCommand::new("git apply", &["apply", "--check"]);
+        let call = call.argument(format!("--directory={folder}")).argument(format!("./{patch}"));
+        Ok(self.run(call)?.code == Some(0))
+    }
+
     /// The tracked files and the others that Git does not ignore, from the repository root.
     ///
     /// # Errors

@@ -4,9 +4,11 @@
 //! rules can change without breaking stored plans.
 
 mod assignments;
+pub mod declared;
 mod directives;
 mod escapes;
 mod field;
+mod hcl_literals;
 pub mod manifest_files;
 pub mod names;
 mod rules;

@@ -154,6 +154,7 @@ fn check_edition(config: &Config, findings: &mut Findings) {
     let mut changes = vec![
         "denies a change that will not apply".to_owned(),
         "builds past ksops and missing downloads".to_owned(),
+        "asks to confirm the edits that it infers from a chat answer".to_owned(),
     ];
     let unset = implied.into_iter().filter(|(is_set, _)| !is_set);
     changes.extend(unset.map(|(_, key)| format!("implies {key}")));

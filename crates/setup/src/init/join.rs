@@ -57,6 +57,7 @@ pub(super) fn join(
         machines.push(MachineKey { role, key, made, enrolment });
     }
     let masking = scaffold::ensure_masking_key(&state)?;
+    super::warn_of_exposed_keys(path, session);
     let commands = enrol_commands(&newcomer, &machines);
     let ledger = is_ledger_on_other_machine(&config, session)?;
     if session.json() {

@@ -22,6 +22,7 @@ use countersign_core::trust::root::{InitialRoot, TrustRoot};
 use countersign_manifest::kustomization::resolve;
 use countersign_project::config::{Config, Exclude, TargetPath};
 use countersign_project::files::{self, Folder};
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::builds::kustomized_paths;
 use countersign_render::discovery::repository::RepositoryFiles;
@@ -187,6 +188,8 @@ pub fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, Workf
         ));
     }
 
+    warn_of_exposed_keys(&path, session);
+
     let next = first.next_command();
     if session.json() {
         let key = key.fingerprint();
@@ -235,6 +238,19 @@ pub fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, Workf
         session.print(&format!("Next: {before}  {next}\n"));
     }
     Ok(Code::Ok)
+}
+
+/// Warns if any program of this account could sign as one of the project's approvers.
+fn warn_of_exposed_keys(project: &Path, session: &mut Session<'_, '_>) {
+    // `doctor` and every other command report rules that do not load.
+    let Ok(trusted) = Trusted::load(project) else { return };
+    let exposed = keys::find_exposed(&trusted, &session.workflow());
+    for (person, key) in exposed {
+        let key = key.display();
+        session.warn(&format!(
+            "warning: {key} has no passphrase, so any program or agent of this account can approve as {person}; set one with `ssh-keygen -p -f {key}`"
+        ));
+    }
 }
 
 /// Lists the files of the repository that has the project.

@@ -77,6 +77,23 @@ pub(crate) fn is_search_marker(line: &str) -> bool {
     line.starts_with("<<<<<") && line.trim_start_matches('<').trim() == "SEARCH"
 }
 
+fn is_replace_marker(line: &str) -> bool {
+    line.starts_with(">>>>>") && line.trim_end().ends_with("REPLACE")
+}
+
+/// The numbered lines that are in no search and replace block.
+pub(crate) fn outside_replacements<'t>(lines: &[(u32, &'t str)]) -> Vec<(u32, &'t str)> {
+    let (mut outside, mut is_inside) = (Vec::new(), false);
+    for (number, line) in lines.iter().copied() {
+        is_inside |= is_search_marker(line);
+        if !is_inside {
+            outside.push((number, line));
+        }
+        is_inside &= !is_replace_marker(line);
+    }
+    outside
+}
+
 /// The path of a header line; `None` for `/dev/null`.
 fn header_path(text: &str) -> Option<String> {
     let path = text.split('\t').next().unwrap_or_default().trim().trim_matches('"');
@@ -212,7 +229,7 @@ pub(crate) fn parse_replacements(
                 .hint("the answer may have been cut off; it needs `=======` and `>>>>>>> REPLACE`"))
         };
         let old = until(|line| line.len() >= 5 && line.bytes().all(|c| c == b'='))?;
-        let new = until(|line| line.starts_with(">>>>>") && line.ends_with("REPLACE"))?;
+        let new = until(is_replace_marker)?;
         found.push(FileDiff {
             offset,
             location: location.clone(),

@@ -39,6 +39,8 @@ pub struct Answer {
     pub steps: Vec<Step>,
     /// The blocks and commands that are no steps.
     pub ignored: Vec<Ignored>,
+    /// The numbers of the lines with text around its blocks. A change that only they describe is missed.
+    pub unread_lines: Vec<u32>,
     /// What was mended to read it, with the line.
     pub notes: Vec<(u32, &'static str)>,
     /// What it says about itself.
@@ -269,6 +271,7 @@ impl Reader {
         let searches = blocks.around.iter().any(|(_, line)| diff::is_search_marker(line));
         if searches && blocks.blocks.is_empty() {
             self.add_diffs(diff::parse_replacements(text, &Location::default()), 1);
+            self.record_unread(diff::outside_replacements(&blocks.around));
             return true;
         }
         let fenced = saved_text::fence_indented_code(text);
@@ -289,7 +292,16 @@ impl Reader {
             self.problems.push(problem.hint("put ``` above and below it"));
         }
         self.read_blocks(&blocks, |_| true);
+        self.record_unread(blocks.around.clone());
         !(blocks.blocks.is_empty() && self.answer.steps.is_empty() && self.problems.is_empty())
+    }
+
+    /// Records the lines that have words, and more than the path of the next block.
+    fn record_unread(&mut self, mut lines: Vec<(u32, &str)>) {
+        lines.retain(|(_, line)| {
+            line.contains(char::is_alphanumeric) && prose::only_path(line).is_none()
+        });
+        self.answer.unread_lines = lines.into_iter().map(|(number, _)| number).collect();
     }
 
     fn add_step(&mut self, line: u32, change: Change) {

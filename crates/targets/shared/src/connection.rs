@@ -6,7 +6,7 @@ use countersign_gate::observe::{ObserveError, UnreachableError};
 use crate::evidence::{FactSet, Inventory, ObjectQuery, Question};
 
 /// How a language model writes a Proposal for Kubernetes objects.
-pub const PROPOSAL_GUIDE: &str = include_str!("proposal_guide.txt");
+const PROPOSAL_GUIDE: &str = include_str!("proposal_guide.txt");
 
 /// A connection to a target of any kind.
 pub trait Connection: Execute + Inspect {}

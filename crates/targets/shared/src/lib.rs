@@ -7,4 +7,4 @@ pub mod editor;
 pub mod evidence;
 mod connection;
 
-pub use connection::{Connection, Inspect, PROPOSAL_GUIDE};
+pub use connection::{Connection, Inspect};

@@ -12,8 +12,8 @@ use countersign_plan::check::Observed;
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::secrets::manifest_files;
 use countersign_render::{BUILD_INPUTS_FILE, Manifests};
+use countersign_target::Inspect;
 use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question};
-use countersign_target::{Inspect, PROPOSAL_GUIDE};
 use thiserror::Error;
 
 use super::evidence::{gather, inventory};
@@ -139,13 +139,5 @@ impl Inspect for RenderedDirectory<'_> {
 
     fn objects(&self, query: &ObjectQuery) -> Result<Inventory, ObserveError> {
         Ok(inventory(query, self.tree_without(&[])?, self.target))
-    }
-
-    fn proposal_guide(&self) -> &'static str {
-        match self.target.render {
-            // Operations become patches in the overlay.
-            Some(Renderer::Kustomize) => PROPOSAL_GUIDE,
-            _ => "The objects are built from files, so a Proposal cannot change them.\n",
-        }
     }
 }

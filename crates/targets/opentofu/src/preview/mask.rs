@@ -14,6 +14,9 @@ use serde_json::{Map, Value};
 
 use super::error::ObserveError;
 
+/// A smaller sensitive number is hidden only where it is marked, because counts and ports would equal it.
+const MIN_SECRET_NUMBER: u64 = 100_000;
+
 /// Replaces secret values with masks.
 #[derive(Debug)]
 pub(crate) struct ModuleMasker {
@@ -46,6 +49,8 @@ impl<'m> SecretCollector<'m> {
             Field::ROOT.for_each_scalar(value, &mut |_, value| {
                 if let Some(text) = value.as_str() {
                     self.add_sensitive_text(text);
+                } else if value.as_u64().is_some_and(|number| number >= MIN_SECRET_NUMBER) {
+                    self.texts.insert(value.to_string());
                 }
             });
         }

@@ -1,0 +1,57 @@
+//! Has the author confirm each edit that was inferred from a part of a file. Words around a block
+//! can make it an example of what not to do, and no rule reads them reliably.
+
+use countersign_manifest::document::effect::FileChange;
+use countersign_snippets::edit::{Standing, yaml};
+use countersign_snippets::{Answer, Change, Snippet};
+
+use super::question::{Choices, Offer, Question};
+
+/// The reply that accepts an inferred edit.
+pub(super) const CONFIRM: &str = "confirm";
+
+/// What a reading of the step at a line has done to a file or an object.
+pub(super) struct Inference {
+    pub(super) line: u32,
+    pub(super) edit: FileChange,
+}
+
+/// One question for each block with inferred edits, unless its author has replied about it already.
+pub(super) fn questions(
+    inferences: &[Inference],
+    answer: &Answer,
+    chosen: &Choices,
+) -> Vec<Question> {
+    let mut questions = Vec::new();
+    for step in &answer.steps {
+        let Change::Snippet(snippet) = &step.change else { continue };
+        let id = step.line.to_string();
+        let own = inferences.iter().filter(|inference| inference.line == step.line);
+        let edits: Vec<FileChange> = own.map(|inference| inference.edit.clone()).collect();
+        let is_answered = chosen.keys().any(|known| known.split('.').next() == Some(&id));
+        if is_answered || edits.iter().all(|edit| is_literal(snippet, edit)) {
+            continue;
+        }
+        let confirm = Offer::new(CONFIRM, Standing::Possible, "makes this edit".to_owned());
+        let skip = Offer::new("skip", Standing::Possible, "leaves the block out".to_owned());
+        questions.push(Question {
+            id,
+            line: step.line,
+            subject: "is this the edit that the block asks for?".to_owned(),
+            offers: vec![Offer { edits, ..confirm }, skip],
+            is_about_steps: false,
+        });
+    }
+    questions
+}
+
+/// Whether the block is the whole new file, or consists of manifests that the file then has as written.
+fn is_literal(snippet: &Snippet, edit: &FileChange) -> bool {
+    let after = edit.after.as_deref().unwrap_or_default();
+    let (Some(written), Some(documents)) = (yaml::parse(&snippet.text), yaml::parse_file(after))
+    else {
+        return after.trim() == snippet.text.trim();
+    };
+    let is_in_file = |manifest| yaml::has_identity(manifest) && documents.contains(manifest);
+    written == documents || written.iter().all(is_in_file)
+}
