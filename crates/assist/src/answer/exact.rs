@@ -85,10 +85,11 @@ impl Resolver<'_, '_, '_> {
         self.edit_file(&path, None).map_err(|error| self.reason_of(&error))
     }
 
-    /// The path in the project. Evidence lists a file as `file/PATH`, which is accepted too.
+    /// The path in the project. Evidence lists a file as `file/PATH`; that and `/PATH` are accepted too.
     fn editable_path(&self, typed: &str) -> Result<String, String> {
         let mut paths = self.exact_paths(typed);
-        paths.extend(typed.strip_prefix("file/").map(str::to_owned));
+        let from_id = typed.strip_prefix("file/").or(typed.strip_prefix('/'));
+        paths.extend(from_id.filter(|path| self.files.exists(path)).map(str::to_owned));
         let existing = paths.iter().find(|path| self.files.exists(path));
         let path = existing.or(paths.first()).ok_or("it is not a path within the project")?;
         self.files.ensure_editable(path)?;

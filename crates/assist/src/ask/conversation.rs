@@ -41,6 +41,10 @@ colon, change one target and add `target: NAME` to the Proposal.\n";
 const NEED: &str = "\
 - \"need\": usually empty. To first see ids that were shortened or left out, list them here and change nothing.\n";
 
+const EXAMPLE: &str = r#"For example, to raise a timeout in the file with the id file/apps/api.yaml:
+{"summary": "Raise the timeout of api.", "edits": [{"path": "apps/api.yaml", "old": "timeout: 30", "new": "timeout: 60"}], "delete_files": [], "need": []}
+"#;
+
 /// Introduces the text of `ask --plan -f`.
 const CONVERT: &str = "\n\nSomebody has written the advice below. Make every change that it recommends, also those \
 in sentences and tables. Leave out what it advises against, its alternatives and its rollbacks.\n\n";
@@ -60,6 +64,9 @@ pub(super) fn change_prompt(forms: ChangeForms, guides: &BTreeSet<&'static str>)
         parts.push(PROPOSAL);
     }
     parts.push(NEED);
+    if forms.edits {
+        parts.push(EXAMPLE);
+    }
     parts.extend(guides);
     Masked::concat(&parts.into_iter().map(Masked::from_static).collect::<Vec<_>>())
 }
@@ -161,6 +168,8 @@ mod tests {
             let read = proposal::read(&[source], &defaults, &Default::default()).unwrap();
             assert_eq!(read.proposal.operations.len(), operations);
         }
+        let example = EXAMPLE.lines().last().unwrap();
+        assert!(matches!(Reply::to_change_request(example), Ok(Reply::Change(_))));
         assert!(matches!(Reply::to_question(EXPLAIN), Reply::Need(_)));
     }
 }

@@ -346,7 +346,7 @@ impl TargetError for ObserveError {
                     "set it, or remove it from `environment` of the target"
                 }
                 ModuleRefusal::NotCommitted(_) => {
-                    "commit or delete it, or name it or its folder in `files` of the target"
+                    "name it or its folder in `files` of the target, or delete it; commit it only if it has no secret"
                 }
                 ModuleRefusal::TerragruntUnit(_) => {
                     "set `terragrunt = true` in the target, or `false` to run the program without it"
