@@ -32,6 +32,8 @@ fn variables_replacements_imports_and_destruction_can_be_asked_for() {
     for program in programs() {
         let world = World::new(program, MODULE);
         world.shop.write("shelf/one", "there");
+        // The proposals override a file that the program reads by itself.
+        world.write("terraform.tfvars", "text = \"from the file\"\n");
         asked(
             &world,
             "import",

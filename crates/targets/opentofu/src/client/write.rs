@@ -20,7 +20,8 @@ impl<'p> Writer<'p> {
     }
 
     /// Applies a plan file and calls `each` for every event, or with `None` while idle. `lock` is
-    /// the number of seconds to wait for the state lock.
+    /// the number of seconds to wait for the state lock. With `repeats_variables`, the program gets the
+    /// variable files again.
     ///
     /// # Errors
     /// [`TofuError`]. The events show what was done before the failure.
@@ -28,12 +29,15 @@ impl<'p> Writer<'p> {
         &self,
         plan: &Path,
         lock: u32,
+        repeats_variables: bool,
         each: &mut dyn FnMut(Option<Event>),
     ) -> Result<(), TofuError> {
         let mut arguments = to_arguments(&["apply", "-input=false", "-no-color", "-json"]);
         arguments.push(format!("-lock-timeout={lock}s").into());
         let options = &self.program.options;
-        arguments.extend(options.variable_arguments(options.has_ephemeral_variables));
+        arguments.extend(
+            options.variable_arguments(repeats_variables || options.has_ephemeral_variables),
+        );
         arguments.extend(options.parallelism_argument());
         arguments.push(plan.into());
         let mut said: Vec<Diagnostic> = Vec::new();

@@ -20,8 +20,8 @@ use countersign_ledger::Ledger;
 use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::root_module::{CHECK, EXTERNAL, OUTPUT};
 use countersign_plan::Plan;
-use countersign_project::files;
-use countersign_target::values::digest;
+use countersign_project::{config, files};
+use countersign_target::values::{digest, str_field};
 use serde_json::Value;
 
 use super::client::{TofuError, TofuErrorKind, Writer};
@@ -153,10 +153,10 @@ impl ModuleExecutor<'_> {
         let steps = steps.map(|(_, change)| change.actions.len()).sum();
         let mut followed = ApplyTracker::new(self, prepared, steps);
         let lock = self.target.target.lock_seconds;
-        let sent =
-            send::apply(order, &Writer::new(&prepared.program), (file, lock), &mut |event| {
-                followed.on_event(event);
-            });
+        let (writer, repeats) = (Writer::new(&prepared.program), self.repeats_variables(prepared));
+        let sent = send::apply(order, &writer, file, lock, repeats, &mut |event| {
+            followed.on_event(event);
+        });
         followed.flush_created();
         let ended = match sent {
             Ok(written) => {
@@ -169,6 +169,16 @@ impl ModuleExecutor<'_> {
             Err(failure) => Err(self.redact(failure)),
         };
         Ok((followed, ended))
+    }
+
+    /// Since 1.11, OpenTofu reads `terraform.tfvars` during the apply too, and fails if the plan has
+    /// other values. So the files that override it must be named again, which its first releases refuse.
+    fn repeats_variables(&self, prepared: &PreparedModule) -> bool {
+        let version = str_field(&prepared.document, "terraform_version").split('.');
+        let version: Vec<u32> = version.map_while(|number| number.parse().ok()).collect();
+        self.target.target.program == config::Program::Tofu
+            && self.target.saved_plan.is_none()
+            && version >= vec![1, 11]
     }
 
     fn redact(&self, failure: TofuError) -> TofuError {

@@ -21,10 +21,12 @@ impl Order {
 pub(super) fn apply(
     order: Order,
     writer: &Writer<'_>,
-    (plan, lock): (&Path, u32),
+    plan: &Path,
+    lock_seconds: u32,
+    repeats_variables: bool,
     each: &mut dyn FnMut(Option<Event>),
 ) -> Result<Vec<Written>, TofuError> {
-    writer.apply(plan, lock, each)?;
+    writer.apply(plan, lock_seconds, repeats_variables, each)?;
     Ok(order.0.into_iter().map(Recorded::written).collect())
 }
 
