@@ -39,6 +39,26 @@ fn what_is_not_supported_is_refused_by_name() {
 }
 
 #[test]
+fn init_sets_up_the_chart_and_one_error_names_all_that_it_still_needs() {
+    let project = release();
+    let lookup = "a: '{{ lookup \"v1\" \"Secret\" \"a\" \"b\" | len }}'";
+    let others = "---\n{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {b: c}}\n\
+        ---\n{apiVersion: v1, kind: Secret, metadata: {name: d, namespace: other}, data: {e: Zg==}}\n\
+        ---\n{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: g}}\n";
+    template(&project, "all", &format!("{}{others}", map("a", "", lookup)));
+    let init = project.shop.run(&["init", "--context", "prod", "--namespace", project.name()]);
+    let table = init.exits(0).stdout;
+    assert!(table.contains("source = \"chart\"\nrender = \"helm\""), "{table}");
+    plan(&project.shop, "refused", &[]).exits(1).says(&[
+        "helm.offline = true",
+        "cluster-scoped = true",
+        "\"other\"]",
+        "[secrets.a-b]",
+        "Secret/other/d#/data/e",
+    ]);
+}
+
+#[test]
 fn another_object_with_the_name_of_a_deleted_member_is_not_adopted() {
     let project = release();
     template(&project, "all", &map("settings", "", "a: b"));

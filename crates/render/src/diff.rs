@@ -67,12 +67,16 @@ impl BuildDiff {
             (old.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), new)
         });
         let new = match new {
-            Err(error @ RenderError::Unsupported { .. }) => return Err(error),
+            Err(error @ (RenderError::Unsupported { .. } | RenderError::MissingSettings(_))) => {
+                return Err(error);
+            }
             new => separate_faults(new)?,
         };
         let old = match old {
             // The plan of a release has the whole chart, so it does not need the old one.
-            Err(RenderError::Unsupported { .. }) => Ok(Manifests::default()),
+            Err(RenderError::Unsupported { .. } | RenderError::MissingSettings(_)) => {
+                Ok(Manifests::default())
+            }
             old => separate_faults(old)?,
         };
         let reason = match (&old, &new) {

@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::ids::Label;
+use countersign_core::document::ids::{Label, ResourceId};
+use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::tracking::{HookPhase, Release, ReleaseAction};
-use countersign_project::config::{Config, RenderSettings};
+use countersign_manifest::object;
+use countersign_project::config::{Config, KubernetesTarget, RenderSettings};
 use countersign_project::git::ObjectId;
 
 use crate::gitops::{Engine, FolderJob, FolderSources, has_varying_value};
 use crate::release::SecretPlaces;
-use crate::{Chart, Manifests, RenderError, objects};
+use crate::{Chart, Manifests, MissingSettings, RenderError, objects};
 
 /// A target with `render = "kustomize"` or `"helm"`.
 #[derive(Debug)]
@@ -19,6 +21,8 @@ pub(super) struct FolderTarget {
     pub(super) job: FolderJob,
     /// The secrets that the chart may get, if it is a release in a cluster.
     release_secrets: Option<SecretPlaces>,
+    /// The target, if it is a cluster.
+    cluster: Option<KubernetesTarget>,
 }
 
 impl FolderTarget {
@@ -45,7 +49,7 @@ impl FolderTarget {
             hides_secrets: config.sign_sources,
         };
         let release_secrets = target.is_release().then(|| secret_places(config, name));
-        Ok(Self { name: name.clone(), job, release_secrets })
+        Ok(Self { name: name.clone(), job, release_secrets, cluster: target.as_cluster().cloned() })
     }
 
     pub(super) fn build(
@@ -116,12 +120,29 @@ impl FolderTarget {
         wanted: &dyn Fn(&str) -> bool,
     ) -> Result<Chart, RenderError> {
         let output = engine.print(sources)?;
+        let mut missing = MissingSettings::of(&self.name);
         if !job.helm.offline {
-            engine.ensure_no_lookup(sources)?;
+            missing.lookup = engine.find_lookup(sources)?;
         }
         let secrets = self.release_secrets.clone().unwrap_or_default();
-        Chart::parse(&output, wanted, (&job.namespace, &secrets))
+        let chart = Chart::parse(&output, wanted, (&job.namespace, &secrets), &mut missing)?;
+        // The scope is no fault of a build. But if that fails anyway, one error is to name everything.
+        if let Some(cluster) = &self.cluster
+            && (missing.lookup.is_some() || !missing.secret_values.is_empty())
+        {
+            let crds = chart.crds.iter().filter_map(ResourceRef::from_object);
+            let placed = chart.resources().chain(crds).map(|named| place(&named, &job.namespace));
+            missing.add_scope(placed, cluster);
+        }
+        missing.ensure_none()?;
+        Ok(chart)
     }
+}
+
+/// Where an object of a chart goes, as far as that is known without a cluster.
+fn place(named: &ResourceRef, namespace: &str) -> ResourceId {
+    let placed = object::with_default_namespace(named, namespace.parse().ok().as_ref());
+    placed.unwrap_or_else(|| object::without_ignored_namespace(named)).id()
 }
 
 /// A cluster gets the objects as they are signed, so none may have a placeholder.

@@ -15,6 +15,7 @@ pub mod command;
 mod diff;
 mod folder;
 mod given;
+mod missing_settings;
 mod objects;
 mod release;
 pub mod discovery;
@@ -26,6 +27,7 @@ pub mod will_not_apply;
 pub use builds::{BuildSetup, Builds};
 pub use diff::{BuildDiff, BuildFailure};
 pub use given::{GivenObjects, without_secret_values};
+pub use missing_settings::MissingSettings;
 pub use objects::ascii_json;
 pub use release::{Chart, ChartHook, annotation};
 

@@ -9,6 +9,7 @@ use countersign_manifest::mask::{self, SECRET_DATA_FIELDS};
 use countersign_manifest::object;
 use serde_json::{Value, json};
 
+use crate::MissingSettings;
 use crate::RenderError;
 use crate::gitops::parse_output;
 use crate::objects::{ascii_json, resource_of};
@@ -60,10 +61,12 @@ fn unsupported(what: String, hint: &'static str) -> RenderError {
 
 impl Chart {
     /// Reads the output of `helm template --include-crds`. Keeps the hooks of the `wanted` events.
+    /// Adds the values of Secrets that `secrets` does not supply to `missing`; the chart is then unusable.
     pub(super) fn parse(
         output: &[u8],
         wanted: &dyn Fn(&str) -> bool,
         (namespace, secrets): (&str, &SecretPlaces),
+        missing: &mut MissingSettings,
     ) -> Result<Self, RenderError> {
         let (text, documents) = parse_output(output)?;
         let (mut chart, mut sources) = (Self::default(), source_comments(text).peekable());
@@ -98,7 +101,8 @@ impl Chart {
                     ));
                 }
                 let resource = resource_of(&object, document.line)?;
-                refer_to_secrets(&mut object, &resource, (namespace, secrets))?;
+                let literal = refer_to_secrets(&mut object, &resource, (namespace, secrets));
+                missing.secret_values.extend(literal);
                 match &events {
                     Some(events) => {
                         chart.hooks.push(ChartHook::new(object, &resource, events.clone())?)
@@ -113,6 +117,12 @@ impl Chart {
         chart.crds.retain(|crd| seen.insert(ResourceRef::from_object(crd).map(|one| one.id())));
         chart.hooks.sort_by_cached_key(ChartHook::position);
         Ok(chart)
+    }
+
+    /// Names the objects of the release and its hooks, as the chart spells them.
+    pub fn resources(&self) -> impl Iterator<Item = ResourceRef> {
+        let hooks = self.hooks.iter().map(|hook| &hook.object);
+        self.objects.iter().chain(hooks).filter_map(ResourceRef::from_object)
     }
 
     /// Compares this with another rendering of the same files.
@@ -161,12 +171,13 @@ fn is_in_crds(path: &str) -> bool {
     path.split('/').skip(1).step_by(2).find(|folder| *folder != "charts") == Some("crds")
 }
 
-/// Replaces the values of a Secret with references, so that none gets into a plan.
+/// Replaces the values of a Secret with references, so that none gets into a plan. Returns the places
+/// of the values for which there is no reference.
 fn refer_to_secrets(
     object: &mut Value,
     resource: &ResourceRef,
     (namespace, secrets): (&str, &SecretPlaces),
-) -> Result<(), RenderError> {
+) -> Vec<String> {
     let namespace = if resource.namespace.is_empty() { namespace } else { &resource.namespace };
     let mut literal = Vec::new();
     for field in SECRET_DATA_FIELDS.into_iter().filter(|_| resource.is_secret()) {
@@ -185,11 +196,7 @@ fn refer_to_secrets(
             }
         }
     }
-    if literal.is_empty() {
-        return Ok(());
-    }
-    let hint = "add an entry to `[secrets]` with each of these in `pointers`; its value takes the place of the chart's. Or have the chart use an existing Secret";
-    Err(unsupported(format!("secret values of its own ({})", literal.join(", ")), hint))
+    literal
 }
 
 impl ChartHook {

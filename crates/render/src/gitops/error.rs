@@ -70,6 +70,9 @@ pub enum RenderError {
     /// Rendering the same files twice gave different results.
     #[error("{0} comes out differently each time it is built")]
     Nondeterministic(String),
+    /// The target of a release lacks settings.
+    #[error("{0}")]
+    MissingSettings(Box<crate::MissingSettings>),
     /// A chart needs something that a release from a plan cannot have.
     #[error("the chart uses {what}, which is not supported")]
     Unsupported {
@@ -89,7 +92,10 @@ pub enum RenderError {
 impl RenderError {
     /// The error to report for a target.
     pub fn of_target(&self, target: &Label) -> WorkflowError {
+        let settings =
+            if let Self::MissingSettings(missing) = self { missing.toml() } else { Vec::new() };
         WorkflowError::new(Code::Error, format!("target {target} cannot be built"))
+            .with_listing(settings)
             .because(self.to_string())
             .because_all(error_chain::causes(self))
             .hint(self.hint())
@@ -104,6 +110,7 @@ impl RenderError {
             | Self::Manifests(_)
             | Self::DuplicateObject(_)
             | Self::Nondeterministic(_)
+            | Self::MissingSettings(_)
             | Self::Unsupported { .. } => true,
             Self::Git(_)
             | Self::File(_)
@@ -150,6 +157,9 @@ impl RenderError {
             }
             Self::OutputTooLarge(..) => {
                 "split the target, or raise `limits.max-tree-bytes` in countersign.toml on the protected branch"
+            }
+            Self::MissingSettings(_) => {
+                "put these settings into countersign.toml, and merge that first; or set values with which the chart does without them, such as the name of an existing Secret"
             }
             Self::Unsupported { hint, .. } => hint,
             Self::Busy { .. } => {

@@ -332,9 +332,8 @@ fn discover_target(
         notes.iter().for_each(|note| session.note(note));
         return Ok(Some(Box::new(found)));
     }
-    let files = (!args.opentofu.is_empty())
-        .then(|| list_files(project, &session.workflow()))
-        .transpose()?;
+    let files =
+        args.stacks.is_empty().then(|| list_files(project, &session.workflow())).transpose()?;
     with_host(session, |host| inspect_target(project, args, files.as_ref(), host)).map(Some)
 }
 
@@ -355,7 +354,7 @@ fn with_host<T>(
     })
 }
 
-/// Asks a cluster, root modules or an AWS account who they are. `files` are given for root modules.
+/// Asks a cluster, root modules or an AWS account who they are. `files` are given for the first two.
 fn inspect_target(
     project: &Path,
     args: &InitArgs,
@@ -364,12 +363,11 @@ fn inspect_target(
 ) -> Result<Box<dyn DiscoveredTarget>, WorkflowError> {
     let found: Box<dyn DiscoveredTarget> = match (&args.context, files) {
         #[cfg(feature = "kubernetes")]
-        (Some(context), _) => Box::new(crate::targets::kubernetes::init::find(
-            context,
-            &args.namespaces,
-            args.cluster_scoped,
-            host,
-        )?),
+        (Some(context), _) => {
+            use crate::targets::kubernetes::init::{find, find_chart};
+            let chart = files.and_then(|files| find_chart(files, &args.env, host));
+            Box::new(find(context, &args.namespaces, args.cluster_scoped, chart, host)?)
+        }
         #[cfg(not(feature = "kubernetes"))]
         (Some(_), _) => Err(WorkflowError::missing_feature("kubernetes"))?,
         #[cfg(feature = "opentofu")]

@@ -17,7 +17,7 @@ use countersign_manifest::kustomization::first_document;
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_render::{Chart, annotation};
+use countersign_render::{Chart, MissingSettings, annotation};
 use serde_json::Value;
 
 use super::helm_clients::helm_managers;
@@ -233,6 +233,14 @@ impl PlanningContext<'_> {
                 .into_iter()
                 .filter(|crd| existing.as_ref().is_none_or(|all| all.contains_key(&crd.id())));
             release.skipped_crds = skipped.map(|crd| crd.name).collect();
+        }
+        if !source.is_removed {
+            let crds = named(&chart.crds).into_iter();
+            let written = crds.filter(|crd| !release.skipped_crds.contains(&crd.name));
+            let written = written.chain(chart.resources().map(place));
+            let mut missing = MissingSettings::of(&header.target);
+            missing.add_scope(written.map(|object| object.id()), target);
+            missing.ensure_none().map_err(|error| error.of_target(&header.target))?;
         }
         let objects = if source.is_removed { Vec::new() } else { named(&chart.objects) };
         let new = objects.iter().filter(|one| !members.live.contains_key(&one.id()));

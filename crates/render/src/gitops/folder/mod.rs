@@ -225,15 +225,18 @@ impl Engine {
         Ok(self.conclude(self.variation(&release.invocation(chart)))? != Variation::None)
     }
 
-    /// Refuses a chart that uses `lookup` or the revision of its release with these values.
-    pub(crate) fn ensure_no_lookup(&self, sources: &FolderSources) -> Result<(), RenderError> {
-        let Content::Chart(chart, release) = sources.content()? else { return Ok(()) };
+    /// Says where a chart uses `lookup` or the revision of its release with these values, if it does.
+    pub(crate) fn find_lookup(
+        &self,
+        sources: &FolderSources,
+    ) -> Result<Option<String>, RenderError> {
+        let Content::Chart(chart, release) = sources.content()? else { return Ok(None) };
         let mut invocation = release.invocation(chart);
         self.conclude(self.load(invocation.files.values()))?;
         if !probe::make_lookups_fail(&mut invocation.files) {
-            return Ok(());
+            return Ok(None);
         }
-        self.invoke(&invocation, "UTC").map(drop).or_else(probe::explain)
+        self.invoke(&invocation, "UTC").map(|_| None).or_else(probe::explain)
     }
 
     /// Builds a folder for its deployer. Fields that differ between runs get a placeholder.

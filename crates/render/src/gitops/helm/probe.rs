@@ -35,17 +35,14 @@ pub(in crate::gitops) fn make_lookups_fail(files: &mut Files) -> bool {
 }
 
 /// Interprets the failure of the copy.
-pub(in crate::gitops) fn explain(error: RenderError) -> Result<(), RenderError> {
+pub(in crate::gitops) fn explain(error: RenderError) -> Result<Option<String>, RenderError> {
     let RenderError::Failed { said, .. } = &error else { return Err(error) };
     // Otherwise the replacement only broke some text.
-    let Some((before, after)) = said.rsplit_once(MARK) else { return Ok(()) };
+    let Some((before, after)) = said.rsplit_once(MARK) else { return Ok(None) };
     let name = if after.starts_with("lookup") { "lookup" } else { ".Release.Revision" };
     let place = before
         .split(['(', ')', ' '])
         .find(|word| word.contains("templates/"))
         .unwrap_or("a template");
-    Err(RenderError::Unsupported {
-        what: format!("`{name}` ({})", place.split(':').next().unwrap_or(place)),
-        hint: "set values with which the chart does without it; or set `helm.offline = true`, with which `lookup` finds nothing and the revision is 1",
-    })
+    Ok(Some(format!("`{name}` ({})", place.split(':').next().unwrap_or(place))))
 }

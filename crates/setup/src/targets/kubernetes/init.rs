@@ -1,15 +1,18 @@
 //! Discovers the cluster of a kubeconfig context and pins the target to it, so that other clusters,
-//! including copies, are refused.
+//! including copies, are refused. If the project has a chart, the target is its release.
 
 use countersign_commands::targets::kinds::RESPONSE_TIMEOUT;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_project::config::PUBLIC_PIN_PREFIX;
+use countersign_manifest::document::effect::Renderer;
+use countersign_project::config::{DirectoryTarget, PUBLIC_PIN_PREFIX, TargetPath};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_remote::kubernetes::{
     ApiError, Cluster, ClusterConfig, ClusterIdentity, ConnectError,
 };
+use countersign_render::discovery::builds::{Build, find_builds, render_lines};
 use countersign_render::discovery::names::label;
+use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_review::sanitize;
 use serde_json::{Value, json};
 
@@ -26,20 +29,59 @@ pub(crate) struct DiscoveredCluster {
     identity: ClusterIdentity,
     namespaces: Vec<Label>,
     cluster_scoped: bool,
+    release: Option<DiscoveredRelease>,
 }
 
-/// Looks up the identities of the cluster and the caller. Changes nothing.
+/// A chart of the project, and the namespace that it is installed in.
+struct DiscoveredRelease {
+    chart: DirectoryTarget,
+    namespace: Label,
+}
+
+/// The one chart of the project that may be meant for `environment`.
+pub(crate) fn find_chart(
+    files: &RepositoryFiles,
+    environment: &Label,
+    host: &mut Host<'_>,
+) -> Option<DirectoryTarget> {
+    let mut charts = find_builds(files, &TargetPath::project());
+    charts.retain(|build| build.renderer == Renderer::Helm);
+    // Values for this environment take the place of the chart's defaults.
+    let wanted = Some(environment.clone());
+    let has_own_values = charts.iter().any(|chart| chart.environment() == wanted);
+    let wanted = wanted.filter(|_| has_own_values);
+    charts.retain(|chart| chart.environment() == wanted);
+    if let [chart] = charts.as_slice() {
+        return Some(chart.target());
+    }
+    if !charts.is_empty() {
+        let names: Vec<String> = charts.iter().take(MAX_LISTED).map(Build::full_name).collect();
+        (host.tell)(Message::Warning(&sanitize::sanitize_prose(&format!(
+            "There are several charts ({}). To install one, add `source = \"FOLDER\"` and `render = \"helm\"` to the target; each needs a target of its own.",
+            names.join(", ")
+        ))));
+    }
+    None
+}
+
+/// Looks up the identities of the cluster and the caller. Changes nothing. `chart` is installed in the
+/// first of the namespaces.
 pub(crate) fn find(
     context: &str,
     namespaces: &[Label],
     cluster_scoped: bool,
+    chart: Option<DirectoryTarget>,
     host: &mut Host<'_>,
 ) -> Result<DiscoveredCluster, WorkflowError> {
     (host.tell)(Message::Progress("identifying the cluster"));
     let access =
         ClusterConfig::from_env(context, &host.environment, &host.directory, RESPONSE_TIMEOUT);
     let cluster = connect_unpinned(&access).map_err(|error| connect_error(&error))?;
+    let first_named = namespaces.first();
     let namespaces = select_namespaces(context, namespaces, &cluster)?;
+    let release = chart
+        .zip(first_named.or(namespaces.first()).cloned())
+        .map(|(chart, namespace)| DiscoveredRelease { chart, namespace });
     let asked = cluster.clone();
     let answers = cluster.run(async move {
         let identity = asked.identity().await?;
@@ -61,6 +103,7 @@ pub(crate) fn find(
         identity,
         namespaces,
         cluster_scoped,
+        release,
     })
 }
 
@@ -142,7 +185,8 @@ impl DiscoveredTarget for DiscoveredCluster {
     }
 
     fn toml(&self, environment: &Label, name: &Label) -> String {
-        let Self { context, server: _, user: _, identity, namespaces, cluster_scoped } = self;
+        let Self { context, server: _, user: _, identity, namespaces, cluster_scoped, release } =
+            self;
         let ClusterIdentity { uid, ca_spki } = identity;
         let quoted = |text: &str| toml::Value::from(text).to_string();
         let namespaces: Vec<_> = namespaces.iter().map(|name| quoted(name.as_str())).collect();
@@ -151,7 +195,7 @@ impl DiscoveredTarget for DiscoveredCluster {
         } else {
             "the key of its certificate authority"
         };
-        format!(
+        let mut table = format!(
             "[environments.{environment}.targets.{name}]\n\
              kind = \"kubernetes\"\n\
              context = {}   # in KUBECONFIG or ~/.kube/config; no credentials are stored here\n\
@@ -165,34 +209,54 @@ impl DiscoveredTarget for DiscoveredCluster {
             quoted(uid),
             quoted(ca_spki),
             namespaces.join(", "),
-        )
+        );
+        if let Some(DiscoveredRelease { chart, namespace }) = release {
+            let mut lines = vec![
+                format!("namespace = \"{namespace}\"   # of the release"),
+                format!("source = {}", json!(chart.path)),
+            ];
+            lines.extend(render_lines(chart));
+            table.push_str(&format!("{}\n", lines.join("\n")));
+        }
+        table
     }
 
     fn describe(&self) -> String {
-        let Self { context, server, user, identity, namespaces, cluster_scoped } = self;
+        let Self { context, server, user, identity, namespaces, cluster_scoped, release } = self;
         let outside = if *cluster_scoped { ", and objects outside them" } else { "" };
         let names: Vec<_> = namespaces.iter().map(Label::as_str).collect();
-        let lines = [
+        let mut lines = vec![
             format!("cluster {} at {server}", identity.uid),
             format!("by context {context:?}, as user {user:?}"),
             format!("namespaces {}{outside}", names.join(", ")),
         ];
-        lines.map(|line| sanitize::sanitize_prose(&line)).join(&format!("\n{:20}", ""))
+        if let Some(DiscoveredRelease { chart, namespace }) = release {
+            lines.push(format!("installs the chart {} in namespace {namespace}", chart.path));
+        }
+        let lines: Vec<String> = lines.iter().map(|line| sanitize::sanitize_prose(line)).collect();
+        lines.join(&format!("\n{:20}", ""))
     }
 
     fn json(&self) -> Value {
-        let Self { context, server, user, identity, namespaces, cluster_scoped } = self;
+        let Self { context, server, user, identity, namespaces, cluster_scoped, release } = self;
         json!({
             "context": context, "server": server, "user": user, "cluster": identity.uid,
             "ca": identity.ca_spki, "namespaces": namespaces, "clusterScoped": cluster_scoped,
+            "chart": release.as_ref().map(|release| &release.chart.path),
         })
     }
 
     fn next_command(&self) -> String {
-        "countersign plan -f answer.md".to_owned()
+        match self.release {
+            Some(_) => "countersign plan".to_owned(),
+            None => "countersign plan -f answer.md".to_owned(),
+        }
     }
 
     fn instructions(&self) -> &'static str {
+        if self.release.is_some() {
+            return "commit these files, then plan the release; that names any settings which the chart still needs";
+        }
         "save a model's answer, and plan it (`countersign schema proposal` tells the model its form)"
     }
 }
