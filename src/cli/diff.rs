@@ -32,14 +32,15 @@ use report::Report;
 /// Example: countersign diff main...HEAD --fail-on data-loss,deny
 #[derive(Debug, Args)]
 pub(super) struct DiffArgs {
-    /// A commit, `A..B` or `A...B`; the old one of two files or folders of rendered manifests; or
-    /// the output of `terraform show -json`. `-` is standard input. Default: the uncommitted edits,
+    /// A commit, `A..B` or `A...B`; the old one of two CloudFormation templates, or of two files or
+    /// folders of rendered manifests; or the output of `terraform show -json`, or a folder of such
+    /// files. `-` is standard input. Default: the uncommitted edits,
     /// or else this branch against the default branch. On another branch, `main` means `--base main`
     #[arg(value_name = "COMMIT|RANGE|FILE")]
     first: Option<PathBuf>,
-    /// The new one of two files or folders
+    /// The new one of two files or folders, or further Terraform plans
     #[arg(value_name = "NEW")]
-    second: Option<PathBuf>,
+    second: Vec<PathBuf>,
     /// Look only at the changes of these files and folders
     #[arg(last = true, value_name = "PATH", conflicts_with = "history")]
     paths: Vec<PathBuf>,
@@ -103,7 +104,7 @@ enum Input<'a> {
         old: &'a Path,
         new: &'a Path,
     },
-    ModulePlan(&'a Path),
+    ModulePlans(Vec<PathBuf>),
 }
 
 fn parse_threshold(text: &str) -> Result<Threshold, String> {
@@ -155,12 +156,12 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
     if let Some(count) = args.history {
         return run_history(args, count.get(), rules, session);
     }
-    let input = args.input(session)?;
-    if !args.paths.is_empty() && matches!(input, Input::Manifests { .. } | Input::ModulePlan(_)) {
+    let input = args.input(&rules, session)?;
+    if !args.paths.is_empty() && matches!(input, Input::Manifests { .. } | Input::ModulePlans(_)) {
         return Err(WorkflowError::new(Code::Usage, "paths after `--` need commits, not files")
             .hint("leave them out, or name a commit: `countersign diff HEAD -- PATH`"));
     }
-    if args.render.is_some() && matches!(input, Input::Manifests { .. } | Input::ModulePlan(_)) {
+    if args.render.is_some() && matches!(input, Input::Manifests { .. } | Input::ModulePlans(_)) {
         return Err(WorkflowError::new(Code::Usage, "--render needs commits, not files")
             .hint("name a commit or a range, or nothing for the uncommitted edits"));
     }
@@ -170,9 +171,9 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
             let diff = diff::compare_manifests(old, new, &rules, &mut session.workflow())?;
             (format!("the change from {} to {}", diff::name_of(old), diff::name_of(new)), diff)
         }
-        Input::ModulePlan(file) => {
-            let diff = diff::review_module_plan(file, &rules, &mut session.workflow())?;
-            ("the plan".to_owned(), diff)
+        Input::ModulePlans(files) => {
+            let diff = diff::review_module_plans(&files, &rules, &mut session.workflow())?;
+            (if files.len() == 1 { "the plan" } else { "the plans" }.to_owned(), diff)
         }
         Input::Revisions(typed) => {
             let checkout = Checkout::open(&session.workflow())?;
@@ -210,9 +211,43 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
 }
 
 impl DiffArgs {
-    fn input(&self, session: &Session<'_, '_>) -> Result<Input<'_>, WorkflowError> {
+    /// The files of Terraform plans, if all arguments name some. More than two can be nothing else.
+    fn module_plans(
+        &self,
+        rules: &Rules,
+        session: &mut Session<'_, '_>,
+    ) -> Result<Option<Vec<PathBuf>>, WorkflowError> {
+        let mut files = Vec::new();
+        for typed in self.first.iter().chain(&self.second) {
+            // Two folders are two sides, and one file is read as a plan anyway.
+            let is_folder = session.path(typed).is_dir();
+            let is_searched = match self.second.len() {
+                0 => is_folder,
+                1 => !is_folder,
+                _ => true,
+            };
+            let found = match is_searched {
+                true => diff::find_module_plans(typed, rules, &mut session.workflow())?,
+                false => Vec::new(),
+            };
+            if found.is_empty() && self.second.len() < 2 {
+                return Ok(None);
+            }
+            files.extend(if found.is_empty() { vec![typed.clone()] } else { found });
+        }
+        Ok(Some(files).filter(|files| !files.is_empty()))
+    }
+
+    fn input(
+        &self,
+        rules: &Rules,
+        session: &mut Session<'_, '_>,
+    ) -> Result<Input<'_>, WorkflowError> {
+        if let Some(files) = self.module_plans(rules, session)? {
+            return Ok(Input::ModulePlans(files));
+        }
         let is_path = |typed: &Path| typed.as_os_str() == "-" || session.path(typed).exists();
-        match (self.first.as_deref(), self.second.as_deref()) {
+        match (self.first.as_deref(), self.second.first().map(PathBuf::as_path)) {
             (None, _) => Ok(self.base.clone().map_or(Input::Current, Input::Revisions)),
             (Some(old), Some(new)) if is_path(old) || is_path(new) => {
                 Ok(Input::Manifests { old, new })
@@ -223,7 +258,9 @@ impl DiffArgs {
             (Some(typed), None) if !is_path(typed) => {
                 Ok(Input::Revisions(typed.display().to_string()))
             }
-            (Some(typed), None) if !session.path(typed).is_dir() => Ok(Input::ModulePlan(typed)),
+            (Some(typed), None) if !session.path(typed).is_dir() => {
+                Ok(Input::ModulePlans(vec![typed.to_owned()]))
+            }
             (Some(typed), None) => {
                 let name = typed.display();
                 Err(WorkflowError::new(
@@ -412,7 +449,7 @@ fn exit_code(diff: &Diff, thresholds: &[Threshold], session: &mut Session<'_, '_
     } else if !diff.not_understood().is_empty() {
         "a changed file was not understood"
     } else if !diff.not_examined.is_empty() {
-        "the plan has actions or deferred changes, which were not examined"
+        "a part of the change was not examined"
     } else if diff.has_unknown_effect() {
         "a part of the change could not be built"
     } else {

@@ -176,7 +176,7 @@ impl Report<'_> {
             ),
             ("Not understood", list(&self.diff.not_understood()), not_understood_advice),
             ("To review them, add", suggested_options.clone().unwrap_or_default(), ""),
-            ("Actions and deferred changes, not examined", list(&self.diff.not_examined), ""),
+            ("Not examined", list(&self.diff.not_examined), ""),
             ("Not deployed", list(&self.diff.paths_in(ReadState::NotDeployed)), ""),
         ];
         for (lead, details, advice) in

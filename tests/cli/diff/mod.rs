@@ -7,6 +7,7 @@ mod history;
 mod module_plans;
 mod repositories;
 mod routine;
+mod templates;
 mod unread;
 
 use super::init_builds::repository;

@@ -142,3 +142,48 @@ fn every_plan_of_a_stream_is_reviewed_and_none_is_lost() {
         assert_eq!(shop.fed(&["diff", "-"], input.as_bytes()).exits(1).stdout, "", "{input}");
     }
 }
+
+#[test]
+fn plans_are_taken_from_files_and_from_a_folder() {
+    let shop = Shop::bare();
+    shop.write("shop/out/db/tfplan.json", replaced_database().to_string());
+    shop.write("shop/out/news/tfplan.json", plan_of(&[new_topic()]).to_string());
+    shop.write("shop/out/other.json", "{}");
+    for named in [&["out"][..], &["out/news/tfplan.json", "out/db/tfplan.json"]] {
+        let run = shop.run(&[&["diff", "--fail-on", "data-loss"], named].concat()).exits(2);
+        assert_prints(&run, &["aws_db_instance.orders", "aws_sns_topic"]);
+    }
+    shop.write("shop/out/cut/tfplan.json", &replaced_database().to_string()[..200]);
+    shop.run(&["diff", "out"]).exits(1).says(&["out/cut/tfplan.json"]);
+}
+
+#[test]
+fn kubernetes_objects_go_through_the_kubernetes_rules() {
+    let diff = |change: Value, threshold: &str| {
+        let plan = plan_of(&[change]).to_string();
+        Shop::bare().fed(&["diff", "-", "--fail-on", threshold], plan.as_bytes())
+    };
+    let binding = json!({
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
+        "metadata": {"name": "ci"},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"kind": "Group", "name": "system:authenticated"}],
+    });
+    let create = |kind: &str, after: Value| change(kind, "create", Value::Null, after);
+    let run = diff(create("kubernetes_manifest", json!({"manifest": binding})), "deny").exits(10);
+    assert_prints(&run, &["ESCALATION"]);
+
+    // That provider marks the manifest as sensitive, and repeats it.
+    let text = binding.to_string();
+    let mut kubectl =
+        create("kubectl_manifest", json!({"yaml_body": text, "yaml_body_parsed": text}));
+    kubectl["change"]["after_sensitive"] = json!({"yaml_body": true});
+    assert_prints(&diff(kubectl, "deny").exits(10), &["ESCALATION"]);
+
+    let scale = |replicas| {
+        let side = |replicas| json!({"yaml_body": super::web(replicas, "1.0")});
+        change("kubectl_manifest", "update", side(2), side(replicas))
+    };
+    diff(scale(0), "outage").exits(2);
+    diff(scale(3), "disruptive").exits(0);
+}

@@ -10,6 +10,7 @@ mod module_plan;
 mod plain_folder;
 mod range;
 mod rules;
+mod templates;
 mod trees;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +28,7 @@ use countersign_review::{DraftOf, Page};
 pub use self::commands::{TypedCommand, suggest_options};
 pub use self::given::{compare_manifests, name_of};
 pub use self::history::{CommitVerdict, History, judge_history};
-pub use self::module_plan::{module_plan_format, review_module_plan};
+pub use self::module_plan::{find_module_plans, module_plan_format, review_module_plans};
 pub use self::range::{Checkout, Range};
 pub use self::rules::Rules;
 pub use self::trees::TreeComparer;
@@ -69,7 +70,8 @@ pub struct Diff {
     pub of_not_understood: Vec<Draft>,
     /// Names the entry points that change although no target declares them. Untrusted text.
     pub new_entry_points: Option<String>,
-    /// The actions and deferred changes of a Terraform plan, by address. Untrusted text.
+    /// The actions and deferred changes of a Terraform plan, and the changes of a template that only a
+    /// change set could judge. Untrusted text.
     pub not_examined: BTreeSet<String>,
     /// Why parts of the change have no review, although they need one.
     pub failures: Vec<WorkflowError>,

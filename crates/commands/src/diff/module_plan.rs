@@ -1,15 +1,16 @@
 //! Reviews the JSON of a plan that OpenTofu or Terraform has made.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::names;
 use countersign_review::DraftOf;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::given::{name_of, read_input};
+use super::given::{explain_other_format, name_of, read_input};
 use super::{Diff, Rules, Unjudged};
 use crate::Session;
 
@@ -46,22 +47,66 @@ pub fn module_plan_format(bytes: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Reviews the output of `terraform show -json` or `tofu show -json`, which may have several plans.
-/// `-` is standard input.
+/// The JSON plans that a path names: the file itself, or those below a folder, as Terragrunt's
+/// `--json-out-dir` writes them. Reads no pipe, so that can still be read afterwards.
 ///
 /// # Errors
-/// The input is something else, or a plan has failed.
-pub fn review_module_plan(
+/// A folder or a file in it cannot be read.
+pub fn find_module_plans(
     typed: &Path,
     rules: &Rules,
     session: &mut Session<'_>,
+) -> Result<Vec<PathBuf>, WorkflowError> {
+    let root = session.path(typed);
+    if !root.is_dir() && !root.is_file() {
+        return Ok(Vec::new());
+    }
+    let mut walk = ignore::WalkBuilder::new(&root);
+    walk.standard_filters(false).hidden(true).follow_links(true).sort_by_file_name(Ord::cmp);
+    let mut plans = Vec::new();
+    for entry in walk.build() {
+        let entry = entry.map_err(WorkflowError::general)?;
+        let is_named = entry.depth() == 0;
+        let is_json = entry.path().extension().is_some_and(|ending| ending == "json");
+        if !entry.path().is_file() || !(is_named || is_json) {
+            continue;
+        }
+        let path = match entry.path().strip_prefix(&root) {
+            Ok(below) if !is_named => typed.join(below),
+            Ok(_) | Err(_) => typed.to_owned(),
+        };
+        let bytes = read_input(&path, rules.config().limits.max_tree_bytes, session)?;
+        let decoded = countersign_manifest::text::decode(&bytes).ok();
+        let text = decoded.as_ref().map(|text| text.content()).unwrap_or_default();
+        // A plan that failed or was cut off must not go missing among the others.
+        let may_be_plan = text.contains("\"format_version\"") || text.trim().is_empty();
+        let format = module_plan_format(text.as_bytes());
+        if format.map_or(may_be_plan && !is_named, |format| format == JSON_PLAN) {
+            plans.push(path);
+        }
+    }
+    Ok(plans)
+}
+
+/// Reviews outputs of `terraform show -json` or `tofu show -json`. Each file may have several plans,
+/// and `-` is standard input.
+///
+/// # Errors
+/// An input is something else, or a plan has failed.
+pub fn review_module_plans(
+    files: &[PathBuf],
+    rules: &Rules,
+    session: &mut Session<'_>,
 ) -> Result<Diff, WorkflowError> {
-    let name = name_of(typed);
-    let bytes = read_input(typed, rules.config().limits.max_tree_bytes, session)?;
-    let documents = parse(&bytes, &name)?;
-    let is_only = documents.len() == 1;
+    let mut documents = Vec::new();
+    for typed in files {
+        let bytes = read_input(typed, rules.config().limits.max_tree_bytes, session)?;
+        documents.extend(parse(&bytes, &name_of(typed))?.into_iter().map(|json| (typed, json)));
+    }
+    let has_one_each = documents.len() == files.len();
     let (mut diff, mut plans) = (Diff::default(), Vec::new());
-    for (number, json) in (1..).zip(documents) {
+    for (number, (typed, json)) in (1..).zip(documents) {
+        let name = name_of(typed);
         if json.get("errored") == Some(&Value::Bool(true)) {
             let message = format!("{name} is a plan that has failed");
             return Err(WorkflowError::new(Code::Error, message)
@@ -69,7 +114,12 @@ pub fn review_module_plan(
                 .hint("fix what `terraform plan` reports, then plan again"));
         }
         let is_incomplete = json.get("complete") == Some(&Value::Bool(false));
-        let module = if is_only { "module".to_owned() } else { format!("module-{number}") };
+        let of_file = names::label(name.trim_end_matches(".json").trim_end_matches("/tfplan"));
+        let module = match of_file.filter(|_| has_one_each) {
+            Some(_) if files.len() == 1 => "module".to_owned(),
+            Some(of_file) => of_file.to_string(),
+            None => format!("module-{number}"),
+        };
         let mut planned = make_plan(json, &module, typed, rules, &mut diff)?;
         if is_incomplete {
             let note = "The plan is incomplete, as with `-target`: more may change later.";
@@ -143,6 +193,9 @@ fn parse(bytes: &[u8], name: &str) -> Result<Vec<Value>, WorkflowError> {
     if !plans.is_empty() && plans.len() == expected {
         return Ok(plans);
     }
+    if let Some(other) = explain_other_format(bytes, name) {
+        return Err(other);
+    }
     Err(error(&format!("not the JSON of {JSON_PLAN}"))
         .because_all(problem.filter(|_| bytes.trim_ascii().starts_with(b"{")))
         .hint("manifests need both sides: `countersign diff OLD NEW`, or `countersign diff` alone for your uncommitted edits")
@@ -161,17 +214,10 @@ fn make_plan(
     use countersign_gate::observe::TargetError as _;
     use countersign_manifest::document::operation::{Action, ModuleBody, Operation};
     use countersign_project::config::OpentofuTarget;
-    use countersign_project::custody::masking::MaskingKey;
-    use countersign_project::custody::random;
-    use countersign_project::custody::vault::Vault;
 
     let module = super::rules::label(module)?;
     let names = rules.metadata(&rules.environment_of_input()?, &module)?;
-    // The masks only have to tell equal values from different ones within this review.
-    let key = MaskingKey::temporary(&*random::bytes::<32>().map_err(WorkflowError::general)?);
-    let mask = key.for_plan(&names.project, &names.environment, &names.name);
-    let mask = (key.id().map_err(WorkflowError::general)?, mask.map_err(WorkflowError::general)?);
-    let vault = std::sync::Arc::new(Vault::for_masking(Some(mask)));
+    let vault = std::sync::Arc::new(super::given::vault_for_review(&names)?);
 
     let is_from_tofu = countersign_target::values::items(&json, "resource_changes").any(|change| {
         countersign_target::values::str_field(change, "provider_name").contains("opentofu")

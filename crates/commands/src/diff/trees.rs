@@ -15,7 +15,7 @@ use countersign_review::DraftOf;
 
 use super::drafter::Drafter;
 use super::rules::label;
-use super::{Diff, Draft, Range, Rules, plain_folder};
+use super::{Diff, Draft, Range, Rules, plain_folder, templates};
 use crate::Session;
 use crate::plan::planner::{Planner, Surroundings, plan_text};
 use crate::session::builds;
@@ -103,6 +103,7 @@ impl<'c> TreeComparer<'c> {
         diff.failures.extend(drafter.failures);
         diff.judge(drafter.plans, DraftOf::Target, self.rules, session)?;
         self.add_gaps(&changes, &texts, &mut diff);
+        templates::review_changed_templates(self.tree, range, self.rules, &mut diff, session)?;
         Ok(diff)
     }
 

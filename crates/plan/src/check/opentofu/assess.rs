@@ -20,6 +20,7 @@ use countersign_risk::rules::{Evaluation, RuleSet, Subject};
 use serde_json::Value;
 
 use super::files;
+use super::kubernetes_objects::ObjectAssessments;
 
 /// Attributes that identify an object outside the state.
 pub(super) const IDENTIFYING_ATTRIBUTES: [&str; 7] =
@@ -46,6 +47,7 @@ struct ModuleRuleContext<'m> {
     unpinned: BTreeSet<&'m str>,
     overridden: BTreeSet<&'m str>,
     renamed: BTreeSet<ResourceId>,
+    objects: ObjectAssessments,
     net_effect: NetEffect,
     /// The AWS account of the changed resources; empty unless there is exactly one.
     account: &'m str,
@@ -70,6 +72,7 @@ pub(super) fn assess_changes(
         unpinned: files::unpinned_modules(module),
         overridden: files::overridden_modules(module, program),
         renamed: find_renamed(cases),
+        objects: ObjectAssessments::of(cases),
     };
     let judgements: Vec<Assessment> =
         cases.iter().map(|case| assess_change(case, &around)).collect();
@@ -146,6 +149,9 @@ fn check_lifecycle(
     let account = account_of(change).unwrap_or(around.account);
     let declared = cloud::evaluate(change.rules, &subject, account, &around.net_effect);
     out.add_matches(&declared);
+    if around.objects.add_findings(change, out) {
+        return;
+    }
     match (change.actions, change.rules.category(kind)) {
         ([Step::Create], category) => {
             if !declared.unexamined.is_empty() || (category.is_none() && !change.rules.names(kind))

@@ -5,6 +5,7 @@ mod annotate;
 mod assess;
 mod drift;
 mod files;
+mod kubernetes_objects;
 mod relevance;
 mod validate;
 

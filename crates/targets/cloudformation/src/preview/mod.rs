@@ -16,6 +16,7 @@ mod nested;
 mod connection;
 mod readable;
 mod target;
+mod templates;
 mod notes;
 mod changes;
 mod desired;
@@ -43,6 +44,7 @@ pub use desired::{STUCK_STATUSES, is_busy};
 pub use drift::drift_notes;
 pub use error::{AccountMismatch, ObserveError};
 pub use target::StackTarget;
+pub use templates::{ComparedTemplates, TemplatePair, observe_templates};
 
 use changes::ChangeSetContents;
 use create::ChangeSetPreview;

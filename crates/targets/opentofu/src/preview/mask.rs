@@ -45,10 +45,12 @@ impl<'m> SecretCollector<'m> {
         });
         let mut marked = BTreeSet::new();
         collect_marked_paths(mark, &Pointer::default(), &mut marked);
+        // The kubectl provider marks every manifest, and repeats here what of it is no secret.
+        let public = value.get("yaml_body_parsed").and_then(Value::as_str).unwrap_or_default();
         for value in marked.iter().filter_map(|at| value.pointer(at.as_str())) {
             Field::ROOT.for_each_scalar(value, &mut |_, value| {
                 if let Some(text) = value.as_str() {
-                    self.add_sensitive_text(text);
+                    self.add_sensitive_text(text, public);
                 } else if value.as_u64().is_some_and(|number| number >= MIN_SECRET_NUMBER) {
                     self.texts.insert(value.to_string());
                 }
@@ -58,14 +60,14 @@ impl<'m> SecretCollector<'m> {
 
     /// Adds a sensitive string, and the strings inside it if it is YAML or JSON. A provider may repeat
     /// that document in another spelling and without a mark, as `helm_release` does with its values.
-    fn add_sensitive_text(&mut self, text: &str) {
-        if is_distinctive(text.trim()) {
-            self.texts.insert(text.trim().to_owned());
-        }
+    /// Leaves out what the text `public` has.
+    fn add_sensitive_text(&mut self, text: &str, public: &str) {
+        let is_secret = |text: &&str| is_distinctive(text) && !public.contains(text);
+        self.texts.extend(Some(text.trim()).filter(is_secret).map(str::to_owned));
         for document in read::documents(text, &Limits::default()).unwrap_or_default() {
             if document.value.is_object() || document.value.is_array() {
                 Field::ROOT.for_each_scalar(&document.value, &mut |_, inner| {
-                    let inner = inner.as_str().map(str::trim).filter(|text| is_distinctive(text));
+                    let inner = inner.as_str().map(str::trim).filter(is_secret);
                     self.texts.extend(inner.map(str::to_owned));
                 });
             }

@@ -1,0 +1,120 @@
+//! Reviews the change of a CloudFormation template, without an AWS account.
+
+use countersign_change::request::{ReadState, WorkTree};
+use countersign_core::document::ids::Label;
+use countersign_manifest::cloudformation_tags::Dialect;
+use countersign_manifest::{Limits, read, text};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::names;
+use countersign_review::DraftOf;
+use serde_json::Value;
+
+use super::rules::label;
+use super::{Diff, Range, Rules, Unjudged};
+use crate::Session;
+
+/// The template in a file; `None` if the file is something else.
+pub(super) fn read_template(bytes: &[u8]) -> Option<Value> {
+    let decoded = text::decode(bytes).ok()?;
+    if !decoded.content().contains("Resources") {
+        return None;
+    }
+    let parsed = read::parse_as(decoded.content(), &Limits::default(), Dialect::Deployed);
+    let [document] = <[_; 1]>::try_from(parsed.into_result().ok()?).ok()?;
+    let resources = document.value.get("Resources")?.as_object()?;
+    let has_type = |resource: &Value| resource.get("Type").is_some_and(Value::is_string);
+    let is_template = !resources.is_empty() && resources.values().all(has_type);
+    is_template.then_some(document.value)
+}
+
+/// Reviews the templates among the changed files that nothing else has understood.
+pub(super) fn review_changed_templates(
+    tree: &WorkTree,
+    range: &Range,
+    rules: &Rules,
+    diff: &mut Diff,
+    session: &Session<'_>,
+) -> Result<(), WorkflowError> {
+    let limit = rules.config().limits.max_read_bytes();
+    for path in diff.not_understood() {
+        let Some((stem, "yaml" | "yml" | "json" | "template")) = path.rsplit_once('.') else {
+            continue;
+        };
+        let read_side = |commit| match tree.repository().file(commit, &path, limit).ok()? {
+            Some(bytes) => read_template(&bytes),
+            None => Some(Value::Null),
+        };
+        let Some(before) = read_side(&range.before) else { continue };
+        let Some(after) = read_side(&range.after) else { continue };
+        // A link is a file on neither side.
+        if before.is_null() && after.is_null() {
+            continue;
+        }
+        let stack = names::label(stem).map_or_else(|| label("stack"), Ok)?;
+        match review_templates(&stack, before, after, rules, diff, session) {
+            Ok(()) => _ = diff.paths.insert(path, ReadState::Rendered),
+            Err(error) => {
+                let reasons = error.causes().join(": ");
+                diff.build_notes.insert(format!("{path}: {}: {reasons}", error.message()));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Adds the review of the change from one template to another to `diff`. Null means that there is none.
+pub(super) fn review_templates(
+    stack: &Label,
+    before: Value,
+    after: Value,
+    rules: &Rules,
+    diff: &mut Diff,
+    session: &Session<'_>,
+) -> Result<(), WorkflowError> {
+    let mut planned = make_plan(stack, before, after, rules, diff)?;
+    if planned.plan.is_empty() {
+        return Ok(());
+    }
+    let note = "The templates were compared with the defaults of their parameters. Only a change set tells whether a changed resource is replaced.";
+    planned.notes.push(note.to_owned());
+    diff.judge(vec![planned], DraftOf::Input, rules, session)
+}
+
+#[cfg(feature = "cloudformation")]
+fn make_plan(
+    stack: &Label,
+    before: Value,
+    after: Value,
+    rules: &Rules,
+    diff: &mut Diff,
+) -> Result<Unjudged, WorkflowError> {
+    use countersign_cloudformation::preview::{TemplatePair, observe_templates};
+    use countersign_core::document::exit_code::Code;
+
+    let failed = |error: &(dyn std::error::Error + 'static)| {
+        WorkflowError::new(Code::Error, "the templates cannot be compared")
+            .because(countersign_core::error_chain::to_line(error))
+            .hint("plan it against its stack: `countersign plan -f TEMPLATE --stack NAME`")
+    };
+    let names = rules.metadata(&rules.environment_of_input()?, stack)?;
+    let vault = super::given::vault_for_review(&names)?;
+    let propose = |operation| rules.trusted.bundle.with_risk_rules(names.proposal(vec![operation]));
+    let not_secret = rules.config().not_secret().into_iter().collect();
+    let compared =
+        observe_templates(stack, TemplatePair { before, after }, propose, &not_secret, &vault)
+            .map_err(|error| failed(&error))?;
+    let plan = countersign_plan::Plan::make(compared.observed).map_err(|error| failed(&error))?;
+    diff.not_examined.extend(compared.not_examined);
+    Ok(Unjudged::new(plan))
+}
+
+#[cfg(not(feature = "cloudformation"))]
+fn make_plan(
+    _: &Label,
+    _: Value,
+    _: Value,
+    _: &Rules,
+    _: &mut Diff,
+) -> Result<Unjudged, WorkflowError> {
+    Err(WorkflowError::missing_feature("cloudformation"))
+}

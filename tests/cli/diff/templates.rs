@@ -1,0 +1,45 @@
+//! CloudFormation templates, and the output of Pulumi.
+
+use super::{Shop, assert_prints, commit, committed};
+
+const TOPIC: &str = "Parameters:\n  Password: {Type: String, NoEcho: true}\n\
+    Resources:\n  News: {Type: 'AWS::SNS::Topic'}\n";
+const TABLE: &str = "  Orders:\n    Type: AWS::DynamoDB::Table\n    \
+    Properties: {TableName: !Sub '${AWS::StackName}-orders'}\n";
+const DATABASE: &str = "  Db:\n    Type: AWS::RDS::DBInstance\n    \
+    Properties: {Engine: mysql, MasterUserPassword: Zq8-canary-77xK}\n";
+
+#[test]
+fn a_commit_that_drops_a_table_loses_data() {
+    let shop = committed();
+    shop.write("shop/stacks/shop.yaml", format!("{TOPIC}{TABLE}{DATABASE}"));
+    commit(&shop, "Add a stack");
+    let added = shop.run(&["diff", "HEAD", "--full", "--fail-on", "mutating"]).exits(0);
+    assert_prints(&added, &["Orders", "mysql"]);
+    assert!(!added.stdout.contains("canary"), "{added:#?}");
+    shop.write("shop/stacks/shop.yaml", format!("{TOPIC}{DATABASE}"));
+    let dropped = shop.run(&["diff", "--fail-on", "data-loss"]).exits(2);
+    assert_prints(&dropped, &["DATA-LOSS", "Orders"]);
+}
+
+#[test]
+fn a_table_that_may_be_replaced_fails_every_threshold() {
+    let shop = Shop::bare();
+    shop.write("shop/old.yaml", format!("{TOPIC}{TABLE}"));
+    shop.write("shop/new.yaml", format!("{TOPIC}{}", TABLE.replace("-orders", "-sales")));
+    let run = shop.run(&["diff", "old.yaml", "new.yaml", "--fail-on", "data-loss"]).exits(1);
+    assert_prints(&run, &["-sales", "Orders (it may be replaced)"]);
+    shop.run(&["diff", "old.yaml", "old.yaml", "--fail-on", "additive"]).exits(0);
+    shop.run(&["diff", "old.yaml", "/dev/null", "--fail-on", "data-loss"]).exits(2);
+    shop.run(&["diff", "old.yaml"]).exits(1).says(&["CloudFormation template", "OLD NEW"]);
+}
+
+#[test]
+fn the_output_of_pulumi_is_named() {
+    let json = r#"{"steps": [{"op": "same", "urn": "urn:pulumi:dev::shop::pulumi:pulumi:Stack::shop-dev"}]}"#;
+    let text =
+        "Previewing update (dev):\n     Type   Name\n +   pulumi:pulumi:Stack  shop-dev  create\n";
+    for input in [json, text] {
+        Shop::bare().fed(&["diff", "-"], input.as_bytes()).exits(1).says(&["output of Pulumi"]);
+    }
+}
