@@ -1,6 +1,6 @@
 //! `countersign apply`
 
-use countersign_commands::{AppliedPlan, ApplyRequest, PlanOrigin};
+use countersign_commands::{AppliedPlan, ApplyRequest};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Fate, Outcome};
 use countersign_gate::apply::ApplyResult;
@@ -122,7 +122,7 @@ fn report_outcome(
         let hint = "nothing is left to be written, and the target is free: inspect what is not ready, then fix or undo it with another plan";
         return Err(fault.hint(hint));
     }
-    if !matches!(args.origin, PlanOrigin::Folder) {
+    if args.is_job_of_merge() {
         return Err(fault
             .hint("fix the cause, then run this job again: it goes on where it stopped")
             .hint("or merge an approved correction, which supersedes this plan"));
@@ -136,6 +136,9 @@ fn report_outcome(
     if args.commit {
         resume = "--resume --commit";
         fault = fault.hint("nothing was committed, because the apply is partial: the written files exist only in this checkout");
+    }
+    if args.saved_plan.is_some() {
+        resume = "--resume --saved-plan NEW_FILE";
     }
     Err(fault.hint(format!("fix the cause, then `countersign apply {plan} {resume}`, or give up with `--abandon --reason …`")))
 }

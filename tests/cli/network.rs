@@ -86,6 +86,5 @@ fn a_spend_that_nobody_can_read_back_is_begun_and_resumed() {
     far.proxy.add(Rule::each(Fault::CutBody).after(PUSH).starting_at(3));
     far.fails(&["is not known", "countersign status", "--resume"]);
     far.proxy.heal();
-    far.shop.run(&APPLY).exits(15).says(&["[lock_held]", "--resume"]);
-    far.applied_once(far.shop.run(&[&APPLY[..], &["--resume"]].concat()).exits(0));
+    far.applied_once(far.shop.run(&APPLY).exits(0));
 }

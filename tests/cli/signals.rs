@@ -151,7 +151,6 @@ fn an_interrupt_after_the_first_write_is_21_and_can_be_resumed() {
     }
     let written = shop.names("shop/manifests/many").len();
     assert!((1..600).contains(&written), "{written}");
-    shop.run(&apply).exits(15).says(&["--resume", "--abandon"]);
     let status = shop.run(&["status"]).exits(0).stdout;
     assert!(status.contains("countersign apply plans/many --resume"), "{status}");
     let mut resume = apply.to_vec();

@@ -140,13 +140,8 @@ fn a_write_that_fails_is_made_once_in_the_end() {
         assert_eq!(run.code, Some(code), "{case}: {run:#?}");
         if !ends {
             assert_eq!(three.project.receipts().len(), 1, "{case}");
-            // Before the first write there is nothing to go on with: the plan is applied as ever.
             let again = three.project.apply();
-            assert_eq!(again.code, Some(if number == 1 { 0 } else { 15 }), "{case}: {again:#?}");
-            if number > 1 {
-                let on = three.project.apply_with(&["--resume"]);
-                assert_eq!(on.code, Some(0), "{case}: {on:#?}");
-            }
+            assert_eq!(again.code, Some(0), "{case}: {again:#?}");
         }
         three.done(&case);
     });

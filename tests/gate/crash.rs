@@ -46,13 +46,7 @@ fn an_apply_killed_at_any_step_resumes_to_the_same_bytes() {
         let step = format!("{at}: {}", steps[at - 1]);
         let plain = project.apply();
         let state = match plain.code {
-            Code::Ok => 0,
-            Code::LockHeld => {
-                assert!(plain.err.contains("--resume"), "{step}: {}", plain.err);
-                let resumed = project.apply_with(&["--resume"]);
-                assert_eq!(resumed.code, Code::Ok, "{step}: {}", resumed.err);
-                1
-            }
+            Code::Ok => usize::from(plain.err.contains("going on where it stopped")),
             Code::ApprovalInvalid => {
                 assert!(plain.err.contains("was already used"), "{step}: {}", plain.err);
                 2
@@ -113,8 +107,7 @@ fn killed_after_its_receipt(folder: &Path) -> Project {
 fn an_apply_killed_after_its_receipt_keeps_that_outcome() {
     let folder = tempfile::tempdir().unwrap();
     let project = killed_after_its_receipt(folder.path());
-    project.apply().assert_message(Code::LockHeld, "--resume");
-    let resumed = project.apply_with(&["--resume"]);
+    let resumed = project.apply();
     resumed.assert_code(Code::Ok);
     assert!(resumed.out.contains("Applied plans/change: 4 files written."), "{}", resumed.out);
     assert_eq!(outcomes(&project), [Outcome::Applied]);
@@ -135,6 +128,16 @@ fn an_apply_killed_after_its_receipt_keeps_that_outcome() {
         project.apply().assert_message(Code::ApprovalInvalid, "was already used");
         project.run_ok(&["log", PLAN]);
     }
+}
+
+#[test]
+fn without_the_edition_an_unfinished_apply_is_resumed_only_on_request() {
+    let folder = tempfile::tempdir().unwrap();
+    let project = Project::many_approved().copy_to(folder.path());
+    kill_at_step(child(CHILD, folder.path()), recorded_half());
+    project.edit("countersign.toml", "edition = 2", "approval-hours = 96");
+    project.apply().assert_message(Code::LockHeld, "--resume");
+    project.apply_with(&["--resume"]).assert_code(Code::Ok);
 }
 
 #[test]

@@ -129,11 +129,7 @@ fn a_full_disk_leaves_nothing_unexplained() {
         let leftover = |name: &String| name.contains(".countersign-");
         assert!(!project.manifests().keys().any(leftover), "{most}");
         // With room again, it goes on: from the start, or from where it was.
-        let again = project.apply();
-        if again.code != Code::Ok {
-            again.assert_code(Code::LockHeld);
-            project.apply_with(&["--resume"]).assert_code(Code::Ok);
-        }
+        project.apply().assert_code(Code::Ok);
         assert_eq!(project.manifests(), undisturbed.manifests(), "{most}");
         project.run_ok(&["log", PLAN]);
         project.apply().assert_code(Code::ApprovalInvalid);

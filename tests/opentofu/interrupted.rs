@@ -64,8 +64,7 @@ fn an_interrupted_apply_leaves_a_valid_state_and_can_be_resumed() {
             assert_eq!(run.code, Some(21), "{run:#?}");
             assert!(!server.is_locked());
             assert_eq!(world.shelf("three"), None);
-            world.apply(&plan, &[]).exits(15);
-            world.apply(&plan, &["--resume"]).exits(0);
+            world.apply(&plan, &[]).exits(0);
             assert_eq!(world.shelf("three").as_deref(), Some("two"));
         }
     }

@@ -108,7 +108,7 @@ fn in_a_cluster_only_a_plan_of_the_same_objects_is_a_correction() {
 
     merge(&project, "second", &json!([never_ready("2")]), true);
     let corrected = job().exits(22).says(&["/after of plans/first is not written"]);
-    assert!(corrected.stdout.contains("supersedes it"), "{corrected:#?}");
+    assert!(corrected.stderr.contains("supersedes it"), "{corrected:#?}");
     let status = || shop.run(&["status", "plans/second"]).exits(0).stdout;
     let failed = status();
     for phrase in ["the rollout failed", "/web: not ready", "--undo plans/second"] {

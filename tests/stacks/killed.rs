@@ -260,7 +260,6 @@ fn an_apply_that_is_given_up_leaves_no_change_set_and_frees_the_target() {
     child.wait().unwrap();
     proxy.cut_held();
     proxy.heal();
-    project.apply(stack, &[]).exits(15);
     let given_up = project.apply(stack, &["--abandon", "--reason", "not today"]).exits(0);
     assert!(given_up.stdout.contains("0 written"), "{given_up:#?}");
     assert_eq!(project.account.change_sets(stack), Vec::<String>::new());

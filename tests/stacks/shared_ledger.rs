@@ -44,8 +44,7 @@ fn a_fresh_runner_ends_what_a_dead_one_began_and_applies_nothing_twice() {
     proxy.heal();
     std::thread::sleep(Duration::from_secs(5));
 
-    on(&project, "another", &[]).exits(15);
-    let ended = on(&project, "another", &["--resume"]).exits(0);
+    let ended = on(&project, "another", &[]).exits(0);
     assert!(ended.stdout.contains("output  Orders = "), "{ended:#?}");
     assert_eq!(project.account.operations(STACK), 1);
     on(&project, "third", &[]).exits(12).says(&["was already used"]);

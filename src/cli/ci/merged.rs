@@ -13,6 +13,7 @@ use countersign_commands::session::checkout;
 use countersign_commands::status::BEGUN_IN_PIPELINE;
 use countersign_commands::{ApplyRequest, PlanOrigin};
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::statement::Outcome;
 use countersign_directory::preview::drifted_files;
 use countersign_gate::request::{ExaminedPlan, PathState, RequestCheck, Stage};
 use countersign_gate::{OfflineChecks, Refusal, freeze};
@@ -24,7 +25,6 @@ use countersign_review::shell_quote;
 use countersign_terminal::session::Session;
 
 use super::ordered::ApplyQueue;
-use super::recover::{MergedApply, hint_for_ended};
 use super::{CiContext, MergedArgs};
 
 pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
@@ -145,12 +145,16 @@ fn check_and_apply(
                 let origin = PlanOrigin::Request(one.editors().clone());
                 ApplyRequest { plan, commit, branch, origin, ..ApplyRequest::default() }
             };
-            arguments.insert(name.clone(), MergedApply::new(apply, examined.plan()));
+            arguments.insert(name.clone(), (apply, examined.plan().digest()));
             queue.add(name, document);
         }
     }
     queue.run(trusted, &mut refusal, session, |ready, session| {
-        arguments.get(&ready.name).map_or(Ok(Code::Ok), |apply| apply.run(trusted, session))
+        let Some((apply, digest)) = arguments.get(&ready.name) else { return Ok(Code::Ok) };
+        crate::cli::apply::run(apply, session).map_err(|error| match apply.origin {
+            PlanOrigin::Standing(_) => error.hint(format!("no branch has this plan: run this job again to go on, or get its folder with `countersign ledger restore {digest}`")),
+            PlanOrigin::Folder | PlanOrigin::Request(_) => error,
+        })
     })?;
     if refusal.is_none() && !any {
         session.print("The push contains no plan to apply.\n");
@@ -221,5 +225,21 @@ fn unmerged_files_error(
     let message = format!("plans/{} has {}, which is not merged", proposal.name, missing.path);
     Some(WorkflowError::new(Code::NotApplyable, message).hint(
         "let this job commit what it writes: `countersign ci merged --commit`; the approvals are not used yet",
+    ))
+}
+
+/// What to do about a plan whose apply is over, so that running its job again can do nothing.
+fn hint_for_ended(name: &str, outcome: Outcome) -> Option<String> {
+    let what = match outcome {
+        Outcome::NotReady => "was written, and did not become ready",
+        Outcome::RolledBack => "failed, and was rolled back",
+        Outcome::Abandoned => "was given up or superseded",
+        Outcome::Applied | Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => {
+            return None;
+        }
+    };
+    let name = shell_quote(name);
+    Some(format!(
+        "plans/{name} {what}, so there is nothing to resume: see `countersign status plans/{name}`"
     ))
 }

@@ -6,7 +6,6 @@ mod merged;
 mod ordered;
 mod output;
 mod pushes;
-mod recover;
 mod request;
 mod signers;
 

@@ -204,3 +204,21 @@ fn whoever_pushed_the_edit_past_the_check_cannot_approve_its_apply() {
     team.apply_saved().exits(11);
     assert_eq!(team.shelf("ran"), None);
 }
+
+#[test]
+fn before_the_merge_the_request_must_pass_its_check_against_the_current_branch() {
+    let team = Team::new("tofu");
+    team.approve_saved();
+    team.write("deploy/other.sh", "echo unplanned\n");
+    team.push();
+    team.apply_saved().exits(11).says(&["deploy/other.sh", "passes its check"]);
+    team.git(&["revert", "--no-edit", "HEAD"]);
+
+    // The apply would undo this.
+    team.git(&["switch", "-q", "main"]);
+    team.edit("child/main.tf", "1", "2");
+    team.push();
+    team.git(&["switch", "-q", "change"]);
+    team.apply_saved().exits(13).says(&["behind the protected branch", "child/main.tf"]);
+    assert_eq!(team.shelf("ran"), None);
+}

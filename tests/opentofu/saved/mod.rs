@@ -3,6 +3,7 @@
 mod attacks;
 mod guide;
 mod merge;
+mod recovery;
 mod runners;
 
 use std::ops::Deref;

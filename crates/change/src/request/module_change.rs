@@ -10,8 +10,9 @@ use countersign_manifest::document::root_module::{self, RootModule};
 use countersign_manifest::kustomization::{resolve, split};
 use countersign_plan::check::source::file_digest;
 use countersign_project::config::{Config, Target, TargetPath};
+use countersign_project::files::Scratch;
 use countersign_project::git::{Difference, ObjectId};
-use countersign_render::modules::{self, ChangedInputs, is_code};
+use countersign_render::modules::{self, ChangedInputs, LOCK_FILE, is_code};
 use regex::bytes::Regex;
 
 use super::{ChangeSet, RequestError, TextChange, WorkTree};
@@ -64,20 +65,27 @@ impl ChangeSet {
     }
 
     /// The check compares plans of modules with the checkout, which has ignored files too. That is
-    /// evidence only for modules that the tree `checkout` has as they are after the change.
+    /// evidence only for modules that the checkout of `head` has as they are after the change.
     ///
     /// # Errors
     /// [`RequestError`].
-    pub fn require_modules_as_in(
+    pub fn require_modules_checked_out(
         &mut self,
-        checkout: &ObjectId,
+        head: &ObjectId,
         tree: &WorkTree,
+        scratch: &Scratch,
         config: &Config,
     ) -> Result<(), RequestError> {
+        let repository = tree.repository();
         let changed: BTreeSet<&String> = self.differences.iter().map(|one| &one.path).collect();
-        let mut outdated = tree.repository().differences(checkout, &self.after)?;
-        // A file that only the checkout has is untracked, unless the change deletes it.
-        outdated.retain(|one| one.after.is_some() || changed.contains(&one.path));
+        let mut edits = repository.work_tree_changes(head, None)?;
+        // A runner's checkout has a plan file with secrets, which must not be stored in Git, and a lock
+        // file that `init` has rewritten.
+        edits.retain(|edit| edit.before.is_some() || changed.contains(&edit.path));
+        edits.retain(|edit| split(&edit.path).1 != LOCK_FILE);
+        let edited: Vec<String> = edits.into_iter().map(|edit| edit.path).collect();
+        let checkout = &repository.snapshot_paths(head, &edited, scratch)?;
+        let mut outdated = repository.differences(checkout, &self.after)?;
         outdated.retain(|one| tree.is_source(&one.path, config));
         for module in &mut self.modules {
             let TextChange { environment, target, .. } = &module.text;

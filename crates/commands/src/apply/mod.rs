@@ -3,7 +3,7 @@
 mod recovery;
 mod git_commit;
 pub mod process;
-pub mod supersede;
+pub(crate) mod supersede;
 mod saved_plan;
 
 use std::cell::Cell;
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use countersign_core::document::basis::Merge;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::Digest;
+use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Outcome, Receipt};
 use countersign_core::error_chain;
 use countersign_core::trust::quorum::Editors;
@@ -25,7 +25,6 @@ use countersign_project::files::{self, Mode};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
-use self::recovery::recover_finished_apply;
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::ledger::stored_plans;
@@ -36,6 +35,9 @@ use crate::targets::applied_record::History;
 use crate::targets::connect::{self, ConnectOptions};
 
 /// Verify a plan, apply exactly the approved bytes, and sign a receipt
+///
+/// With `edition = 2`, it resumes an unfinished apply of the same plan, and supersedes an unfinished
+/// apply that this plan corrects.
 ///
 /// Example: countersign apply plans/scale-web --trusted .
 #[derive(Clone, Debug, Default, Args)]
@@ -82,6 +84,13 @@ pub struct ApplyRequest {
     pub branch: Option<String>,
 }
 
+impl ApplyRequest {
+    /// Whether `ci merged` applies, so that no person is there to try again.
+    pub fn is_job_of_merge(&self) -> bool {
+        !matches!(self.origin, PlanOrigin::Folder)
+    }
+}
+
 /// Where a plan comes from.
 #[derive(Clone, Debug, Default)]
 pub enum PlanOrigin {
@@ -113,14 +122,14 @@ pub struct AppliedPlan {
 /// Fails only if no receipt was produced. A partial apply returns `Ok` with its receipt.
 pub fn apply(args: &ApplyRequest, session: &mut Session<'_>) -> Result<AppliedPlan, WorkflowError> {
     if args.saved_plan.is_none() {
-        return apply_in(args, None, session);
+        return recovery::apply_when_free(args, None, session);
     }
     let runner = RunnerCheckout::open(session)?;
     crate::pull_requests::authors::fetch_push_records(&runner.tree, session);
-    runner.with_rules(session, |session| apply_in(args, Some(&runner), session))
+    runner.with_rules(session, |session| recovery::apply_when_free(args, Some(&runner), session))
 }
 
-fn apply_in(
+fn apply_once(
     args: &ApplyRequest,
     runner: Option<&RunnerCheckout>,
     session: &mut Session<'_>,
@@ -129,22 +138,6 @@ fn apply_in(
     let project = session.project()?;
     let mut folder = folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
     let digest = Digest::of(&folder.bytes);
-    let submission = match &args.origin {
-        PlanOrigin::Folder => {
-            let exposed = args.refuse_exposed_keys.then(|| keys::find_exposed(&trusted, session));
-            Submission::Direct { exposed: exposed.unwrap_or_default(), resumes: args.resume }
-        }
-        PlanOrigin::Request(editors) => Submission::Merged { editors: editors.clone() },
-        PlanOrigin::Standing(merge) => {
-            folder.display_path =
-                format!("plans/{}", args.plan.file_name().unwrap_or_default().display());
-            Submission::Standing(merge.clone())
-        }
-    };
-    let submission = match runner {
-        Some(runner) => saved_plan::submission(runner, &folder, &trusted)?.unwrap_or(submission),
-        None => submission,
-    };
     if let Some(wanted) = args.digest.filter(|wanted| *wanted != digest) {
         let message = format!("{} is not the requested plan", folder.display_path);
         return Err(WorkflowError::new(Code::PlanIntegrity, message)
@@ -154,6 +147,26 @@ fn apply_in(
     let whose = LedgerSelection::for_plan(&folder.bytes);
     let wish = git_commit::commit_settings(args, &whose, &trusted)?;
     let ledger = whose.open(&trusted, session)?;
+    let resumes = args.resume
+        || (recovery::is_automatic(args, &trusted) && recovery::is_unfinished(digest, &ledger)?);
+    let submission = match &args.origin {
+        PlanOrigin::Folder => {
+            let exposed = args.refuse_exposed_keys.then(|| keys::find_exposed(&trusted, session));
+            Submission::Direct { exposed: exposed.unwrap_or_default(), resumes }
+        }
+        PlanOrigin::Request(editors) => Submission::Merged { editors: editors.clone() },
+        PlanOrigin::Standing(merge) => {
+            folder.display_path =
+                format!("plans/{}", args.plan.file_name().unwrap_or_default().display());
+            Submission::Standing(merge.clone())
+        }
+    };
+    let submission = match runner {
+        Some(runner) => {
+            saved_plan::submission(runner, &folder, &trusted, session)?.unwrap_or(submission)
+        }
+        None => submission,
+    };
     let applier = keys::load_applier(args.key.as_deref(), &trusted, session)?;
     session.catch_signals().map_err(WorkflowError::general)?;
     let interrupted = std::sync::Arc::clone(&session.interrupted);
@@ -185,9 +198,13 @@ fn apply_in(
         commit: None,
         is_before_merge: matches!(submission, Submission::Request { .. }),
     };
-    if args.resume || args.abandon {
-        let earlier = (&trusted, &*ledger, &applier);
-        if let Some(applied) = recover_finished_apply(args, (&folder, digest), earlier, session)? {
+    if resumes || args.abandon {
+        let target = countersign_gate::target_key(&folder.plan()?);
+        let stored = recovery::close_from_receipt(&target, digest, &ledger, &applier, session)?;
+        let earlier = stored.map(|stored| recovery::result_of(stored, &folder, &trusted));
+        if let Some(applied) = earlier.transpose()?
+            && recovery::is_done_by(applied.receipt.outcome, args)
+        {
             return Ok(save_receipt(args, folder, digest, applied, session));
         }
     }
@@ -228,7 +245,7 @@ fn apply_in(
     let examined = folder
         .check_offline(&papers, &trusted, &submission, Some(&ledger), session)
         .map_err(|refusal| refusal.to_error(&shown))?;
-    if !args.resume
+    if !resumes
         && let Some(refusal) =
             crate::plan_files::unapplied::carried_along(&examined, &trusted, session)
     {
@@ -241,7 +258,7 @@ fn apply_in(
         return Err(WorkflowError::new(Code::Error, "interrupted"));
     }
     let of = (&trusted, &folder);
-    let base = git_commit::find_base(wish.as_ref(), cleared.plan(), args.resume, of, session)?;
+    let base = git_commit::find_base(wish.as_ref(), cleared.plan(), resumes, of, session)?;
     let document = cleared.plan().document();
     let purpose = ConnectOptions {
         planned: Some(&document.effect),
@@ -266,18 +283,15 @@ fn apply_in(
             process: std::process::id(),
             clock: &*clock,
             ids: (&keys::random_id()?, &keys::random_id()?),
-            resume: args.resume,
+            resume: resumes,
             branch: base.as_ref().map(writer::commit::CommitBase::branch),
             is_settled: &|early| own_runner::is_settled(early, &name, session),
         },
     )
-    .map_err(|refusal| {
-        let error = refusal.to_error(&shown);
-        if args.saved_plan.is_some() && matches!(refusal, Refusal::Stale { readable: true, .. }) {
-            return saved_plan::stale_error(&error, &name);
-        }
-        with_resume_hint(args, error)
-    })?;
+    .map_err(|refusal| refusal_error(&refusal, args, &name, &shown))?;
+    if resumes && !args.resume {
+        session.note("An earlier apply has begun this plan: going on where it stopped.");
+    }
     session.progress("writing");
     let world = ApplyContext { commit: base.as_ref(), ..world(&*target) };
     let applied = writer::apply(authorized, world).map_err(|error| apply_error(&error, &shown))?;
@@ -290,12 +304,35 @@ fn apply_in(
     Ok(save_receipt(args, folder, digest, applied, session))
 }
 
-/// Adds a reminder to repeat `--commit` when resuming, because the flag is not recorded.
+/// Explains a refusal of the gate with the way on that fits this apply.
+fn refusal_error(
+    refusal: &Refusal,
+    args: &ApplyRequest,
+    name: &Label,
+    shown: &str,
+) -> WorkflowError {
+    let error = refusal.to_error(shown);
+    if args.saved_plan.is_some() && matches!(refusal, Refusal::Stale { readable: true, .. }) {
+        return saved_plan::stale_error(&error, name);
+    }
+    if matches!(refusal, Refusal::NothingBegun) && !args.resume {
+        return WorkflowError::new(Code::LockHeld, "another apply of this plan has just ended")
+            .hint(format!("see its result: `countersign status {shown}`"));
+    }
+    with_resume_hint(args, error)
+}
+
+/// Adds a reminder to repeat the options when resuming, because they are not recorded.
 fn with_resume_hint(args: &ApplyRequest, error: WorkflowError) -> WorkflowError {
-    match args.commit && error.code() == Code::LockHeld {
-        true => error
-            .hint("resume it with `--commit` as well, or nothing will be committed to the branch"),
-        false => error,
+    if error.code() != Code::LockHeld {
+        return error;
+    }
+    if args.commit {
+        error.hint("resume it with `--commit` as well, or nothing will be committed to the branch")
+    } else if args.saved_plan.is_some() {
+        error.hint("to resume it, save a new plan file, and pass that with `--saved-plan` as well")
+    } else {
+        error
     }
 }
 

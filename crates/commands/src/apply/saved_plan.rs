@@ -6,6 +6,7 @@ use countersign_gate::Submission;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
+use crate::Session;
 use crate::plan_files::folder::PlanFolder;
 use crate::pull_requests::own_runner::RunnerCheckout;
 
@@ -14,6 +15,7 @@ pub(super) fn submission(
     runner: &RunnerCheckout,
     folder: &PlanFolder,
     trusted: &Trusted,
+    session: &mut Session<'_>,
 ) -> Result<Option<Submission>, WorkflowError> {
     let plan = folder.plan()?;
     if plan.document().effect.module().is_none() {
@@ -22,7 +24,7 @@ pub(super) fn submission(
             "name the plan that `countersign plan --saved-plan` wrote, or leave --saved-plan out",
         ));
     }
-    runner.submission(&plan, trusted)
+    runner.submission(&plan, trusted, session)
 }
 
 /// The usual way on for a stale plan is `plan --again`, which cannot make the runner's plan file.

@@ -1,5 +1,4 @@
-//! Lets an approved correction take the place of an apply that stopped half-way. A pipeline has no
-//! person who could give that apply up.
+//! Lets an approved correction take the place of an apply that stopped half-way.
 
 use std::collections::BTreeSet;
 
@@ -7,17 +6,20 @@ use countersign_change::request::{WorkTree, split_plan_path};
 use countersign_core::document::basis::Basis;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{Fate, Receipt, ReceiptItem};
-use countersign_ledger::Ledger;
+use countersign_core::document::statement::Fate;
+use countersign_ledger::{Ledger, LockView};
+use countersign_manifest::object;
 use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
-use countersign_project::git::{Commit, ObjectId};
+use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::{WorkflowError, short_digest};
+use countersign_review::{Untrusted, shell_quote};
 
-use super::{ApplyRequest, PlanOrigin, apply};
+use super::recovery::unlock_command;
+use super::{ApplyRequest, PlanOrigin, apply_once, refusal_error};
 use crate::Session;
-use crate::plan_files::folder;
+use crate::plan_files::folder::PlanFolder;
 use crate::plan_files::index::{PlanIndex, git_for_history};
 use crate::session::checkout;
 use crate::targets::connect::{self, ConnectOptions};
@@ -25,46 +27,38 @@ use crate::targets::connect::{self, ConnectOptions};
 /// How the reason in the receipt of a superseded apply begins.
 pub(crate) const SUPERSEDED: &str = "superseded by plan";
 
-/// An apply that was given up for a correction.
-#[derive(Debug)]
-pub struct Superseded {
-    /// The name of its plan.
-    pub name: String,
-    /// What it has not written, and the correction does not write either.
-    pub left: Vec<ReceiptItem>,
-}
-
 /// The plan of an apply that stopped half-way.
 struct Unfinished {
     plan: Plan,
     is_standing: bool,
-    /// Whether a merge has deleted its folder, as a revert does.
+    /// Whether its folder is deleted, as by a revert, or has another plan now.
     is_withdrawn: bool,
 }
 
-/// Gives up the apply of plan `unfinished`, if the plan of `args` corrects it and can be applied. The
-/// caller has had that plan checked by the gate.
+/// Gives up the apply that has left `lock`, if the plan in `folder` corrects it and can be applied.
+/// That plan has passed the gate up to the lock, and the holder of the lock has ended.
 ///
 /// # Errors
 /// It is no correction, or it is stale. The unfinished apply can then still be resumed.
-pub fn supersede(
-    unfinished: Digest,
+pub(super) fn supersede(
+    lock: &LockView,
+    folder: &PlanFolder,
     args: &ApplyRequest,
     ledger: &Ledger,
     session: &mut Session<'_>,
-) -> Result<Superseded, WorkflowError> {
+) -> Result<(), WorkflowError> {
     let trusted = session.trusted(true)?;
-    let folder = folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
     let correction = folder.plan()?;
     let target = countersign_gate::target_key(&correction);
     let blocked = |earlier: &str| {
         let message = format!("{target} is locked: the apply of {earlier} stopped half-way");
         WorkflowError::new(Code::LockHeld, message)
     };
-    let Some(earlier) = find_unfinished(unfinished, ledger, &trusted, session)? else {
-        return Err(blocked(&format!("plan {}", short_digest(&unfinished)))
-            .because("that plan was merged later, or applied by hand")
-            .hint("run its job again, or end it with `countersign apply PLAN --resume` or `--abandon`; then run this job again"));
+    let Some(earlier) = find_unfinished(lock.plan, ledger, &trusted, session)? else {
+        return Err(blocked(&format!("plan {}", short_digest(&lock.plan)))
+            .because("neither this checkout nor its history has that plan")
+            .hint("where that plan is, apply it again, or give it up with `--abandon`; then try this again")
+            .hint(format!("if it is lost, look at the target, then `{}`", unlock_command(&target, lock))));
     };
     let name = earlier.plan.document().proposal.name.to_string();
     let corrected = items(&correction);
@@ -75,25 +69,35 @@ pub fn supersede(
     if !corrects && !earlier.is_withdrawn {
         return Err(blocked(&format!("plans/{name}"))
             .because("this plan is no correction of it, and its approvals are not used yet")
-            .hint(format!("run the job that merged plans/{name} again, or merge an approved correction of it, or merge the deletion of its folder; then run this job again")));
+            .hint(format!("apply plans/{name} again, or an approved correction of it, or commit the deletion of its folder; then try this again")));
     }
     let digest = correction.digest();
-    ensure_fits_target(correction, &folder.display_path, &trusted, session)?;
+    ensure_fits_target(correction, &folder.display_path, args, &trusted, session)?;
 
     let copy = checkout::temp_folder("base", session)?;
     copy.write(&format!("{name}/plan.json"), earlier.plan.bytes())?;
     let giving_up = ApplyRequest {
         plan: copy.path().join(&name),
+        key: args.key.clone(),
         abandon: true,
         reason: Some(format!("{SUPERSEDED} {digest}")),
         ..ApplyRequest::default()
     };
-    let Receipt { items: mut left, .. } = apply(&giving_up, session)?.applied.receipt;
-    left.retain(|one| {
-        let is_open = matches!(one.fate, Fate::NotWritten | Fate::Failed);
-        is_open && !is_whole && !earlier.is_withdrawn && !corrected.contains(&one.item)
-    });
-    Ok(Superseded { name, left })
+    let receipt = apply_once(&giving_up, None, session)?.applied.receipt;
+    let name = shell_quote(&name);
+    session.note(&format!("plans/{name} stopped half-way, and this plan supersedes it."));
+    if is_whole || earlier.is_withdrawn {
+        return Ok(());
+    }
+    for left in &receipt.items {
+        if matches!(left.fate, Fate::NotWritten | Fate::Failed) && !corrected.contains(&left.item) {
+            let item = Untrusted::value(object::display_item(&left.item));
+            session.warn(&format!(
+                "{item} of plans/{name} is not written, and this plan does not have it: plan its manifest with `countersign plan -f FILE`, and have that plan approved"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// The objects and files of a plan, as receipts name them.
@@ -107,29 +111,43 @@ fn items(plan: &Plan) -> BTreeSet<String> {
 fn ensure_fits_target(
     plan: Plan,
     shown: &str,
+    args: &ApplyRequest,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
     session.progress("observing the target");
     let (project, document) = (session.project()?, plan.document());
-    let options = ConnectOptions { planned: Some(&document.effect), ..ConnectOptions::default() };
+    let options = ConnectOptions {
+        planned: Some(&document.effect),
+        // Only then is a plan file compared with the current Terraform state.
+        executes: args.saved_plan.is_some(),
+        saved_plan: args.saved_plan.as_deref(),
+        ..ConnectOptions::default()
+    };
     let target = connect::open_target(&document.proposal, options, (&project, trusted), session)?;
     countersign_gate::ensure_no_drift(plan.clone(), trusted, &session.program, &*target, false)
         .map(drop)
-        .map_err(|refusal| refusal.to_error(shown))
+        .map_err(|refusal| refusal_error(&refusal, args, &document.proposal.name, shown))
 }
 
-/// Finds a plan among those that were merged up to HEAD. So an old job cannot end a newer apply.
+/// Finds a plan in the checkout or its history. So an old job cannot end a newer apply.
 fn find_unfinished(
     digest: Digest,
     ledger: &Ledger,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Option<Unfinished>, WorkflowError> {
-    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+    let open = |bytes: Option<Vec<u8>>| Plan::open(bytes?).ok();
+    let project = session.project()?;
+    let plans = PlanIndex::new(&project, trusted, git_for_history(session));
+    if let Some(name) = plans.name_in_work_tree(digest) {
+        let plan = open(plans.read(name));
+        return Ok(plan.map(|plan| Unfinished { plan, is_standing: false, is_withdrawn: false }));
+    }
+    // A project need not be in a repository.
+    let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else { return Ok(None) };
     let repository = tree.repository();
     let Some(head) = repository.head()? else { return Ok(None) };
-    let open = |bytes: Option<Vec<u8>>| Plan::open(bytes?).ok();
     for stored in ledger.stored_plans(&[digest])? {
         let Basis::Standing(used) = &stored.basis else { continue };
         let merge: ObjectId = used.merge.commit.parse()?;
@@ -137,15 +155,13 @@ fn find_unfinished(
         let plan = open(stored.file_bytes().remove("plan.json")).filter(|_| is_merged);
         return Ok(plan.map(|plan| Unfinished { plan, is_standing: true, is_withdrawn: false }));
     }
-    let project = session.project()?;
-    let plans = PlanIndex::new(&project, trusted, git_for_history(session));
-    let is_withdrawn = plans.name_in_work_tree(digest).is_none();
-    let plan = open(merged_plan(digest, &tree, &head, trusted)?);
-    Ok(plan.map(|plan| Unfinished { plan, is_standing: false, is_withdrawn }))
+    let plan = open(committed_plan(digest, &tree, &head, trusted)?);
+    Ok(plan.map(|plan| Unfinished { plan, is_standing: false, is_withdrawn: true }))
 }
 
-/// The bytes of a plan that the first parents of `head` have or once had.
-fn merged_plan(
+/// The bytes of a plan that `head` or one of its ancestors has. A runner may check out the merge of a
+/// pull request, whose plans are then behind the second parent.
+fn committed_plan(
     digest: Digest,
     tree: &WorkTree,
     head: &ObjectId,
@@ -155,7 +171,7 @@ fn merged_plan(
     let limit = u64::try_from(trusted.config.limits.max_plan_bytes).unwrap_or(u64::MAX);
     let all = repository.commits(head)?;
     let pathspec = format!(":(literal){}plans", tree.prefix());
-    let changes = repository.changes_of(&Commit::first_parents(&all, head), &[pathspec])?;
+    let changes = repository.changes_of(&Vec::from_iter(all.values()), &[pathspec])?;
     for difference in changes.into_iter().flatten().rev() {
         let file = difference.path.strip_prefix(tree.prefix()).and_then(split_plan_path);
         let id = difference.after.and_then(|entry| entry.id);

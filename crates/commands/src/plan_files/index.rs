@@ -58,7 +58,7 @@ impl<'p> PlanIndex<'p> {
         serde_json::from_value(countersign_plan::read_unverified(&bytes).ok()?).ok()
     }
 
-    fn read(&self, name: &str) -> Option<Vec<u8>> {
+    pub(crate) fn read(&self, name: &str) -> Option<Vec<u8>> {
         let folder =
             files::open_folder(self.project).ok()?.folder(&format!("plans/{name}")).ok()?;
         folder.read("plan.json", self.limit).ok().map(crlf_to_lf)

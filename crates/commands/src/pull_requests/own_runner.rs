@@ -2,20 +2,24 @@
 //! pull request's branch, so neither the rules nor the state of its merge come from the checkout.
 
 use countersign_change::request::{
-    Authors, RequestError, WorkTree, config_at, editors, protected_tip, split_plan_path,
-    target_of_plan,
+    Authors, ChangeSet, RequestError, WorkTree, config_at, editors, merge_result, protected_tip,
+    split_plan_path, target_of_plan,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
+use countersign_core::trust::quorum::Editors;
 use countersign_gate::Submission;
+use countersign_gate::request::{CheckInputs, Stage};
 use countersign_ledger::EarlyApply;
 use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 
 use crate::Session;
+use crate::check::check;
 use crate::rules::protected_rules::fetch_tip;
 use crate::session::checkout;
 
@@ -75,10 +79,14 @@ impl RunnerCheckout {
 
     /// How a plan comes before the gate. The people who edited its files cannot approve it, as in the
     /// check of its request. Is `Request` while the protected branch lacks the plan.
+    ///
+    /// # Errors
+    /// The plan is not merged, and could not be.
     pub(crate) fn submission(
         &self,
         plan: &Plan,
         trusted: &Trusted,
+        session: &mut Session<'_>,
     ) -> Result<Option<Submission>, WorkflowError> {
         let (repository, document) = (self.tree.repository(), plan.document());
         let is_input = |path: &str| {
@@ -90,8 +98,7 @@ impl RunnerCheckout {
             }) || document.proposal.sources.iter().any(|source| source.path == path)
         };
         // The plan also applies what was pushed past the check, so those authors count as its editors.
-        let with_direct_pushes = |authors: &Authors, before: &ObjectId| {
-            let mut all = editors(authors, is_input);
+        let with_direct_pushes = |mut all: Editors, before: &ObjectId| {
             for pushed in self.direct_pushes(plan, before, &is_input, trusted)? {
                 all.named.extend(editors(&pushed, is_input).named);
             }
@@ -103,16 +110,70 @@ impl RunnerCheckout {
             let before = repository.resolve_revision(&format!("{merge}^"))?;
             let before = before.as_ref().unwrap_or(&merge);
             let authors = Authors::of_merge(repository, before, &merge, trusted)?;
-            return Ok(Some(Submission::Merged { editors: with_direct_pushes(&authors, before)? }));
+            let editors = with_direct_pushes(editors(&authors, is_input), before)?;
+            return Ok(Some(Submission::Merged { editors }));
         }
+        self.ensure_not_behind(plan, trusted)?;
         // The code is on the protected branch already, and no merge is to come.
         if repository.is_ancestor(&self.head, &self.tip)? {
-            let editors = with_direct_pushes(&Authors::default(), &self.head)?;
+            let editors = with_direct_pushes(Editors::default(), &self.head)?;
             return Ok((!editors.named.is_empty()).then_some(Submission::Merged { editors }));
         }
-        let authors = Authors::of_request(repository, &self.tip, &self.head, trusted)?;
-        let editors = with_direct_pushes(&authors, &self.tip)?;
+        let editors = with_direct_pushes(self.check_request(plan, trusted, session)?, &self.tip)?;
         Ok(Some(Submission::Request { author: None, editors }))
+    }
+
+    /// Fails if the protected branch has changes of the plan's module that the checkout lacks. The
+    /// apply would undo them, even if the pull request itself does not touch the module.
+    fn ensure_not_behind(&self, plan: &Plan, trusted: &Trusted) -> Result<(), WorkflowError> {
+        let merged = merge_result(self.tree.repository(), &self.tip, self.head.clone())?;
+        let missing = ChangeSet::between(&self.tree, &self.head, &merged, trusted)?;
+        let proposal = &plan.document().proposal;
+        let target = (proposal.environment.clone(), proposal.target.clone());
+        let mut modules = missing.modules.iter().map(|module| &module.text);
+        let Some(module) = modules.find(|module| module.name() == target) else {
+            return Ok(());
+        };
+        let message =
+            "this checkout is behind the protected branch, so the apply would undo merged changes";
+        let paths = module.paths.iter().map(Untrusted::value);
+        Err(WorkflowError::new(Code::PlanStale, message)
+            .because_all(paths.map(|path| format!("{path} has changed there")))
+            .hint(format!(
+                "merge that branch into this one, save a new plan file, run `countersign plan --saved-plan FILE --name {}`, and ask for new approvals",
+                proposal.name
+            )))
+    }
+
+    /// Runs the required check of the pull request, because the target must not get what the protected
+    /// branch never will. Returns the people who made the plan's edits.
+    fn check_request(
+        &self,
+        plan: &Plan,
+        trusted: &Trusted,
+        session: &mut Session<'_>,
+    ) -> Result<Editors, WorkflowError> {
+        let name = plan.document().proposal.name.to_string();
+        let inputs = CheckInputs {
+            tree: &self.tree,
+            base: &self.tip,
+            trusted,
+            stage: Stage::Open,
+            author: None,
+            planned: std::slice::from_ref(&name),
+            withdrawn: &[],
+        };
+        let checked = check(inputs, session)?;
+        checked.verdict().map_err(|refusal| {
+            refusal.because("an apply before the merge needs a pull request that passes its check")
+        })?;
+        let mut examined = checked.found.plans.iter();
+        let own =
+            examined.find(|examined| examined.plan().map(Plan::digest) == Some(plan.digest()));
+        own.map(|examined| examined.editors().clone()).ok_or_else(|| {
+            WorkflowError::new(Code::PlanIntegrity, "the pull request does not have this plan")
+                .hint(format!("apply the plan that it has in plans/{name}"))
+        })
     }
 
     /// The authors of each commit up to `tip` that changed the module's files without a plan, since

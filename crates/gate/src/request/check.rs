@@ -182,8 +182,12 @@ fn find_changes(
         changes.build_new_entry_points(tree, &*surroundings.builds()?, trusted)?;
     }
     if !changes.modules.is_empty() {
-        let checkout = repository.snapshot_work_tree(&surroundings.scratch()?)?;
-        changes.require_modules_as_in(&checkout, tree, &trusted.config)?;
+        changes.require_modules_checked_out(
+            head,
+            tree,
+            &surroundings.scratch()?,
+            &trusted.config,
+        )?;
     }
     Ok(changes)
 }

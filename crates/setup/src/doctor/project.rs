@@ -153,6 +153,7 @@ fn check_edition(config: &Config, findings: &mut Findings) {
     ];
     let mut changes = vec![
         "denies a change that will not apply".to_owned(),
+        "lets `apply` resume or supersede an unfinished apply".to_owned(),
         "builds past ksops and missing downloads".to_owned(),
         "asks to confirm the edits that it infers from a chat answer".to_owned(),
     ];
