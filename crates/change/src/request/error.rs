@@ -31,13 +31,13 @@ pub enum RequestError {
     #[error("commit {0} of the trusted checkout is not in this clone")]
     NoBase(String),
     /// The remote has no protected branch.
-    #[error("the remote origin has no default branch")]
+    #[error("the remote has no default branch")]
     NoDefaultBranch,
     /// Neither a request nor a branch has this name.
-    #[error("the remote origin has no pull request or branch {0:?}")]
+    #[error("the remote has no pull request or branch {0:?}")]
     NoRequest(String),
     /// The commit of a request is not that of exactly one branch.
-    #[error("{count} branches of the remote origin are at the commit of pull request {number}")]
+    #[error("{count} branches of the remote are at the commit of pull request {number}")]
     NoBranch {
         /// The request.
         number: u64,

@@ -1,4 +1,4 @@
-//! Finds pull requests by the refs of the remote `origin`, so that no forge's API or token is needed.
+//! Finds pull requests by the refs of the default remote, so that no forge's API or token is needed.
 
 use countersign_project::git::{ObjectId, RefName, Remote, RemoteRefs};
 
@@ -30,7 +30,7 @@ impl RemoteBranches {
     /// # Errors
     /// [`RequestError`].
     pub fn list(tree: &WorkTree) -> Result<Self, RequestError> {
-        let remote = "origin".parse()?;
+        let remote = tree.repository().default_remote()?;
         let patterns = [&["refs/heads/*"][..], &REQUEST_REFS].concat();
         Ok(Self { listed: tree.repository().remote_refs(&remote, &patterns)?, remote })
     }

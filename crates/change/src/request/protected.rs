@@ -14,10 +14,8 @@ use super::error::RequestError;
 const MAX_CONFIG_SIZE: u64 = 1 << 20;
 /// Maximum total size of the branch's plans, in bytes.
 const MAX_PLANS_SIZE: u64 = 1 << 30;
-/// Candidate refs for the protected branch. Local ones are used only if no remote one exists.
-const REMOTE_REFS: [&str; 3] =
-    ["refs/remotes/origin/HEAD", "refs/remotes/origin/main", "refs/remotes/origin/master"];
-const LOCAL_REFS: [&str; 2] = ["refs/heads/main", "refs/heads/master"];
+/// What the protected branch is called, unless the clone or the project says otherwise.
+const USUAL_NAMES: [&str; 2] = ["main", "master"];
 
 /// The configuration on the protected branch; `None` if the clone has no such branch, or the file
 /// is missing or invalid.
@@ -82,15 +80,14 @@ pub fn taken_names(tree: &WorkTree, base: Option<&str>) -> Result<BTreeSet<Strin
     Ok(plan_blobs(tree, &commit)?.into_keys().collect())
 }
 
-/// Whether a branch of the remote `origin` is the protected one.
+/// Whether a branch of the default remote is the protected one.
 ///
 /// # Errors
 /// [`RequestError`].
 pub fn is_protected(tree: &WorkTree, name: &RefName) -> Result<bool, RequestError> {
-    let here = format!("refs/remotes/origin/{}", name.short());
-    Ok(match tree.repository().symbolic_ref(REMOTE_REFS[0])? {
-        Some(head) => head.as_str() == here,
-        None => REMOTE_REFS.contains(&here.as_str()),
+    Ok(match tree.repository().default_branch()? {
+        Some(default) => default == name.short(),
+        None => USUAL_NAMES.contains(&name.short()) || protected_name(tree)? == name.short(),
     })
 }
 
@@ -100,16 +97,24 @@ pub fn is_protected(tree: &WorkTree, name: &RefName) -> Result<bool, RequestErro
 /// [`RequestError`].
 pub fn protected_name(tree: &WorkTree) -> Result<String, RequestError> {
     let repository = tree.repository();
-    let [remote_head, remote_main, remote_master] = REMOTE_REFS;
-    if let Some(head) = repository.symbolic_ref(remote_head)? {
-        return Ok(head.as_str().trim_start_matches("refs/remotes/origin/").to_owned());
+    if let Some(default) = repository.default_branch()? {
+        return Ok(default);
     }
-    for name in [remote_main, remote_master].into_iter().chain(LOCAL_REFS) {
-        if repository.resolve_first(&[name])?.is_some() {
-            return Ok(name.rsplit('/').next().unwrap_or(name).to_owned());
+    for prefix in [repository.tracking_ref("")?, "refs/heads/".to_owned()] {
+        for name in USUAL_NAMES {
+            if repository.resolve_revision(&format!("{prefix}{name}"))?.is_some() {
+                return Ok(name.to_owned());
+            }
         }
     }
-    Ok("main".to_owned())
+    Ok(recorded_name(tree)?.unwrap_or_else(|| "main".to_owned()))
+}
+
+/// The name in the checkout's `protected-branch`. A pull request can change that, so it is asked last.
+fn recorded_name(tree: &WorkTree) -> Result<Option<String>, RequestError> {
+    let Some(head) = tree.repository().head()? else { return Ok(None) };
+    let name = config_at(tree, &head)?.and_then(|config| config.protected_branch);
+    Ok(name.filter(|name| RefName::branch(name).is_ok()))
 }
 
 /// The `plan.json` of each plan of a commit, by the name of its folder.
@@ -131,7 +136,7 @@ fn plan_blobs(
 /// # Errors
 /// [`RequestError`].
 pub fn protected_tip(tree: &WorkTree) -> Result<Option<ObjectId>, RequestError> {
-    Ok(tree.repository().resolve_first(&[&REMOTE_REFS[..], &LOCAL_REFS].concat())?)
+    find_tip(tree, &[tree.repository().tracking_ref("")?, "refs/heads/".to_owned()])
 }
 
 /// The tip of the remote's protected branch, as last fetched.
@@ -139,5 +144,20 @@ pub fn protected_tip(tree: &WorkTree) -> Result<Option<ObjectId>, RequestError> 
 /// # Errors
 /// [`RequestError`].
 pub fn protected_remote_tip(tree: &WorkTree) -> Result<Option<ObjectId>, RequestError> {
-    Ok(tree.repository().resolve_first(&REMOTE_REFS)?)
+    find_tip(tree, &[tree.repository().tracking_ref("")?])
+}
+
+/// Looks for the protected branch below each prefix in turn.
+fn find_tip(tree: &WorkTree, prefixes: &[String]) -> Result<Option<ObjectId>, RequestError> {
+    let repository = tree.repository();
+    let mut refs = vec![repository.tracking_ref("HEAD")?];
+    for prefix in prefixes {
+        refs.extend(USUAL_NAMES.map(|name| format!("{prefix}{name}")));
+    }
+    if let Some(tip) = repository.resolve_first(&refs)? {
+        return Ok(Some(tip));
+    }
+    let Some(name) = recorded_name(tree)? else { return Ok(None) };
+    let refs: Vec<String> = prefixes.iter().map(|prefix| format!("{prefix}{name}")).collect();
+    Ok(repository.resolve_first(&refs)?)
 }

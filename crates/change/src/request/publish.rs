@@ -69,15 +69,16 @@ impl Destination {
         // has that as its upstream, but must not be pushed to it.
         let merge: Option<RefName> =
             settings.remove(&merge).map(|name| name.parse()).transpose()?;
+        let default = repository.default_remote()?.to_string();
         let to = match (merge, &upstream, &elsewhere) {
             (Some(name), Some(remote), None)
-                if remote != "origin" || name == branch || !is_protected(tree, &name)? =>
+                if *remote != default || name == branch || !is_protected(tree, &name)? =>
             {
                 name
             }
             (Some(_) | None, _, _) => branch,
         };
-        let remote = elsewhere.or(upstream).unwrap_or_else(|| "origin".to_owned());
+        let remote = elsewhere.or(upstream).unwrap_or(default);
         Ok(Self { remote: remote.parse()?, branch: to, parent })
     }
 }

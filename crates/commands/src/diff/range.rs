@@ -114,7 +114,8 @@ impl Checkout {
         typed: &str,
         session: &mut Session<'_>,
     ) -> Result<bool, WorkflowError> {
-        let name = typed.strip_prefix("origin/").unwrap_or(typed);
+        let remote = format!("{}/", self.repository().default_remote()?);
+        let name = typed.strip_prefix(&remote).unwrap_or(typed);
         if !matches!(name, "main" | "master") && name != protected_name(&self.tree)? {
             return Ok(false);
         }

@@ -13,9 +13,7 @@ use countersign_core::document::statement::Decision;
 use countersign_gate::approval;
 use countersign_project::attestations::Attestations;
 use countersign_project::files::{self, line_endings::crlf_to_lf};
-use countersign_project::git::{
-    CommitAuthor, Edit, NewCommit, RefName, RefPushStatus, RefUpdate, Remote,
-};
+use countersign_project::git::{CommitAuthor, Edit, NewCommit, RefName, RefPushStatus, RefUpdate};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
@@ -34,7 +32,9 @@ impl<'t> RejectionCopies<'t> {
     /// Fetches them. If `origin` cannot be asked, those count that this clone has.
     pub fn fetch(tree: &'t WorkTree, request: &RequestId) -> Result<Self, WorkflowError> {
         let prefix = format!("{REFS}/{}", request.as_str());
-        let _unreachable = tree.repository().fetch_all_below(&origin()?, &prefix.parse()?);
+        let _unreachable = tree
+            .repository()
+            .fetch_all_below(&tree.repository().default_remote()?, &prefix.parse()?);
         Ok(Self { tree, prefix })
     }
 
@@ -50,9 +50,13 @@ impl<'t> RejectionCopies<'t> {
             CommitAuthor { name: "countersign".to_owned(), address: COMMIT_ADDRESS.to_owned() };
         let message = format!("Keep the rejections of a request\n\n{person}");
         let new = repository.commit(&NewCommit { parent: None, edits, author, message })?.commit;
-        let expected = repository.remote_ref(&origin()?, &name)?;
+        let expected = repository.remote_ref(&repository.default_remote()?, &name)?;
         let update = RefUpdate { name: name.clone(), expected, new };
-        match repository.push(&origin()?, &[update], false).map_err(WorkflowError::general)?.pop() {
+        match repository
+            .push(&repository.default_remote()?, &[update], false)
+            .map_err(WorkflowError::general)?
+            .pop()
+        {
             Some(RefPushStatus::Accepted) => Ok(()),
             Some(_) | None => {
                 Err(WorkflowError::new(Code::Error, format!("origin did not take {name}")))
@@ -127,8 +131,4 @@ impl<'t> RejectionCopies<'t> {
     fn ref_of(&self, person: &Label) -> Result<RefName, RequestError> {
         Ok(format!("{}/{person}", self.prefix).parse()?)
     }
-}
-
-fn origin() -> Result<Remote, RequestError> {
-    Ok("origin".parse()?)
 }

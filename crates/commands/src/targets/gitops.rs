@@ -7,7 +7,7 @@ use countersign_change::request::WorkTree;
 use countersign_core::document::exit_code::Code;
 use countersign_project::config::{Config, DirectoryTarget, Gitops};
 use countersign_project::files;
-use countersign_project::git::{ObjectId, Remote, Repository};
+use countersign_project::git::{ObjectId, Repository};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::{Depth, Survey};
 
@@ -117,10 +117,9 @@ fn survey_checkout(
     session: &mut Session<'_>,
 ) -> Result<(Survey, Vec<String>), WorkflowError> {
     let repository = tree.repository().clone();
-    let origin = "origin".parse::<Remote>().and_then(|name| repository.address(&name));
+    let origin = repository.default_remote().and_then(|name| repository.address(&name));
     settings.repositories.extend(origin.ok().filter(|url| url.contains(':')));
-    let default = repository.symbolic_ref("refs/remotes/origin/HEAD")?;
-    let default = default.map(|name| name.as_str().replace("refs/remotes/origin/", ""));
+    let default = repository.default_branch()?;
     add_branch(&mut settings, default.or(tree.branch().ok().flatten()));
     survey_with(settings, repository, tree.prefix(), files, depth, session)
 }

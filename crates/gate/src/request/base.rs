@@ -4,7 +4,7 @@ use countersign_change::request::{RequestError, WorkTree};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::trust::root::TrustRoot;
-use countersign_project::git::{Depth, ObjectId, RefName, Refspec, Remote};
+use countersign_project::git::{Depth, ObjectId, RefName, Refspec};
 use countersign_project::workflow_error::WorkflowError;
 
 /// What a job is told about the protected branch, from the most to the least binding.
@@ -103,7 +103,8 @@ fn missing_commit_error(named: &str) -> RequestError {
 
 /// Returns the tip of a remote branch, fetching it if necessary.
 fn fetch_branch_tip(tree: &WorkTree, branch: &str) -> Result<String, RequestError> {
-    let (repository, remote) = (tree.repository(), "origin".parse::<Remote>()?);
+    let repository = tree.repository();
+    let remote = repository.default_remote()?;
     let from = RefName::branch(branch)?;
     let found = repository.remote_ref(&remote, &from)?;
     let found = found.ok_or_else(|| RequestError::UnknownRevision(branch.to_owned()))?;

@@ -123,7 +123,9 @@ impl GitStore {
         let shown =
             format!("branch {} of {}", branch.escape_debug(), redact_urls(&remote).escape_debug());
         let wrong = |error| unusable(&shown, error);
-        let remote: Remote = remote.parse().map_err(wrong)?;
+        // The configuration is shared, and each clone has its own name for that remote.
+        let remote = if remote == "origin" { repository.default_remote() } else { remote.parse() };
+        let remote = remote.map_err(wrong)?;
         let branch = RefName::branch(&branch).map_err(wrong)?;
         let address = repository.address(&remote).map_err(wrong)?;
         let place = match remote.is_address() {

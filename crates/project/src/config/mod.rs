@@ -153,6 +153,10 @@ pub struct Config {
     /// For how many hours an approval is valid, unless its signer says otherwise. Default: 8, and 96 in
     /// edition 2.
     pub approval_hours: Option<std::num::NonZeroU16>,
+    /// The branch that pull requests are merged into, for clones that do not know their remote's default
+    /// branch. `ci setup` writes it. Default: `main`, or else `master`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protected_branch: Option<String>,
     /// The address of the repository that `countersign publish` writes, which `doctor` examines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub published: Option<String>,

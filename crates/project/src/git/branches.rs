@@ -73,12 +73,12 @@ impl Repository {
         Ok(!self.run(GitCommand::new("git rev-list", &arguments))?.into_stdout()?.is_empty())
     }
 
-    /// The names of the branches of `origin`, as last fetched.
+    /// The names of the branches of the default remote, as last fetched.
     ///
     /// # Errors
     /// [`GitError`].
     pub fn fetched_branches(&self) -> Result<Vec<String>, GitError> {
-        let arguments = ["for-each-ref", "--format=%(refname:lstrip=3)", "refs/remotes/origin"];
+        let arguments = ["for-each-ref", "--format=%(refname:lstrip=3)", &self.tracking_ref("")?];
         let call =
             GitCommand::new("git for-each-ref", &arguments).max_output(super::walk::MAX_OUTPUT);
         let output = self.run(call)?.into_stdout()?;

@@ -1,5 +1,5 @@
 //! Locates a folder in its work tree, and updates the checkout after its branch gains a commit.
-//! Only `fast_forward` touches files; other methods change only the given index entries.
+//! Only `fast_forward` and `switch_to` touch files; other methods change only the given index entries.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -172,6 +172,15 @@ impl Repository {
         let call =
             GitCommand::new("git merge", &["merge", "--ff-only", "--no-stat", "--quiet", "--"]);
         self.run(call.argument(to.as_str()))?.into_stdout().map(|_| ())
+    }
+
+    /// Detaches `HEAD` at a commit, and discards all edits of tracked files.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn switch_to(&self, commit: &ObjectId) -> Result<(), GitError> {
+        let arguments = ["checkout", "--quiet", "--force", "--detach", commit.as_str(), "--"];
+        self.run(GitCommand::new("git checkout", &arguments))?.into_stdout().map(drop)
     }
 
     /// Moves the current branch, or a detached `HEAD`, from one commit to another. Does not touch

@@ -1,9 +1,9 @@
 //! What a repository without a checkout needs in order to follow a branch and pass it on.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use super::run::GitCommand;
-use super::{Commit, Difference, GitError, ObjectId, Repository};
+use super::{Commit, CommitAuthor, Difference, GitError, ObjectId, Repository};
 use crate::files::Scratch;
 
 impl Repository {
@@ -62,8 +62,8 @@ impl Repository {
         self.run(write)?.into_text()?.trim_end().parse()
     }
 
-    /// Writes an unreferenced commit of the files of a commit or tree. The same arguments give the same
-    /// commit. `date` is in seconds since 1970.
+    /// Writes an unreferenced commit of the files of a commit or tree. It is signed, by the configured
+    /// user, if `commit.gpgsign` is on. `date` is in seconds since 1970.
     ///
     /// # Errors
     /// [`GitError`].
@@ -75,13 +75,23 @@ impl Repository {
         date: i64,
     ) -> Result<ObjectId, GitError> {
         let tree = self.tree_of(files)?;
-        let parents: String = parents.iter().map(|parent| format!("parent {parent}\n")).collect();
-        let author = format!("countersign <countersign@localhost> {date} +0000");
-        let text =
-            format!("tree {tree}\n{parents}author {author}\ncommitter {author}\n\n{message}\n");
-        let arguments = ["hash-object", "-t", "commit", "-w", "--stdin"];
-        let call = GitCommand::new("git hash-object", &arguments).stdin(text.into());
-        self.run(call)?.into_text()?.trim_end().parse()
+        let mut call = GitCommand::new("git commit-tree", &["commit-tree"]);
+        let mut user = BTreeMap::new();
+        if self.signs_commits()? {
+            call = call.argument("--gpg-sign");
+            user = self.config_values(&["user.name", "user.email"])?;
+        }
+        for parent in parents {
+            call = call.argument("-p").argument(parent.as_str());
+        }
+        let author = CommitAuthor {
+            name: user.remove("user.name").unwrap_or_else(|| "countersign".to_owned()),
+            address: user
+                .remove("user.email")
+                .unwrap_or_else(|| "countersign@localhost".to_owned()),
+        };
+        let call = call.argument(tree.as_str()).with_author(&author, date);
+        self.run(call.stdin(format!("{message}\n").into()))?.into_text()?.trim_end().parse()
     }
 
     /// The YAML files of a commit or tree that contain one of `words`, each with its text.

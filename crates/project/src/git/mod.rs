@@ -8,6 +8,7 @@ mod branches;
 mod checkout;
 mod walk;
 mod commit;
+mod default_remote;
 mod differences;
 mod download;
 mod error;
@@ -24,10 +25,12 @@ mod remote;
 mod run;
 mod redact;
 mod environment;
+mod submodules;
+mod version;
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 pub use autocrlf::AutoCrlf;
 pub use branches::RemoteRefs;
@@ -58,6 +61,7 @@ pub struct Repository {
     new_objects: Option<PathBuf>,
     /// The blobs of the last [`Repository::preload`].
     preloaded: Arc<Mutex<HashMap<ObjectId, Vec<u8>>>>,
+    default_remote: Arc<OnceLock<Remote>>,
 }
 
 impl Repository {
@@ -84,8 +88,16 @@ impl Repository {
             };
             Some((common, id_len, lines.next() == Some("true")))
         })?;
-        let (folder, preloaded) = (folder.to_owned(), Arc::default());
-        Ok(Self { folder, common, id_len, shallow, environment, new_objects: None, preloaded })
+        Ok(Self {
+            folder: folder.to_owned(),
+            common,
+            id_len,
+            shallow,
+            environment,
+            new_objects: None,
+            preloaded: Arc::default(),
+            default_remote: Arc::default(),
+        })
     }
 
     /// A handle that ignores interrupts, for recording work that has already started.
@@ -168,10 +180,7 @@ impl Repository {
     }
 
     /// The target of a symbolic ref; `None` if the ref is not symbolic.
-    ///
-    /// # Errors
-    /// [`GitError`].
-    pub fn symbolic_ref(&self, name: &'static str) -> Result<Option<RefName>, GitError> {
+    fn symbolic_ref(&self, name: &str) -> Result<Option<RefName>, GitError> {
         let call = GitCommand::new("git symbolic-ref", &["symbolic-ref", "--quiet", name]);
         let answer = self.run(call)?;
         if answer.code == Some(1) {
@@ -201,7 +210,7 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn resolve_first(&self, names: &[&'static str]) -> Result<Option<ObjectId>, GitError> {
+    pub fn resolve_first(&self, names: &[String]) -> Result<Option<ObjectId>, GitError> {
         let lines: String = names.iter().map(|name| format!("{name}^{{commit}}\n")).collect();
         let call = GitCommand::new("git cat-file", &["cat-file", "--batch-check=%(objectname)"]);
         let answer = self.run(call.stdin(lines.into()))?.into_text()?;

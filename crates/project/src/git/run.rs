@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitStatus;
 
+use super::commit::CommitAuthor;
 use super::environment::GitEnvironment;
 use super::error::GitError;
 use super::name::check_path;
@@ -22,7 +23,7 @@ pub(super) struct GitCommand {
     arguments: Vec<OsString>,
     stdin: Vec<u8>,
     max_output: u64,
-    /// Variables that name another index or object store than the user's.
+    /// Variables that the user's environment cannot set, such as that for another index.
     variables: Vec<(&'static str, OsString)>,
 }
 
@@ -72,6 +73,20 @@ impl GitCommand {
         self
     }
 
+    /// Sets the author and committer of a new commit, and its date in seconds since 1970.
+    pub(super) fn with_author(mut self, author: &CommitAuthor, date: i64) -> Self {
+        let date = format!("@{date} +0000");
+        self.variables.extend([
+            ("GIT_AUTHOR_NAME", (&author.name).into()),
+            ("GIT_AUTHOR_EMAIL", (&author.address).into()),
+            ("GIT_AUTHOR_DATE", (&date).into()),
+            ("GIT_COMMITTER_NAME", (&author.name).into()),
+            ("GIT_COMMITTER_EMAIL", (&author.address).into()),
+            ("GIT_COMMITTER_DATE", (&date).into()),
+        ]);
+        self
+    }
+
     /// Writes objects to the folder `new`, and reads those in `existing` too.
     pub(super) fn with_objects(mut self, new: &Path, existing: &Path) -> Self {
         // The variable is a list, in which a path with a colon must be quoted.
@@ -89,6 +104,21 @@ impl GitCommand {
 
     /// Runs the command in a folder. A non-zero exit status is not an error here.
     pub(super) fn run(
+        self,
+        folder: &Path,
+        environment: &GitEnvironment,
+    ) -> Result<GitOutput, GitError> {
+        let mut output = self.run_once(folder, environment)?;
+        // These are Git's codes for an option or a value that it does not know. Asking for the version
+        // only now saves a process in every other run.
+        if matches!(output.code, Some(128 | 129)) {
+            output.stderr_lines.extend(environment.outdated_version());
+        }
+        Ok(output)
+    }
+
+    /// Runs the command without looking for the cause of a failure.
+    pub(super) fn run_once(
         self,
         folder: &Path,
         environment: &GitEnvironment,

@@ -126,6 +126,6 @@ impl Version {
 
 /// Whether the clone has a commit, or can get it. No branch has it after a force push.
 fn obtain(repository: &Repository, commit: &ObjectId) -> bool {
-    let fetch = || repository.fetch_commits(&"origin".parse()?, &[commit]);
+    let fetch = || repository.fetch_commits(&repository.default_remote()?, &[commit]);
     repository.contains(commit).unwrap_or(false) || fetch().is_ok()
 }

@@ -97,7 +97,7 @@ pub fn record_push(
         repository.set_ref(&name, &new)?;
         let update = RefUpdate { name: name.clone(), expected, new };
         tries += 1;
-        let pushed = repository.push(&"origin".parse()?, &[update], false);
+        let pushed = repository.push(&repository.default_remote()?, &[update], false);
         let not_stored = match pushed.map(|mut statuses| statuses.pop()) {
             Ok(Some(RefPushStatus::Accepted)) => None,
             Ok(Some(RefPushStatus::Moved | RefPushStatus::Contended(_))) if tries < MAX_TRIES => {
@@ -122,7 +122,7 @@ pub fn fetch_record(
     repository: &Repository,
     request: &RequestId,
 ) -> Result<Option<ObjectId>, GitError> {
-    let (origin, name): (Remote, _) = ("origin".parse()?, request.ref_name()?);
+    let (origin, name): (Remote, _) = (repository.default_remote()?, request.ref_name()?);
     if repository.remote_ref(&origin, &name)?.is_none() {
         return Ok(None);
     }
@@ -139,10 +139,10 @@ pub fn fetch_record(
 /// # Errors
 /// [`GitError`].
 pub fn fetch_records(repository: &Repository) -> Result<(), GitError> {
-    if repository.config_values(&["remote.origin.url"])?.is_empty() {
+    if repository.default_remote_url()?.is_none() {
         return Ok(());
     }
-    fetch_records_from(repository, &"origin".parse()?)
+    fetch_records_from(repository, &repository.default_remote()?)
 }
 
 /// Copies the records of all requests from a remote.

@@ -266,10 +266,9 @@ fn has_expired_since(plan: &RequestPlan, seconds: i64, session: &mut Session<'_>
     })
 }
 
-/// Whether the project is in a clone that has the remote `origin`.
+/// Whether the project is in a clone that has a default remote.
 pub fn has_origin(project: &Path, session: &mut Session<'_>) -> bool {
     countersign_project::files::git_work_tree_above(project).is_ok_and(|found| found.is_some())
-        && checkout::open(GIT_TIMEOUT, session).is_ok_and(|tree| {
-            "origin".parse().is_ok_and(|remote| tree.repository().address(&remote).is_ok())
-        })
+        && checkout::open(GIT_TIMEOUT, session)
+            .is_ok_and(|tree| tree.repository().default_remote_url().is_ok_and(|url| url.is_some()))
 }
