@@ -85,7 +85,7 @@ fn rules_and_rendered_output_need_separate_pull_requests() {
 }
 
 #[test]
-fn a_submodule_is_unknown_where_something_is_built_from_it() {
+fn a_submodule_that_may_not_be_downloaded_is_unknown_where_something_is_built_from_it() {
     let shop = shop(PROD, &FILES);
     let other = shop.project.root().join("other");
     std::fs::create_dir(&other).unwrap();

@@ -174,7 +174,9 @@ impl Engine {
             let Setup { repository, max_bytes, .. } = &self.setup;
             let mut last = self.last_tree.lock().unwrap_or_else(PoisonError::into_inner);
             let tree = Tree::of_commit(repository, commit, true, last.as_deref(), *max_bytes);
-            let tree = Arc::new(tree.map_err(|error| self.abort(error))?);
+            let mut tree = tree.map_err(|error| self.abort(error))?;
+            self.read_submodules(&mut tree, commit)?;
+            let tree = Arc::new(tree);
             *last = Some(Arc::clone(&tree));
             Ok(tree)
         })

@@ -260,7 +260,7 @@ impl Engine {
 
     /// The files of the project that declare applications, with their controllers.
     fn declarations<'t>(&self, tree: &'t Tree) -> Built<BTreeMap<&'t String, Renderer>> {
-        let files = tree.files.iter().filter(|(path, _)| {
+        let files = tree.own_files().filter(|(path, _)| {
             path.starts_with(&self.setup.prefix)
                 && object::is_manifest_name(path)
                 && !self.is_plan_file(path)
@@ -288,7 +288,7 @@ impl Engine {
     /// The charts, outermost kustomizations and plain folders that have applications.
     fn candidates(&self, tree: &Tree) -> Built<BTreeMap<String, Candidate>> {
         let mut reads = BTreeMap::new();
-        for path in tree.files.keys().filter(|path| path.starts_with(&self.setup.prefix)) {
+        for (path, _) in tree.own_files().filter(|(path, _)| path.starts_with(&self.setup.prefix)) {
             let ((folder, name), mut inputs) = (split(path), Inputs::default());
             if object::is_kustomization_name(name) {
                 self.record_listed(Place { tree, folder }, &mut inputs);

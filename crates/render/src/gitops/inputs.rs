@@ -113,6 +113,7 @@ impl Inputs {
     pub(super) fn record(&mut self, tree: &Tree, path: &str) {
         if tree.is_local {
             self.paths.insert(path.to_owned());
+            self.paths.extend(tree.submodules_around(path).cloned());
         }
     }
 

@@ -38,6 +38,7 @@ impl Reads {
     /// by that release.
     fn add_chart(&mut self, folder: &str, tree: &Tree) {
         self.0.extend(["templates", "charts", "crds"].map(|name| join(folder, name)));
+        self.0.extend(tree.submodules_around(folder).cloned());
         for (path, _) in tree.entries(folder) {
             if !is_side_values_file(relative(path, folder)) && !self.reads(path) {
                 self.0.insert(path.clone());

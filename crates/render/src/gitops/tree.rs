@@ -84,7 +84,17 @@ pub(super) struct Tree {
     pub(super) is_local: bool,
     pub(super) files: Files,
     pub(super) links: Files,
+    /// The submodules whose files are not here.
     submodules: Files,
+    /// Why those could not be read.
+    submodule_failures: BTreeMap<String, Failure>,
+    /// The submodules whose files are among the others.
+    filled_submodules: Files,
+}
+
+/// The failure of a build that needs the files of a submodule.
+pub(super) fn unread_submodule(path: &str) -> Failure {
+    Failure::new(format!("{path} is a submodule"))
 }
 
 /// Joins a folder, which is empty for the root, and a name.
@@ -191,8 +201,9 @@ impl Tree {
             let Some(to) = self.links.get(link).and_then(Blob::loaded) else {
                 // A kustomization in there may refer to files out here.
                 inputs.lost_track |= self.is_local;
-                let failure = Failure::new(format!("{link} is a submodule"));
-                return Err(failure.because("commit a copy of its files instead"));
+                return Err(self.submodule_failures.get(link).cloned().unwrap_or_else(|| {
+                    unread_submodule(link).because("commit a copy of its files instead")
+                }));
             };
             let to = locate(split(link).0, &String::from_utf8_lossy(to))
                 .map_err(|failure| failure.because(format!("the symlink {link} leads there")))?;
@@ -218,6 +229,53 @@ impl Tree {
             }
         }
         Err(Failure::new(format!("{folder} has too many symlinks")))
+    }
+
+    /// The path and commit of each submodule whose files are not here.
+    pub(super) fn unread_submodules(&self) -> Vec<(String, ObjectId)> {
+        let commit_of = |blob: &Blob| Some(blob.0.stored.as_ref()?.1.clone());
+        let all = self.submodules.iter();
+        all.filter_map(|(path, blob)| Some((path.clone(), commit_of(blob)?))).collect()
+    }
+
+    /// Puts the files of a submodule in its place, or notes why there are none.
+    pub(super) fn fill_submodule(&mut self, path: &str, content: Built<Arc<Self>>) {
+        match content {
+            Ok(content) => {
+                let moved = |(name, blob): (&String, &Blob)| (join(path, name), blob.clone());
+                self.filled_submodules.extend(self.submodules.remove_entry(path));
+                self.files.extend(content.files.iter().map(moved));
+                self.links.extend(content.links.iter().map(moved));
+                self.submodules.extend(content.submodules.iter().map(moved));
+            }
+            Err(failure) => _ = self.submodule_failures.insert(path.to_owned(), failure),
+        }
+    }
+
+    /// Takes the files of all submodules out again. `detail` says why a build lacks them.
+    pub(super) fn empty_submodules(&mut self, detail: &str) {
+        for (path, commit) in std::mem::take(&mut self.filled_submodules) {
+            for list in [&mut self.files, &mut self.links, &mut self.submodules] {
+                list.retain(|name, _| !is_within(name, &path));
+            }
+            self.submodule_failures.insert(path.clone(), unread_submodule(&path).because(detail));
+            self.submodules.insert(path, commit);
+        }
+    }
+
+    /// The filled submodules that have `path` in them, or are in it. To Git, a change of any of their
+    /// files is a change of that one path.
+    pub(super) fn submodules_around<'t>(
+        &'t self,
+        path: &'t str,
+    ) -> impl Iterator<Item = &'t String> {
+        let paths = self.filled_submodules.keys();
+        paths.filter(move |submodule| is_within(path, submodule) || is_within(submodule, path))
+    }
+
+    /// The files that are committed to this repository itself.
+    pub(super) fn own_files(&self) -> impl Iterator<Item = (&String, &Blob)> + Clone {
+        self.files.iter().filter(|(path, _)| self.submodules_around(path).next().is_none())
     }
 
     /// Records a gap for each submodule in a folder that is searched for manifests.

@@ -1,7 +1,7 @@
 //! Finds this repository's own tags and commits in the checkout. A job's only login to the repository is
 //! often in the checkout's configuration, where a new clone does not see it.
 
-use countersign_project::git::{ObjectId, Remote};
+use countersign_project::git::ObjectId;
 
 use super::git::{is_commit_prefix, select_ref};
 use super::{Revision, address};
@@ -42,8 +42,8 @@ impl Engine {
     /// Branches move and ranges get new tags, so the server is asked for those.
     fn commit_of_origin(&self, url: &str, revision: Revision<'_>) -> Option<ObjectId> {
         let repository = &self.setup.repository;
-        let origin: Remote = "origin".parse().ok()?;
-        let configured = repository.config_values(&["remote.origin.url"]).ok()?.pop_first()?.1;
+        let origin = repository.default_remote().ok()?;
+        let configured = repository.default_remote_url().ok()??;
         if !address::is_same_repository(&configured, url) {
             return None;
         }

@@ -15,6 +15,7 @@ mod registry;
 #[cfg(feature = "download")]
 mod resolver;
 mod retry;
+mod submodules;
 #[cfg(feature = "download")]
 mod transport;
 pub(super) mod version;

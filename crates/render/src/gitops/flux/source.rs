@@ -128,14 +128,16 @@ fn with_include(
     Ok(Arc::new(tree))
 }
 
-/// Applies `.sourceignore` files, `ignore` and `sparseCheckout`.
+/// Applies `.sourceignore` files, `ignore`, `sparseCheckout` and `recurseSubmodules`.
 pub(in crate::gitops) fn artifact(
     engine: &Engine,
     tree: &Tree,
     spec: &Value,
     inputs: &mut Inputs,
 ) -> Built<Arc<Tree>> {
-    let id = format!("{} {} {}", tree.id, spec.at("ignore"), spec.at("sparseCheckout"));
+    let has_submodules = spec.is_true("recurseSubmodules");
+    let (ignore, sparse) = (spec.at("ignore"), spec.at("sparseCheckout"));
+    let id = format!("{} {ignore} {sparse} {has_submodules}", tree.id);
     let traced = engine.artifacts.get_or(&id, || {
         let mut own = Inputs::default();
         let kept = rules(engine, tree, spec, &mut own).map(|rules| {
@@ -144,6 +146,9 @@ pub(in crate::gitops) fn artifact(
                 sparse.iter().filter_map(|one| locate("", one).ok()).collect();
             let mut kept = tree.clone();
             kept.id.clone_from(&id);
+            if !has_submodules {
+                kept.empty_submodules("Flux reads it only with `recurseSubmodules: true`");
+            }
             kept.files.retain(|path, _| {
                 (sparse.is_empty() || sparse.iter().any(|one| is_within(path, one)))
                     && !is_ignored(path, &rules)
