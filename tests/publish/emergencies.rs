@@ -172,3 +172,49 @@ fn a_lost_record_is_made_again_after_it_has_gone_ahead() {
     world.land_value("b", "2");
     world.publishes();
 }
+
+#[test]
+fn a_controller_that_verifies_commits_gets_only_signed_ones() {
+    let world = World::unpublished(|world| {
+        world.allow_emergencies();
+        let url = world.path("published.git");
+        let spec = format!("{{url: {}, verify: {{mode: HEAD}}}}", url.display());
+        world.write("cluster/source.yaml", &format!("kind: GitRepository\nspec: {spec}\n"));
+    });
+    assert!(world.start().err.contains("no emergency can pass a hold until"));
+    let pushed = world.push_value("b", "hot");
+    world.open_emergency(|| world.set("a", "fixed"));
+    world.merge("urgent");
+    world.publish(&[]).assert_message(Code::Error, "commit.gpgsign");
+    assert_eq!(world.deployed("a"), "0");
+
+    let (key, signers) = (world.path("publisher-key"), world.path("signers"));
+    let mut generate = std::process::Command::new("ssh-keygen");
+    assert!(
+        generate
+            .args(["-q", "-t", "ed25519", "-N", "", "-f"])
+            .arg(&key)
+            .status()
+            .unwrap()
+            .success()
+    );
+    let public = std::fs::read_to_string(key.with_extension("pub")).unwrap();
+    std::fs::write(&signers, format!("* {public}")).unwrap();
+    let own = std::fs::read_dir(world.path("state/publish")).unwrap().next().unwrap().unwrap();
+    let settings = [
+        ("commit.gpgsign", "true"),
+        ("gpg.format", "ssh"),
+        ("user.signingkey", key.to_str().unwrap()),
+    ];
+    for (name, value) in settings {
+        git(&own.path().join("clone"), &["config", name, value]);
+    }
+    let allowed = format!("gpg.ssh.allowedSignersFile={}", signers.display());
+    let verify = || git(&world.path("published.git"), &["-c", &allowed, "verify-commit", "main"]);
+    world.round("held");
+    assert_eq!(world.deployed("a"), "fixed");
+    verify();
+    world.revert(&pushed);
+    world.publishes();
+    verify();
+}

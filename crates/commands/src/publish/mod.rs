@@ -7,6 +7,7 @@
 //! The record is written before a push and after it. So a publisher that is killed finds the published
 //! repository either as it was, or at a commit that the record knows.
 
+mod controllers;
 mod hold;
 mod judge;
 mod own_commits;
@@ -23,6 +24,7 @@ use countersign_project::git::{ObjectId, RefName, Remote};
 use countersign_project::workflow_error::WorkflowError;
 use serde::Serialize;
 
+pub use controllers::find_artifact_sources;
 pub use hold::Hold;
 pub use own_commits::count_waiting;
 pub use start::{Confirmation, StartRequest, start};

@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use countersign_change::request::WorkTree;
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::ensure_publishable_rules;
-use countersign_manifest::{Limits, read};
 use countersign_project::config::Config;
 use countersign_project::git::{ObjectId, Remote};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::is_same_repository;
-use serde_json::Value;
+
+use super::controllers::{parse_objects, text};
 
 /// Every file that names a source of Flux or Argo CD, or deploys one, has one of these.
 const MARKERS: [&str; 4] = ["repoURL", "sourceRef", "GitRepository", "FluxInstance"];
@@ -33,11 +33,7 @@ pub fn ensure_met(
     ensure_publishable_rules(config)?;
     let files =
         tree.repository().yaml_files_with(commit, &MARKERS, config.limits.max_read_bytes())?;
-    let objects = |text: &str| read::documents(text, &Limits::default()).unwrap_or_default();
-    let objects: Vec<(&String, Value)> = files
-        .iter()
-        .flat_map(|(path, text)| objects(text).into_iter().map(move |one| (path, one.value)))
-        .collect();
+    let objects = parse_objects(&files);
     let forge = forge.to_string();
     let own = |url: &str| config.gitops.repositories.iter().any(|own| is_same_repository(own, url));
     // If the project does not list that address, it is an alias, as of SSH, for one that it lists.
@@ -102,10 +98,6 @@ fn is_only_listed(path: &str, tree: &WorkTree, config: &Config) -> bool {
     let mut folders = config.all_targets().filter_map(|(.., target)| target.source_folder());
     config.not_deployed.matches(path, false)
         && !folders.any(|folder| path.starts_with(&format!("{}{}", tree.prefix(), folder.prefix())))
-}
-
-fn text<'v>(object: &'v Value, pointer: &str) -> &'v str {
-    object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 fn argo_cd_source(line: &str) -> Option<&str> {

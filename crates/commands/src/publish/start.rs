@@ -64,6 +64,17 @@ pub fn start(
         error.hint("if the project is not at the root of the repository, add `--project DIR`")
     })?;
     requirements::ensure_met(&repositories.tree, commit, &rules.config, from)?;
+    for path in super::find_artifact_sources(&repositories.tree, commit, &rules.config)? {
+        session.warn(&format!(
+            "{path} deploys an OCI artifact or a bucket. Whoever pushes there gets past the publisher."
+        ));
+    }
+    if let Some(path) = own_commits::find_refusing_manifest(&repositories, commit)? {
+        session.warn(&format!(
+            "{path} lets the controller take only signed commits, so no emergency can pass a hold until you {}.",
+            own_commits::HOW_TO_SIGN
+        ));
+    }
     confirm(&rules.root, session)?;
 
     let mut approvals = approvals_in_history(&repositories.tree, commit, &rules.root)?;
@@ -118,7 +129,8 @@ fn find_position(
                 "{published} is published. Later commits that go out without a check: {unchecked}."
             ));
         }
-        position.published = own_commits::commit_for(repository, commit, published, session.now())?;
+        position.published =
+            own_commits::commit_for(repositories, commit, published, session.now())?;
     }
     if let Some(Position { source, emergencies, published }) = recorded {
         // Its own commits may be lost with the published repository, so this asks for their sources.

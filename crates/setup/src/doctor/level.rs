@@ -16,6 +16,7 @@ use crate::pipeline::{self, GITLAB_FILE, read_text};
 const REQUIRES_CHECK: &str = " requires the check";
 const IS_PUBLISHED: &str = "the published repository follows the protected branch";
 const IS_GATED: &str = "everything is signed, and no manifest deploys from this repository";
+const HAS_NO_ARTIFACTS: &str = "no manifest deploys an OCI artifact or a bucket that can change";
 
 /// Examines the published repository, if the protected branch names one. A checkout could name any server.
 pub(super) fn check_published(
@@ -30,6 +31,24 @@ pub(super) fn check_published(
     let is_met = origin.parse().map_err(WorkflowError::general);
     let is_met = is_met.and_then(|origin| requirements::ensure_met(tree, tip, &config, &origin));
     findings.attempt(IS_GATED, "the publisher would refuse this project", is_met);
+    match publish::find_artifact_sources(tree, tip, &config) {
+        Ok(paths) if paths.is_empty() => findings.add(State::Ok, HAS_NO_ARTIFACTS, ""),
+        Ok(paths) => findings.fail(
+            State::Unknown,
+            HAS_NO_ARTIFACTS,
+            format!(
+                "whoever pushes an OCI artifact or fills a bucket gets past the publisher: see {}",
+                Vec::from_iter(paths).join(", ")
+            ),
+            "deploy this project's files from the published repository, and pin other artifacts by digest",
+        ),
+        Err(error) => findings.fail(
+            State::Unknown,
+            HAS_NO_ARTIFACTS,
+            "the manifests cannot be read",
+            error.to_string(),
+        ),
+    }
 
     let waiting = count_waiting(tree, address, branch, tip);
     let otherwise = "the published repository cannot be read, or has another history";
@@ -70,7 +89,8 @@ fn count_waiting(
 pub(super) fn report(directory: &Path, findings: &mut Findings) {
     let state_of =
         |end: &str| findings.0.iter().find(|one| one.check.ends_with(end)).map(|one| one.state);
-    let is_enforced = [IS_GATED, IS_PUBLISHED].map(state_of) == [Some(State::Ok); 2];
+    let is_enforced =
+        [IS_GATED, HAS_NO_ARTIFACTS, IS_PUBLISHED].map(state_of) == [Some(State::Ok); 3];
     let top = git_work_tree_above(directory).ok().flatten().unwrap_or_default();
     let is_unasked = state_of(REQUIRES_CHECK).is_none() && pipeline::find_installed(&top).is_some();
     let (state, level) = match state_of(REQUIRES_CHECK) {

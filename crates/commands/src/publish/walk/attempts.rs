@@ -157,7 +157,7 @@ impl Walk<'_> {
         };
         let (mut position, date) = (position.clone(), step.waiting.first_seen);
         position.published =
-            commit_emergency(tree.repository(), &files, commit, &position.published, date)?;
+            commit_emergency(self.judge.repositories, &files, commit, &position.published, date)?;
         position.emergencies.insert(commit.clone());
         Ok(Some(Publication { position, approvals }))
     }

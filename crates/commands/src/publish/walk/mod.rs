@@ -221,10 +221,14 @@ impl<'a> Walk<'a> {
 
     /// Makes a commit the one to publish. All its differences are admitted.
     fn reach(&mut self, step: &Step<'_>) -> Result<(), WorkflowError> {
-        let (repository, commit) = (self.tree.repository(), &step.waiting.commit);
+        let commit = &step.waiting.commit;
         let before = &self.record.position.published;
-        let published =
-            own_commits::commit_for(repository, commit, before, step.waiting.first_seen)?;
+        let published = own_commits::commit_for(
+            self.judge.repositories,
+            commit,
+            before,
+            step.waiting.first_seen,
+        )?;
         self.reached.position =
             Position { source: commit.clone(), emergencies: BTreeSet::new(), published };
         self.reached.approvals.append(&mut self.approvals);
