@@ -56,7 +56,8 @@ Environment:
   COUNTERSIGN_PLANNER_KEY  key of plan, in a pipeline: a file, or its text
   COUNTERSIGN_APPLIER_KEY  key of apply, in a pipeline: a file, or its text
   COUNTERSIGN_MASKING_KEY  masks the secrets of a plan, in a pipeline: 64 hexadecimal digits
-  COUNTERSIGN_FORGE_TOKEN  lets doctor read the settings of GitLab or Gitea
+  COUNTERSIGN_API_TOKEN    lets a job comment on its pull request
+  COUNTERSIGN_FORGE_TOKEN  lets doctor read the settings of the repository
   COUNTERSIGN_FORGE_URL    web address of the repository, if its remote does not tell
   KUBECONFIG               kubeconfig files of Kubernetes targets, instead of ~/.kube/config
   COUNTERSIGN_STATE        folder of keys and ledgers, instead of ~/.local/state/countersign
@@ -223,6 +224,9 @@ impl Command {
                 "`ci merged` writes text only",
                 "leave `-o json` out; `countersign log PLAN -o json` has the receipts",
             ),
+            (Self::Ci(ci::CiCommand::Comment | ci::CiCommand::Watch), OutputFormat::Json) => {
+                refused("`ci comment` and `ci watch` write text only", "leave `-o json` out")
+            }
             (Self::Mcp(_), OutputFormat::Json) => {
                 refused("`mcp` speaks a protocol of its own", "leave `-o json` out")
             }

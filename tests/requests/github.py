@@ -1,7 +1,9 @@
 """GitHub's REST API for comments, as its description has it: what does not fit that is refused and
-written down. Prints its port; ends with its standard input."""
+written down. The first request meets a rate limit, and a page has one comment. Prints its port; ends with its
+standard input."""
 
 import json
+import os
 import re
 import ssl
 import sys
@@ -41,7 +43,9 @@ class Handler(BaseHTTPRequestHandler):
     def answer(self):
         address = urlsplit(self.path)
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.more_headers = {}
         try:
+            assert self.headers["Authorization"] == "Bearer none"
             # Other servers than github.com have the API beneath this path.
             asked, values = operation(self.command, address.path.removeprefix("/api/v3"))
             given = {("path", name): text for name, text in values.items()}
@@ -57,21 +61,29 @@ class Handler(BaseHTTPRequestHandler):
             said = getattr(self, self.command.lower())(given, body, example)
         except Exception as error:  # pylint: disable=broad-except
             status, said = 422, {"message": f"{type(error).__name__}: {error}"}
+        if not os.path.exists(log):
+            status, said, self.more_headers = 429, {"message": "API rate limit exceeded"}, {"Retry-After": "1"}
         with open(log, "a", encoding="utf-8") as file:
             print(self.command, status, json.dumps(said) if status == 422 else "", file=file)
         said = json.dumps(said).encode()
         self.send_response(int(status))
         self.send_header("Content-Type", "application/json; charset=utf-8")
         self.send_header("Content-Length", str(len(said)))
+        for name, value in self.more_headers.items():
+            self.send_header(name, value)
         self.end_headers()
         self.wfile.write(said)
 
     do_GET = do_POST = do_PATCH = answer
 
-    def get(self, _given, _body, example):
-        return [example[0] | comment for comment in COMMENTS]
+    def get(self, given, _body, example):
+        page = given.get("page", 1)
+        if page < len(COMMENTS):
+            self.more_headers["Link"] = f'<https://{self.headers["Host"]}{urlsplit(self.path).path}?page={page + 1}>; rel="next"'
+        return [example[0] | COMMENTS[page - 1]]
 
     def post(self, _given, body, example):
+        assert len(body["body"]) <= 65536
         user = example["user"] | {"login": "github-actions[bot]", "type": "Bot"}
         COMMENTS.append({"id": 8, "user": user, **body})
         return example | COMMENTS[-1]

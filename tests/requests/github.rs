@@ -1,5 +1,4 @@
-//! Checks the GitHub workflow against GitHub's API description (`fixtures/github`), with the real
-//! `gh`.
+//! Checks the comment and the events against GitHub's API description (`fixtures/github`).
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
@@ -18,15 +17,8 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The commands of the step that comments, as the workflow has them.
-fn commands() -> String {
-    let workflow =
-        include_str!("../../crates/setup/src/pipeline/templates/github/post-comment.yml");
-    workflow.rsplit_once("run: |\n").unwrap().1.to_owned()
-}
-
 #[test]
-fn the_workflow_comments_once_and_then_edits_its_comment() {
+fn a_job_comments_once_on_its_own_server_and_then_edits_its_comment() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let authority = Authority::new();
@@ -44,22 +36,23 @@ fn the_workflow_comments_once_and_then_edits_its_comment() {
     let mut port = String::new();
     said.read_line(&mut port).unwrap();
 
-    for comment in ["<!-- countersign -->\n**Not yet:** é `x`\n", "<!-- countersign -->\n@done\n"]
-    {
-        std::fs::write(folder.join("comment.md"), comment).unwrap();
-        let mut step = Command::new("bash");
-        // As the runner starts it.
-        step.args(["--noprofile", "--norc", "-eo", "pipefail", "-c", &commands()])
+    let address = format!("https://127.0.0.1:{}", port.trim());
+    std::fs::write(folder.join("event.json"), r#"{"number": 12}"#).unwrap();
+    // The first is longer than a comment may be, and than an argument of a program.
+    for review in ["é".repeat(70_000), "@done\n".to_owned()] {
+        std::fs::write(folder.join("review.md"), review).unwrap();
+        let mut step = Command::new(env!("CARGO_BIN_EXE_countersign"));
+        step.args(["ci", "comment"])
+            .stdin(std::fs::File::open(folder.join("review.md")).unwrap())
             .current_dir(folder)
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap())
             .env("HOME", folder)
-            .env("SSL_CERT_FILE", folder.join("authority.pem"))
-            .env("GH_HOST", format!("127.0.0.1:{}", port.trim()))
-            .env("GH_ENTERPRISE_TOKEN", "none")
-            .env("GH_TELEMETRY", "false")
-            .env("GH_NO_UPDATE_NOTIFIER", "1")
-            .envs([("PR", "12"), ("ISSUES", "repos/shop/web/issues")]);
+            .env("CURL_CA_BUNDLE", folder.join("authority.pem"))
+            .env("GITHUB_SERVER_URL", &address)
+            .env("GITHUB_API_URL", format!("{address}/api/v3"))
+            .envs([("GITHUB_REPOSITORY", "shop/web"), ("GITHUB_EVENT_PATH", "event.json")])
+            .env("COUNTERSIGN_API_TOKEN", "none");
         run(&mut step);
     }
 
@@ -69,7 +62,8 @@ fn the_workflow_comments_once_and_then_edits_its_comment() {
     assert!(server.wait().unwrap().success());
     let log = std::fs::read_to_string(folder.join("log")).unwrap();
     let lines: Vec<&str> = log.lines().map(str::trim_end).collect();
-    assert_eq!(lines, ["GET 200", "POST 201", "GET 200", "PATCH 200"]);
+    // A rate limit comes first, and our comment is on the second page.
+    assert_eq!(lines, ["GET 429", "GET 200", "POST 201", "GET 200", "GET 200", "PATCH 200"]);
     let comments: Value = serde_json::from_str(&comments).unwrap();
     let texts: Vec<&str> =
         comments.as_array().unwrap().iter().map(|one| one["body"].as_str().unwrap()).collect();

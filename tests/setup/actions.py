@@ -77,5 +77,6 @@ if __name__ == "__main__":
     given = {pair.split("=")[0]: Path(pair.split("=")[1]).read_text() for pair in pairs}
     own = {"SHA_REF": commit, "GITHUB_REPOSITORY": "team/shop", "GITHUB_REF": "refs/heads/main", "REMOTE": os.environ["ROOT"] + "/remote.git"}
     own |= {key: value for key, value in os.environ.items() if key.startswith("ACTIONS_ID_TOKEN_")}
+    own |= {"GITHUB_API_URL": os.environ.get("URL", "https://127.0.0.1") + "/api/v3"}
     own |= json.loads(os.environ.get("JOB_CONTEXT", "{}"))
     sys.exit(not act(Path(file).read_text(), kind, json.loads(Path(payload).read_text()), own, given))

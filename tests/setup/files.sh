@@ -5,9 +5,15 @@ setting_up_again_changes_nothing_and_bad_input_changes_nothing() {
   git init -q --bare -b main "$ROOT/remote.git"
   found "$ROOT/remote.git"
   git remote rename origin other
+  git remote add second "$ROOT/second.git"
   exits 1 countersign ci setup github
-  says "remote \`origin\`"
-  same "$(git status --porcelain)" ""
+  says "checkout.defaultRemote"
+  git remote remove second
+  # On a terminal, nothing is pushed without a yes.
+  decline() { echo n | script --quiet --return --command "countersign ci setup github --program $ROOT/program" /dev/null; }
+  exits 1 decline
+  says "This pushes to $ROOT/remote.git: the program for the runners (1 MB)" "a branch for the ledger"
+  same "$(git status --porcelain)$(git ls-remote other '*countersign*')" ""
   git remote rename other origin
 
   # There is no project yet. With the clone and this, there are five commands at most.
@@ -22,7 +28,10 @@ setting_up_again_changes_nothing_and_bad_input_changes_nothing() {
   [ -f .gitea/countersign/applier/drift.yml ]
 
   exits 1 countersign ci setup gitea --program manifests/a.yaml
-  says "does not run on Linux"
+  says "does not run on Linux" --source
+  printf '\177ELF\2\1\1\0\0\0\0\0\0\0\0\0\2\0\267\0' >"$ROOT/arm64"
+  exits 1 countersign ci setup gitea --program "$ROOT/arm64"
+  says "is for arm64"
   exits 1 countersign ci setup gitea --releases 'https://127.0.0.1/"; true'
   says "cannot be used in a workflow"
   same "$(git status --porcelain)" ""
@@ -133,6 +142,150 @@ runners_install_only_the_pinned_program() {
   release SHA256SUMS
   exits 1 bash .github/countersign/install "$ROOT/four"
   says "is not the pinned archive"
+}
+
+runners_build_a_pinned_commit_once() {
+  team github
+  mkdir -p "$ROOT/source/src"
+  (
+    cd "$ROOT/source"
+    git init -q
+    printf '[package]\nname = "countersign"\nversion = "0.0.0"\nedition = "2024"\n' >Cargo.toml
+    printf 'version = 4\n[[package]]\nname = "countersign"\nversion = "0.0.0"\n' >Cargo.lock
+    echo 'fn main() { println!("pinned"); }' >src/main.rs
+    git add -A && git commit -q -m First
+  )
+  exits 1 countersign ci setup github --source "file://$ROOT/source#other"
+  says "has no branch or tag other"
+  exits 64 countersign ci setup github --source https://me:secret@127.0.0.1/source
+  lacks secret
+  for forge in gitlab gitea github; do
+    rm -rf .github .gitea .gitlab
+    exits 0 countersign ci setup $forge --source "file://$ROOT/source"
+    says "$(git -C "$ROOT/source" rev-parse HEAD)"
+    lacks "This pushes"
+    shellcheck ".$forge/countersign/install"
+    [ $forge != gitlab ] || "$PYTHON" "$TESTS/gitlab.py" countersign | grep -q COUNTERSIGN_BUILD
+  done
+  actionlint .github/workflows/*
+  # The applier takes no program from a cache.
+  same "$(grep -l actions/cache .github/workflows/* | xargs basename -a | sort | xargs)" "countersign-expire.yml countersign.yml"
+  same "$(countersign ci setup github -o json | jq -c .written)" '[]'
+
+  sed -i s/pinned/newer/ "$ROOT/source/src/main.rs"
+  git -C "$ROOT/source" commit -q -a -m Second
+  export RUNNER_TEMP=$ROOT/runner PATH=$RUST_TOOLS:/usr/bin:/bin
+  exits 0 bash .github/countersign/install "$ROOT/one"
+  says pinned
+  rm -rf "$ROOT/source"
+  exits 0 bash .github/countersign/install "$ROOT/two"
+  says pinned
+}
+
+# The clone calls its remote `company`, and the default branch is `trunk`.
+other_names_than_origin_and_main_work() {
+  git init -q --bare -b trunk "$ROOT/remote.git"
+  person alice
+  as alice
+  git init -q -b trunk
+  git remote add company "$ROOT/remote.git"
+  git config remote.company.followRemoteHEAD never
+  edit a 1
+  send() { git add -A && git commit -q -m Change && git push -q company HEAD; }
+  send
+  exits 0 set_up github
+  says "git push company HEAD"
+  grep -qx 'protected-branch = "trunk"' countersign.toml
+  send
+  git switch -q -c one
+  edit a 2
+  send
+  exits 0 countersign diff
+  says "ConfigMap shop/a"
+  COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner exits 11 countersign ci request --base company/trunk
+  git switch -q trunk
+  approve alice one
+  git pull -q --no-ff --no-edit company one
+  git push -q company trunk
+  merged=$(git rev-parse HEAD)
+  printf '\n[[environments.prod.freezes]]\nfrom = "2000-01-01T00:00:00Z"\nuntil = "2999-01-01T00:00:00Z"\nreason = "Sale"\n' >>countersign.toml
+  send
+
+  # A runner's checkout does not know the default branch. The job of the earlier merge sees the freeze.
+  runner
+  git remote set-head origin --delete
+  git branch -q main "$merged^"
+  git switch -q --detach "$merged"
+  COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 19 countersign ci merged --base HEAD^
+  says "prod is frozen"
+}
+
+a_base_in_a_submodule_is_built() {
+  person alice
+  as alice
+  git config --global protocol.file.allow always
+  git config --global "url.$ROOT/.insteadOf" https://git.example/team/
+  git init -q "$ROOT/base"
+  release() (cd "$ROOT/base" && edit a "$1" && echo 'resources: [a.yaml]' >manifests/kustomization.yaml && git add -A && git commit -q -m "$1")
+  release 1
+  git init -q
+  git submodule -q add https://git.example/team/base vendor
+  mkdir prod
+  echo 'resources: [../vendor/manifests]' >prod/kustomization.yaml
+  git add -A && git commit -q -m Start
+  release 2
+  git -C vendor pull -q
+  git commit -q -a -m Update
+  exits 2 countersign diff HEAD --fail-on mutating
+  says "ConfigMap shop/a" '"2"'
+
+  # A runner has not checked it out.
+  git clone -q . "$ROOT/runner"
+  exits 1 countersign -C "$ROOT/runner" diff HEAD --fail-on data-loss
+  exits 2 countersign -C "$ROOT/runner" diff HEAD --fail-on mutating --download
+  says "ConfigMap shop/a"
+
+  # Flux leaves submodules out unless it is told otherwise.
+  mkdir cluster
+  cat >cluster/sync.yaml <<EOF
+apiVersion: source.toolkit.fluxcd.io/v1
+kind: GitRepository
+metadata: {name: flux-system, namespace: flux-system}
+spec: {interval: 1m, url: "https://git.example/team/shop", ref: {branch: main}, recurseSubmodules: false}
+---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {name: prod, namespace: flux-system}
+spec: {interval: 1m, path: ./prod, prune: true, sourceRef: {kind: GitRepository, name: flux-system}}
+EOF
+  git remote add origin https://git.example/team/shop
+  update() { git add -A && git commit -q -m Flux && release "$1" && git -C vendor pull -q && git commit -q -a -m Update; }
+  update 3
+  exits 1 countersign diff HEAD --fail-on data-loss
+  says "vendor is a submodule"
+  sed -i s/false/true/ cluster/sync.yaml
+  update 4
+  exits 2 countersign diff HEAD --fail-on mutating
+  says "ConfigMap shop/a"
+}
+
+an_old_git_is_named_as_the_cause() {
+  team github
+  mkdir "$ROOT/old"
+  cat >"$ROOT/old/git" <<EOF
+#!/bin/sh
+case "\$*" in
+*" version") echo "git version 2.34.1" ;;
+*diff-tree*) echo "fatal: unknown option" >&2 && exit 128 ;;
+*) exec $(command -v git) "\$@" ;;
+esac
+EOF
+  chmod +x "$ROOT/old/git"
+  PATH=$ROOT/old:$PATH
+  exits 1 countersign diff HEAD
+  says "this is Git 2.34: install 2.39 or newer"
+  exits 1 countersign -q doctor
+  says "Git is too old"
 }
 
 the_doctor_names_each_fix() {

@@ -181,7 +181,7 @@ the_workflows_of_github_run() {
   exits 0 by_hand ""
   says "Applied plans/two"
   exits 1 by_hand "$(tip two)"
-  says "no merge into main"
+  says "no merge into the protected branch"
   as alice
   git pull -q
 
@@ -217,9 +217,8 @@ github_applies_waiting_merges_one_by_one() {
   done
 
   JOB_CONTEXT="{\"GITHUB_API_URL\": \"$URL/nowhere\"}" exits 1 by_hand ""
-  says "earlier merges wait for the next run"
+  says "earlier merges wait for the next job"
   same "$(tip countersign-merged)" "$start"
-  export JOB_CONTEXT="{\"GITHUB_API_URL\": \"$URL/api/v3\"}"
   exits 0 by_hand ""
   same "$(grep -o 'Applied plans/to-.' "$ROOT/said" | cut -d / -f 2 | xargs)" "to-2 to-3 to-4"
   same "$(tip countersign-merged)" "$(tip main)"
@@ -334,8 +333,11 @@ the_jobs_of_gitlab_run() {
   git -C "$ROOT/remote.git" branch release one
   exits 11 gitlab_request carol release
   approve alice one
+  # Somebody's own note with our mark stays as it is.
+  gitlab /merge_requests/1/notes --data '{"body": "<!-- countersign -->", "author": {"id": 1}}'
   exits 0 gitlab_request alice
   says password=token-of-level-30
+  same "$(gitlab /merge_requests/1/notes | jq -c 'map(.body | contains("may be merged"))')" "[true,false]"
 
   # A train with squash does not have the request's commits. A variable of the type file is open to all.
   (
@@ -363,6 +365,35 @@ the_jobs_of_gitlab_run() {
   says "replace COUNTERSIGN_LEDGER_TOKEN"
 }
 
+# GitLab cancels a waiting job when a newer pipeline comes, and starts none for `[skip ci]`.
+gitlab_applies_merges_whose_jobs_never_ran() {
+  serve_gitlab
+  team gitlab
+  protect
+  mark() { git ls-remote origin refs/countersign-merged/last | cut -f 1; }
+  same "$(mark)" "$(tip main)"
+  for value in 2 3 4; do
+    change carol "to-$value" a $value
+    exits 11 check "to-$value" carol
+    approve bob "to-$value"
+    if [ $value = 3 ]; then
+      facts "$(git -C "$ROOT/remote.git" rev-list main..to-3 | jq -Rn '{brought_by: ([{(inputs): 3}] | add)}')"
+      git -C "$ROOT/remote.git" branch --force main to-3
+      # A direct push fails the job, and holds no later merge back.
+      change carol direct b 9
+      git -C "$ROOT/remote.git" branch --force main direct
+    else
+      merge "to-$value"
+    fi
+  done
+  exits 11 gitlab_main "countersign merged" apply
+  says "this is about the merge $(tip direct)"
+  same "$(grep -o 'Applied plans/to-.' "$ROOT/said" | cut -d / -f 2 | xargs)" "to-2 to-3 to-4"
+  same "$(mark) $(tip countersign-merged)" "$(tip main) "
+  exits 0 gitlab_main "countersign merged" apply
+  same "$(grep -c '^Merge ' "$ROOT/said")" 1
+}
+
 # queue FIRST SECOND: the check of the second entry.
 queue() {
   runner "$1"
@@ -382,6 +413,16 @@ a_queue_sees_the_unapproved_request_ahead() {
   says manifests/a.yaml
   approve bob one
   exits 0 queue one two
+
+  # A late job does not bring a deleted branch back.
+  change carol gone b 3
+  request_event gone carol >"$ROOT/late.json"
+  (
+    runner gone
+    git push -q origin :gone
+    GITHUB_EVENT_PATH=$ROOT/late.json COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner exits 11 countersign ci request
+    same "$(tip gone)" ""
+  )
 
   # What `ci merged` would refuse does not pass the queue.
   as carol

@@ -139,7 +139,7 @@ def work(job):
     task = take()
     context = task["context"]
     assert context["job"] == job, context["job"]
-    variables = {f"GITHUB_{name.upper()}": context[name] for name in ["server_url", "repository", "ref"]} | {"SHA_REF": context["sha"]}
+    variables = {f"GITHUB_{name.upper()}": context[name] for name in ["server_url", "api_url", "repository", "ref"]} | {"SHA_REF": context["sha"]}
     workflow = base64.b64decode(task["workflowPayload"]).decode()
     passed = act(workflow, context["event_name"], context["event"], variables, task["secrets"])
     rpc("UpdateTask", {"state": {"id": task["id"], "result": "RESULT_SUCCESS" if passed else "RESULT_FAILURE"}})

@@ -28,6 +28,7 @@ fn run(file: &str, function: &str) {
         .envs([("ROOT", root), ("HOME", root), ("TMPDIR", root)])
         .env("TESTS", Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/setup"))
         .env("TEST_PROGRAM", std::env::current_exe().unwrap())
+        .env("RUST_TOOLS", Path::new(env!("CARGO")).parent().unwrap())
         .env("PYTHON", installed("venv/bin").join("python"))
         .env("GITLAB_CI_LOCAL", installed("gitlab/node_modules/.bin/gitlab-ci-local"))
         .stdin(Stdio::null())
@@ -73,6 +74,10 @@ scripts! {
         every_generated_file_passes_its_linters,
         git_trusts_the_checkout_in_a_container,
         runners_install_only_the_pinned_program,
+        runners_build_a_pinned_commit_once,
+        other_names_than_origin_and_main_work,
+        a_base_in_a_submodule_is_built,
+        an_old_git_is_named_as_the_cause,
         the_doctor_names_each_fix,
     ]
     forges: [
@@ -83,6 +88,7 @@ scripts! {
         a_comment_needs_no_project_and_no_secret,
         the_workflows_plan_and_check_a_root_module,
         the_jobs_of_gitlab_run,
+        gitlab_applies_merges_whose_jobs_never_ran,
         a_queue_sees_the_unapproved_request_ahead,
     ]
     gitlab: [

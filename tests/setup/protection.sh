@@ -82,7 +82,7 @@ gitlab_community_is_checked_first_and_locked_last() {
   facts '{"passed": "check"}'
   exits 0 protect
   says Done
-  same "$(gitlab /access_tokens | jq length)" 2
+  same "$(gitlab /access_tokens | jq -c 'map([.access_level, .scopes[]])')" '[[30,"write_repository"],[40,"write_repository"],[20,"api"]]'
   exits 0 countersign doctor
 
   printf 'include:\n- local: lint.yml\nworkflow:\n  rules:\n    - if: $%s\n' CI_COMMIT_BRANCH >.gitlab-ci.yml

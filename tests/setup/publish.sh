@@ -198,6 +198,14 @@ github_applies_from_the_published_repository() {
   exits 1 countersign -q doctor
   says "can still get secrets of the applier" "commits of main that are not published: 1"
 
+  # A workflow of the forge could push this artifact.
+  git pull -q
+  printf 'apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nspec: {sourceRef: {kind: OCIRepository, name: shop}}\n' >manifests/sync.yaml
+  push
+  exits 1 countersign doctor
+  says "gets past the publisher: see manifests/sync.yaml"
+  lacks "level: enforced"
+
   git push -q "$ROOT/team/shop-published.git" "$(git commit-tree -p "$published" -m Mine "$published^{tree}"):main"
   exits 1 countersign -q doctor
   says "which has changes that main lacks"

@@ -36,9 +36,11 @@ FACTS = {
     # The public keys of each login.
     "keys": {},
     "pull": {},
-    # GitHub: for each commit of a merged pull request, its number.
+    # For each commit of a merged pull request, its number.
     "brought_by": {},
 }
+# On GitLab, the id of the user that a token belongs to.
+TOKEN_USER = 900
 # The answer with the status 204.
 NO_CONTENT = ""
 
@@ -131,7 +133,7 @@ def github(method, path, query, body):
         # It has no merge_commit_sha in version 2026-03-10, which api-versions.md makes the default once 2022-11-28 ends.
         case ["commits", commit, "pulls"]:
             number = FACTS["brought_by"].get(commit)
-            return [{"number": number, "diff_url": f"https://forge.example/team/shop/pull/{number}.diff"}] if number else []
+            return [{"number": number, "merged_at": "2026-01-01T00:00:00Z"}] if number else []
         # "Check if a user is a repository collaborator"
         case ["collaborators", login]:
             return NO_CONTENT if login in FACTS["members"] else None
@@ -196,6 +198,13 @@ def gitlab(method, path, query, body):
             return matching([{"id": 2, "source": "push", "status": "success"}, of_request], query, "source", "status")
         case ["pipelines", _, "jobs"], "GET":
             return [{"name": "countersign", "status": "success", "allow_failure": FACTS["passed"] != "check"}]
+        # lib/api/commits.rb
+        case ["repository", "commits", commit, "merge_requests"], "GET":
+            number = FACTS["brought_by"].get(commit)
+            return [{"iid": number, "state": "merged"}] if number else []
+        # lib/api/notes.rb
+        case ["merge_requests", _, "notes", *key], "GET" | "POST" | "PUT":
+            return collection("notes", method, key[0] if key else None, {"author": {"id": TOKEN_USER}} | body)
         # app/finders/members_finder.rb searches, so it also finds other logins.
         case ["members", "all"], "GET":
             return [{"username": login} for login in FACTS["members"] if query.get("query", "").lower() in login.lower()]
@@ -209,6 +218,8 @@ def route(method, path, query, body):
     if path == "/facts":
         FACTS.update(body)
         return FACTS
+    if path == "/api/v4/user":
+        return {"id": TOKEN_USER}
     if path == "/api/v3/orgs/team":
         return {"deploy_keys_enabled_for_repositories": FACTS["deploy_keys"]} if FACTS["owner"] else {}
     if path.endswith(".keys"):

@@ -9,6 +9,7 @@
 
 pub mod ci;
 pub mod doctor;
+pub mod host;
 pub mod init;
 pub mod pipeline;
 pub mod targets;

@@ -16,6 +16,12 @@ const MAX_EVENT_BYTES: u64 = 32 << 20;
 /// The event that triggered the job. Fields that the CI service does not provide are `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct CiEvent {
+    /// Whether this runs in a job at all.
+    pub(super) is_job: bool,
+    /// The repository's default branch.
+    pub(super) default_branch: Option<String>,
+    /// Whether somebody has started the job to try the newest merge again. GitLab cannot ask which.
+    pub(super) retries_newest: bool,
     /// The commit that the protected branch is, or was, at.
     pub(super) base: Option<String>,
     /// The name of the protected branch, if its commit is not provided.
@@ -57,10 +63,21 @@ impl CiEvent {
                     .because("GITHUB_EVENT_PATH is not a JSON file")
             })?;
             let summary = variable("GITHUB_STEP_SUMMARY").map(PathBuf::from);
-            return Ok(Self { summary, annotates: true, ..Self::from_github(&event) });
+            return Ok(Self {
+                is_job: true,
+                summary,
+                annotates: true,
+                ..Self::from_github(&event)
+            });
         }
         if variable("GITLAB_CI").is_some() {
-            return Ok(Self::from_gitlab(&variable));
+            return Ok(Self {
+                is_job: true,
+                default_branch: variable("CI_DEFAULT_BRANCH"),
+                retries_newest: variable("CI_PIPELINE_SOURCE")
+                    .is_some_and(|source| source == "web"),
+                ..Self::from_gitlab(&variable)
+            });
         }
         Ok(Self::default())
     }
@@ -83,6 +100,7 @@ impl CiEvent {
             Some(_) | None => Trigger::Other,
         };
         Self {
+            default_branch: text("/repository/default_branch"),
             number: event.get("number").and_then(Value::as_u64),
             sender: text("/sender/login").filter(|_| of_request).map(|login| (login, trigger)),
             base: text("/pull_request/base/sha")

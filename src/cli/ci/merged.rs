@@ -27,8 +27,13 @@ use countersign_terminal::session::Session;
 use super::ordered::ApplyQueue;
 use super::{CiContext, MergedArgs};
 
-pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
-    let step = CiContext::load(args.base.as_deref(), None, session)?;
+/// Checks and applies what the checkout has since `base`, or else since the base in the job's event.
+pub(super) fn run(
+    base: Option<&str>,
+    args: &MergedArgs,
+    session: &mut Session<'_, '_>,
+) -> Result<Code, WorkflowError> {
+    let step = CiContext::load(base, None, session)?;
     authors::fetch_push_records(&step.tree, &mut session.workflow());
     let result = check_and_apply(args, &step, session);
     for Unapplied { path, is_begun } in unapplied::plans(&step.trusted, &mut session.workflow())? {

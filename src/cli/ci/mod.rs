@@ -1,13 +1,17 @@
 //! `countersign ci`: pipeline steps that work the same on GitHub, GitLab, Gitea and locally.
 
+mod comment;
 mod event;
 mod expire;
 mod merged;
+mod merges;
 mod ordered;
 mod output;
 mod pushes;
 mod request;
 mod signers;
+mod waiting;
+mod watch;
 
 use countersign_setup::ci;
 use std::time::Duration;
@@ -47,12 +51,25 @@ pub(super) enum CiCommand {
     ///
     /// Example: countersign ci expire
     Expire,
+    /// Post standard input as the comment of the job's pull request, in place of the previous one
+    ///
+    /// Needs a token in COUNTERSIGN_API_TOKEN. The text also becomes the summary of the job.
+    ///
+    /// Example: countersign ci comment < review.md
+    Comment,
+    /// On GitHub, start the workflow that applies merges, if one has started no workflow
+    ///
+    /// In the job of a pull request, it first waits for an automatic merge.
+    ///
+    /// Example: countersign ci watch
+    Watch,
 }
 
 /// Plan a pull request's edits and check whether it may be merged
 ///
 /// Reads the GitHub Actions or GitLab CI environment; options take precedence. If a planner key is
-/// available, new and changed plans are pushed to the pull request's branch.
+/// available, new and changed plans are pushed to the pull request's branch. With a token in
+/// COUNTERSIGN_API_TOKEN, it posts the review as a comment.
 ///
 /// Example: countersign ci request --comment comment.md
 #[derive(Clone, Debug, Args)]
@@ -81,6 +98,7 @@ pub(super) struct RequestArgs {
 /// Check merged changes and apply their plans, using each approval once and signing receipts
 ///
 /// Running it again resumes an apply that failed or was killed. An approved correction supersedes one.
+/// In a job that `ci setup` wrote, it first applies earlier merges that no job has tried.
 ///
 /// Example: countersign ci merged --base HEAD^
 #[derive(Clone, Debug, Args)]
@@ -88,6 +106,9 @@ pub(super) struct MergedArgs {
     /// The commit that the protected branch was at before the push
     #[arg(long, value_name = "REV")]
     base: Option<String>,
+    /// In a job, check and apply the earlier merge that ends in this commit again
+    #[arg(long, value_name = "COMMIT", conflicts_with_all = ["base", "commit"])]
+    retry: Option<String>,
     /// Commit receipts, and any planned files that are not merged yet, to the branch
     #[arg(long)]
     commit: bool,
@@ -107,7 +128,9 @@ pub(super) fn run(
         CiCommand::Setup(args) => ci::run(args, session),
         CiCommand::Expire => expire::run(session),
         CiCommand::Request(args) => request::run(args, session),
-        CiCommand::Merged(args) => merged::run(args, session),
+        CiCommand::Merged(args) => waiting::run(args, session),
+        CiCommand::Comment => comment::run(session),
+        CiCommand::Watch => watch::run(session),
     }
 }
 
@@ -161,6 +184,11 @@ impl CiContext {
             Ok(trusted) => (trusted, files),
             Err(broken) => load_repaired_rules(broken, (&tree, &base), &files, session)?,
         };
+        if let Some(branch) =
+            trusted.config.protected_branch.as_ref().or(event.default_branch.as_ref())
+        {
+            tree.repository().note_default_branch(branch)?;
+        }
         let resolve = |login: &str| Author::of_login(login, &trusted);
         let author = match requested_by.or(event.author.as_deref()) {
             Some(login) => Some(resolve(login)),

@@ -19,14 +19,13 @@ use countersign_review::comment::{sentence, table_head, table_row};
 use countersign_review::escape::code_span;
 use countersign_review::sanitize::{TextKind, sanitize};
 use countersign_review::{ApprovalsView, Page};
+use countersign_setup::host::COMMENT_MARK;
 use countersign_terminal::session::Session;
 
 use super::event::CiEvent;
-use super::{CiContext, signers};
+use super::{CiContext, comment, signers};
 use crate::cli::request::{ended_standing_message, notices, unplanned_message};
 
-/// Lets the step that posts the comment find the previous one.
-const MARK: &str = "<!-- countersign -->";
 /// The maximum number of uncovered files or error lines to list.
 const MAX_LISTED: usize = 20;
 /// The maximum number of sentences about why the check fails. The plans need most of the comment.
@@ -56,10 +55,10 @@ pub(super) fn write_error(
     error: &WorkflowError,
     event: &CiEvent,
     comment: Option<&Path>,
-    session: &Session<'_, '_>,
+    session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
     let masker = &masker::for_context(session);
-    let mut text = format!("{MARK}\n{}", heading(Err(error), masker));
+    let mut text = format!("{COMMENT_MARK}\n{}", heading(Err(error), masker));
     for line in error.causes().iter().chain(error.hints()).take(MAX_LISTED) {
         text.push_str(&format!("- {}\n", prose(line, masker)));
     }
@@ -69,21 +68,30 @@ pub(super) fn write_error(
 fn write_comment_and_summary(
     text: &Masked,
     event: &CiEvent,
-    comment: Option<&Path>,
-    session: &Session<'_, '_>,
+    file: Option<&Path>,
+    session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
-    [comment, event.summary.as_deref()]
-        .into_iter()
-        .flatten()
-        .try_for_each(|path| write_file(&session.path(path), text))
+    for path in [file, event.summary.as_deref()].into_iter().flatten() {
+        write_file(&session.path(path), text.as_str())?;
+    }
+    // The verdict does not depend on the comment, so an outage of the API stops no merge.
+    if let Err(error) = comment::post(text.as_str(), event, session) {
+        let details = [error.causes(), error.hints()].concat().join("; ");
+        let warning = format!("The comment is not up to date: {}: {details}", error.message());
+        session.warn(&warning);
+        if event.annotates && !session.json() {
+            session.print(&format!("::warning title=Countersign::{}\n", escape_command(&warning)));
+        }
+    }
+    Ok(())
 }
 
-fn write_file(path: &Path, text: &Masked) -> Result<(), WorkflowError> {
+pub(super) fn write_file(path: &Path, text: &str) -> Result<(), WorkflowError> {
     let named = path.parent().zip(path.file_name().and_then(|name| name.to_str()));
     let (parent, name) = named.ok_or_else(|| {
         WorkflowError::new(Code::Usage, format!("{} is not the name of a file", path.display()))
     })?;
-    Ok(files::open_folder(parent)?.replace(name, text.as_str().as_bytes(), Mode::Open)?)
+    Ok(files::open_folder(parent)?.replace(name, text.as_bytes(), Mode::Open)?)
 }
 
 /// Renders the comment. Untrusted text that could mention somebody or be a link is formatted as code.
@@ -100,7 +108,8 @@ fn render_comment(
         notices.push_str(&format!("> {}\n\n", prose(notice, masker)));
     }
     let (emergencies, verdict) = (emergency_notices(checked, masker), checked.verdict());
-    let mut text = format!("{MARK}\n{emergencies}{notices}{}", heading(verdict.as_ref(), masker));
+    let mut text =
+        format!("{COMMENT_MARK}\n{emergencies}{notices}{}", heading(verdict.as_ref(), masker));
     let call_to_sign = signers::call_to_sign(checked, event, trusted);
     text.extend(call_to_sign.as_deref());
     text.push_str(&uncovered_table(&coverage.uncovered, masker));
@@ -246,12 +255,16 @@ fn sanitize_line(text: &str, masker: &Masker) -> String {
 /// A line that GitHub shows beside the file, or for a rendered object with the job.
 /// Source: GitHub Actions, "Workflow commands".
 fn annotation(checked: &PullRequestCheck, uncovered: &UncoveredFile, masker: &Masker) -> String {
-    let data = |text: &str| text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
-    let message = |text: &str| data(masker.mask_message(text).as_str());
+    let message = |text: &str| escape_command(masker.mask_message(text).as_str());
     let UncoveredFile { path, because, .. } = uncovered;
     let Some(file) = checked.changed_file(uncovered) else {
         return format!("::error title=Countersign::{}\n", message(&format!("{path}: {because}")));
     };
-    let file = data(&file).replace(':', "%3A").replace(',', "%2C");
+    let file = escape_command(&file).replace(':', "%3A").replace(',', "%2C");
     format!("::error file={file},title=Countersign::{}\n", message(because))
+}
+
+/// Escapes the data of a workflow command.
+fn escape_command(text: &str) -> String {
+    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }

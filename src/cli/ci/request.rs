@@ -32,7 +32,8 @@ pub(super) fn run(
         Err(fault) => fault,
     };
     // Write a comment on failure too, so that no outdated one remains.
-    output::write_error(&fault, &CiEvent::read(session)?, comment, session)?;
+    let event = CiEvent::read(session)?;
+    output::write_error(&fault, &event, comment, session)?;
     // `--allow` explicitly asks for plans, so its failures are errors even with `--report-only`.
     if !args.report_only || args.allow.is_some() || fault.code() == Code::Usage {
         return Err(fault);
@@ -209,8 +210,17 @@ fn plan_and_push(
         None => step.tree.repository().head()?,
     };
     let parent = parent.ok_or(RequestError::Unborn)?;
-    let to = Destination { remote: "origin".parse()?, branch: RefName::branch(&branch)?, parent };
+    let remote = step.tree.repository().default_remote()?;
+    let to = Destination { remote, branch: RefName::branch(&branch)?, parent };
     let (tree, trusted) = (&step.tree, &step.trusted);
+    // A late job must not bring back the branch of a pull request that was merged or closed.
+    if pull_request_head(step).is_some()
+        && tree.repository().remote_ref(&to.remote, &to.branch)?.is_none()
+    {
+        session
+            .note(&format!("Branch {} is gone, so no plan is pushed.", Untrusted::value(&branch)));
+        return outcome.error.take().map_or(Ok(outcome), Err);
+    }
     names.extend(removal::remove_applied(tree, &names, &to, trusted, &mut session.workflow())?);
     let message = "Plan what the request edits";
     let published = match publish(&step.tree, &names, &to, (message, Identity::Countersign)) {

@@ -19,7 +19,8 @@ use countersign_terminal::session::Session;
 
 use super::SetupArgs;
 use super::enrol::root_error;
-use crate::pipeline::{Api, is_login};
+use crate::host::{Api, ApiError};
+use crate::pipeline::is_login;
 
 /// `LOGIN` or `NAME=LOGIN`.
 #[derive(Clone, Debug)]
@@ -65,7 +66,7 @@ pub(super) fn enrol(
     trusted: &Trusted,
     session: &mut Session<'_, '_>,
 ) -> Result<Team, WorkflowError> {
-    let api = Api::new(args.forge, url, session);
+    let api = Api::of_user(args.forge, url, session.context());
     let (mut logins, mut newcomers) = (BTreeMap::new(), Vec::new());
     for approver in named_or_asked(args, trusted, session)? {
         let (name, keys) = identify(&approver, api.as_ref(), trusted)?;
@@ -133,7 +134,7 @@ fn named_or_asked(
 /// An approver's name, and their keys if they are new. Somebody who is enrolled gets no further key.
 fn identify(
     approver: &Approver,
-    api: Result<&Api, &String>,
+    api: Result<&Api, &ApiError>,
     trusted: &Trusted,
 ) -> Result<(Label, Vec<PublicKey>), WorkflowError> {
     let (Approver { name, login }, root) = (approver, &trusted.root);
@@ -145,9 +146,9 @@ fn identify(
     let by_hand = format!(
         "or enrol a key from a file first: `countersign trust add NAME --key FILE.pub --role approver`, then `--approver NAME={login}`"
     );
-    let lines = api.map_err(String::clone).and_then(|api| api.keys_of(login)).map_err(|why| {
+    let lines = api.map_err(ApiError::clone).and_then(|api| api.keys_of(login)).map_err(|why| {
         WorkflowError::new(Code::Error, format!("the keys of {login} cannot be read"))
-            .because(why)
+            .because(why.to_string())
             .hint(format!("check the login, {by_hand}"))
     })?;
     let mut keys: Vec<PublicKey> =

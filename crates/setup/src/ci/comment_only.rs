@@ -6,6 +6,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::split;
 use countersign_manifest::object;
+use countersign_project::git::Remote;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::may_have_applications;
@@ -15,13 +16,11 @@ use countersign_terminal::session::Session;
 use serde_json::json;
 
 use super::gitlab::{self, OurJobs, Placement};
-use super::{Files, SetupArgs, ensure_plain, ensure_replaceable, programs, write};
+use super::program::{self, Choice, Upload};
+use super::{Files, SetupArgs, ensure_plain, ensure_replaceable, tool_versions, write};
 use crate::GIT_TIMEOUT;
 use crate::init::list_files;
 use crate::pipeline::{self, Forge, Needs, Pipeline, read_text};
-
-const NEXT: [&str; 3] =
-    ["git add -A", "git commit -m 'Review requests with Countersign'", "git push origin HEAD"];
 
 /// Writes the workflow where a full pipeline has its check, so that a later `ci setup` replaces it.
 pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
@@ -41,8 +40,10 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
         .hint(format!("to update it, run `countersign ci setup {}`", forge.name())));
     }
 
+    let branch = protected_name(&tree)?;
+    ensure_plain(&branch, "")?;
     let placement = match args.forge {
-        Forge::Gitlab => gitlab::place(top, &protected_name(&tree)?, OurJobs::Comment)?,
+        Forge::Gitlab => gitlab::place(top, &branch, OurJobs::Comment)?,
         Forge::Github | Forge::Gitea => Placement::default(),
     };
 
@@ -52,14 +53,16 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
         (needs.settings.runs_on, needs.settings.image) =
             (config.pipeline.runs_on, config.pipeline.image);
     }
-    let (program, bytes) = programs::choose(args, session)?;
+    let folder = args.forge.folder(|path| top.join(path).is_dir());
+    let earlier = read_text(&top.join(pipeline::check_path(args.forge, folder)));
+    let Choice { program, upload } =
+        program::choose(args, tree.repository(), earlier.as_deref(), session)?;
     let pins = pipeline::versions::pins_at_top(top, &needs.tools);
-    let (versions, mut notes) = programs::tool_versions(&needs, &pins, None, session);
+    let (versions, mut notes) = tool_versions::choose(&needs, &pins, None, session);
     let pipeline = Pipeline {
         forge: args.forge,
-        folder: args.forge.folder(|path| top.join(path).is_dir()),
-        // It comments on requests to every branch.
-        branch: String::new(),
+        folder,
+        branch,
         prefix: tree.prefix().to_owned(),
         versions,
         needs,
@@ -72,14 +75,16 @@ pub(super) fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Cod
     written.keys().try_for_each(|path| ensure_replaceable(&tree, path))?;
     notes.extend(placement.apply(&mut written));
     if args.forge == Forge::Gitlab {
-        notes.push("A job of GitLab cannot comment without a secret, so each merge request links to the review.".to_owned());
+        notes.push("Each merge request links to the review. To get it as a comment too, set the variable COUNTERSIGN_API_TOKEN to a Reporter's token with the scope api.".to_owned());
     }
-    if let Some(bytes) = bytes {
-        programs::store(&tree, bytes, session)?;
+    let pushes = Vec::from_iter(upload.as_ref().map(Upload::describe));
+    program::confirm_pushes(&pushes, tree.repository(), session)?;
+    if let Some(upload) = upload {
+        upload.push(tree.repository(), session)?;
     }
     written.retain(|path, text| read_text(&top.join(path)).as_ref() != Some(text));
     written.iter().try_for_each(|(path, text)| write(top, path, text))?;
-    report(&written, &notes, args.forge, session);
+    report(&written, &notes, args.forge, &tree.repository().default_remote()?, session);
     Ok(Code::Ok)
 }
 
@@ -94,8 +99,16 @@ fn renderers(files: &RepositoryFiles) -> Vec<Renderer> {
     candidates.into_iter().filter_map(|(renderer, is_used)| is_used.then_some(renderer)).collect()
 }
 
-fn report(written: &Files, notes: &[String], forge: Forge, session: &mut Session<'_, '_>) {
-    let next = if written.is_empty() { &[][..] } else { &NEXT };
+fn report(
+    written: &Files,
+    notes: &[String],
+    forge: Forge,
+    remote: &Remote,
+    session: &mut Session<'_, '_>,
+) {
+    let push = format!("git push {remote} HEAD");
+    let commands = ["git add -A", "git commit -m 'Review requests with Countersign'", &push];
+    let next = if written.is_empty() { &[][..] } else { &commands };
     if session.json() {
         let written = Vec::from_iter(written.keys());
         return session.print_json(&json!({"written": written, "next": next, "notes": notes}));

@@ -5,11 +5,12 @@ mod comment_only;
 mod enrol;
 mod gitlab;
 mod neighbours;
-mod programs;
+mod program;
 mod remote;
 mod report;
 mod settings;
 mod steps;
+mod tool_versions;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,6 +22,7 @@ use countersign_commands::state_error;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::trust::fingerprint::Fingerprint;
+use countersign_project::config::Ledger;
 use countersign_project::custody::masking;
 use countersign_project::files::{self, Mode};
 use countersign_project::trusted::Trusted;
@@ -29,6 +31,7 @@ use countersign_review::Untrusted;
 use countersign_terminal::session::Session;
 
 use self::gitlab::{OurJobs, Placement};
+use self::program::{Choice, Upload};
 use self::remote::Remote;
 use crate::GIT_TIMEOUT;
 use crate::init::{self, InitArgs};
@@ -38,7 +41,7 @@ use crate::pipeline::{self, Forge, Needs, Pipeline, Secrets, read_text as read};
 /// the commands that set the secrets and protect the branches
 ///
 /// Runs `init` first if there is no project. Pushes the ledger and a copy of this program to the
-/// remote `origin`. Run it again after adding a target, or to upgrade.
+/// repository, and on a terminal asks first. Run it again after adding a target, or to upgrade.
 ///
 /// Example: countersign ci setup github --approver alice-smith,bob-jones,carol-wu
 #[derive(Debug, Args)]
@@ -76,7 +79,11 @@ pub struct SetupArgs {
     /// Let runners download this version from a page of releases instead
     #[arg(long, value_name = "URL", conflicts_with = "program")]
     releases: Option<String>,
-    /// The SHA-256 of that release's archive
+    /// Let runners build Countersign from its Git repository instead, as from a Mac without a release.
+    /// The commit is pinned; by default that of this version's tag, or else the newest
+    #[arg(long, value_name = "URL[#REVISION]", conflicts_with_all = ["program", "releases"])]
+    source: Option<String>,
+    /// The SHA-256 of the release's archive
     #[arg(long, value_name = "HEX", requires = "releases")]
     sha256: Option<Digest>,
 }
@@ -95,7 +102,15 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
         Forge::Gitlab => gitlab::place(&remote.top, &remote.branch, OurJobs::CheckAndApply)?,
         Forge::Github | Forge::Gitea => Placement::default(),
     };
-    let (program, bytes) = programs::choose(args, session)?;
+    let earlier = pipeline::find_installed(&remote.top).filter(|(forge, ..)| *forge == args.forge);
+    let earlier_script = earlier.as_ref().map(|(.., script)| script.as_str());
+    let Choice { program, upload } =
+        program::choose(args, &remote.repository, earlier_script, session)?;
+    let mut pushes = Vec::from_iter(upload.as_ref().map(Upload::describe));
+    if !session.trusted(false).is_ok_and(|own| !matches!(own.config.ledger, Ledger::Local(_))) {
+        pushes.push("a branch for the ledger".to_owned());
+    }
+    program::confirm_pushes(&pushes, &remote.repository, session)?;
     if session.project().is_err() {
         if session.json() {
             return Err(WorkflowError::new(Code::Error, "there is no project here")
@@ -115,6 +130,7 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
     let team = approvers::enrol(args, url, &before, session)?;
     let (toml, config) = settings::for_pipeline(
         &read(&project.join("countersign.toml")).unwrap_or_default(),
+        &remote.branch,
         &args.bots,
         &team.logins,
     )?;
@@ -128,11 +144,9 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
         ensure_plain(name, "")?;
     }
 
-    let earlier = pipeline::find_installed(top).filter(|(forge, ..)| *forge == args.forge);
     let folder = args.forge.folder(|path| top.join(path).is_dir());
     let pins = pipeline::versions::find_pins(top, tree.prefix(), &config);
-    let earlier_script = earlier.as_ref().map(|(.., script)| script.as_str());
-    let (versions, mut notes) = programs::tool_versions(&needs, &pins, earlier_script, session);
+    let (versions, mut notes) = tool_versions::choose(&needs, &pins, earlier_script, session);
     let mut pipeline = Pipeline {
         forge: args.forge,
         folder,
@@ -162,8 +176,8 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
     let merged = remote.tip.as_ref().map(|tip| config_at(&tree, tip)).transpose()?.flatten();
     let needs_approval = remote.is_gated(&tree, merged.as_ref(), &before, session)?;
     let ledger = settings::ensure_ledgers(&config, merged.as_ref(), session)?;
-    if let Some(bytes) = bytes {
-        programs::store(&tree, bytes, session)?;
+    if let Some(upload) = upload {
+        upload.push(tree.repository(), session)?;
     }
     written.insert(format!("{}countersign.toml", tree.prefix()), toml);
     written.insert(
@@ -188,6 +202,7 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
         program_folder: session.program.parent().unwrap_or(top),
         keys: keys.path(),
         masking_key: &state.folder().path().join(masking::FILE),
+        remote: &remote.name,
         url: &remote.url,
         asks_code_owners: neighbours::may_ask_code_owners(top),
         logins: &pipeline::logins(&root, &config),
@@ -197,7 +212,16 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
     notes.extend(report::patterns_note(&pipeline.needs));
     notes.extend(report::logins_note(args.forge, &without_login, &root));
     let script_path = keys.path().join("protect.sh");
-    report::Report { pipeline, written, ledger, script_path, needs_approval, notes }.print(session);
+    report::Report {
+        pipeline,
+        written,
+        remote: remote.name,
+        ledger,
+        script_path,
+        needs_approval,
+        notes,
+    }
+    .print(session);
     Ok(Code::Ok)
 }
 

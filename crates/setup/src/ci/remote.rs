@@ -22,6 +22,10 @@ pub(super) struct Remote {
     pub(super) tip: Option<countersign_project::git::ObjectId>,
     /// Its web address; empty if it has none.
     pub(super) url: String,
+    /// Its name in the clone.
+    pub(super) name: String,
+    /// Its clone.
+    pub(super) repository: countersign_project::git::Repository,
     /// The top folder of its clone.
     pub(super) top: std::path::PathBuf,
 }
@@ -30,35 +34,26 @@ impl Remote {
     pub(super) fn ask(session: &mut Session<'_, '_>) -> Result<Self, WorkflowError> {
         let fault = |error: RequestError| {
             WorkflowError::from_error(Code::Error, &error)
-                .hint("run this in a clone whose remote `origin` is the repository on the forge")
+                .hint("run this in a clone of the repository on the forge; among several remotes, call it `origin` or name it in `checkout.defaultRemote`")
         };
         let environment = git_environment(GIT_TIMEOUT, &session.workflow());
         let tree = WorkTree::discover(&session.directory, &environment).map_err(fault)?;
         let (repository, listed) = (tree.repository(), RemoteBranches::list(&tree).map_err(fault)?);
         let address = repository.address(&listed.remote).map_err(|error| fault(error.into()))?;
         let url = pipeline::web_address(&address).unwrap_or_default();
-        let top = tree.top().to_owned();
-        match listed.protected() {
+        let (branch, tip) = match listed.protected() {
             Ok(found) => {
                 repository
                     .fetch_commits(&listed.remote, &[&found.head])
                     .map_err(|error| fault(error.into()))?;
-                Ok(Self {
-                    branch: found.branch.short().to_owned(),
-                    tip: Some(found.head),
-                    url,
-                    top,
-                })
+                (found.branch.short().to_owned(), Some(found.head))
             }
             // A forge would make the ledger its default branch.
-            Err(error) if !url.is_empty() => Err(error.into()),
-            Err(_) => Ok(Self {
-                branch: tree.branch().map_err(fault)?.unwrap_or_else(|| "main".to_owned()),
-                tip: None,
-                url,
-                top,
-            }),
-        }
+            Err(error) if !url.is_empty() => return Err(error.into()),
+            Err(_) => (tree.branch().map_err(fault)?.unwrap_or_else(|| "main".to_owned()), None),
+        };
+        let (name, top) = (listed.remote.to_string(), tree.top().to_owned());
+        Ok(Self { branch, tip, url, name, repository: repository.clone(), top })
     }
 
     /// Whether a change of the rules needs approval. Until the script has recorded the starting point, it

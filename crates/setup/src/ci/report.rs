@@ -18,6 +18,8 @@ use crate::pipeline::{
 pub(super) struct Report {
     pub(super) pipeline: Pipeline,
     pub(super) written: Files,
+    /// The name of the remote.
+    pub(super) remote: String,
     /// Where the project's ledger is.
     pub(super) ledger: String,
     pub(super) script_path: PathBuf,
@@ -61,13 +63,14 @@ impl Report {
 
     fn next_commands(&self) -> Vec<String> {
         let commit = ["git add -A", "git commit -m 'Set up Countersign'"];
+        let push = format!("git push {} HEAD", shell_quote(&self.remote));
         let commands = match self.needs_approval {
             _ if self.written.is_empty() => Vec::new(),
-            false => [&commit[..], &["git push origin HEAD"]].concat(),
+            false => [&commit[..], &[&push]].concat(),
             true => [
                 &["git switch -c set-up-countersign", "countersign plan"][..],
                 &commit,
-                &["git push origin HEAD", "# An approver runs `countersign approve --request set-up-countersign`. After the merge:"],
+                &[&push, "# An approver runs `countersign approve --request set-up-countersign`. After the merge:"],
             ]
             .concat(),
         };

@@ -34,9 +34,10 @@ pub(super) fn ensure_supported(
     Ok(())
 }
 
-/// The configuration with a shared ledger and these bots and logins, as text and parsed.
+/// The configuration with a shared ledger, the protected branch and these bots and logins, as text and parsed.
 pub(super) fn for_pipeline(
     text: &str,
+    branch: &str,
     bots: &[String],
     logins: &BTreeMap<Label, String>,
 ) -> Result<(String, Config), WorkflowError> {
@@ -56,6 +57,12 @@ pub(super) fn for_pipeline(
     }
     if ledgers(&config).iter().any(|ledger| matches!(ledger, Ledger::Local(_))) {
         return Err(by_hand(shared));
+    }
+    let is_usual = config.protected_branch.is_none() && matches!(branch, "main" | "master");
+    if !is_usual && config.protected_branch.as_deref() != Some(branch) {
+        let line = format!("protected-branch = {}", serde_json::json!(branch));
+        text = set_at_top(&text, "protected-branch", &line);
+        config = Config::parse(&text).map_err(|_| by_hand(&format!("set `{line}` in it")))?;
     }
     let mut all = config.requests.bots.clone();
     all.extend(bots.iter().filter(|bot| !config.requests.is_bot(bot)).cloned());
@@ -106,6 +113,15 @@ fn with_login(
         let config = Config::parse(&text).ok().filter(|config| config.requests.logins == wanted)?;
         Some((text, config))
     })
+}
+
+/// Puts a line after the comments at the top of the file, in place of one that sets the same key.
+fn set_at_top(text: &str, key: &str, new: &str) -> String {
+    let sets_key = |line: &&str| line.split_once('=').is_some_and(|(name, _)| name.trim() == key);
+    let mut lines: Vec<&str> = text.lines().filter(|line| !sets_key(line)).collect();
+    let position = lines.iter().position(|line| !line.starts_with('#')).unwrap_or_default();
+    lines.insert(position, new);
+    lines.join("\n") + "\n"
 }
 
 /// Puts a line at the start of a table, in place of the lines that set the `replaced` keys.

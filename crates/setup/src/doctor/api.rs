@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::{Findings, State};
+use crate::host::{at, items};
 use crate::pipeline::{Credential, Job, Needs, chart_secret};
 
 const APPLIER_KEY: &str = "COUNTERSIGN_APPLIER_KEY";
@@ -184,13 +185,4 @@ pub(super) fn check_deploy_keys(keys: &Value, again: &str, findings: &mut Findin
 /// The texts of one member in a list of objects.
 pub(super) fn names<'v>(list: &'v Value, member: &str) -> Vec<&'v str> {
     items(list).filter_map(|one| one.get(member)?.as_str()).collect()
-}
-
-pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-/// The value at a JSON pointer, or null.
-pub(super) fn at<'v>(value: &'v Value, pointer: &str) -> &'v Value {
-    value.pointer(pointer).unwrap_or(&Value::Null)
 }

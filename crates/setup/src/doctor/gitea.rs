@@ -3,16 +3,17 @@
 use serde_json::Value;
 
 use super::Findings;
-use super::api::{Expected, at, check_deploy_keys, items, names};
-use crate::pipeline::{Api, GITEA_CHECK, MERGED_BRANCH, encode};
+use super::api::{Expected, check_deploy_keys, names};
+use crate::host::{Api, ApiError, at, encode, items};
+use crate::pipeline::{GITEA_CHECK, MERGED_BRANCH};
 
 pub(super) fn check(
     api: &Api,
     expected: &Expected<'_>,
     findings: &mut Findings,
-) -> Result<(), String> {
+) -> Result<(), ApiError> {
     let Expected { branch, again, .. } = *expected;
-    let repository = api.get("")?;
+    let repository = api.get_existing("")?;
     let rules = api.get("/branch_protections")?;
     let rule = |name: &str| {
         items(&rules).find(|rule| at(rule, "/rule_name") == name).unwrap_or(&Value::Null)
@@ -106,8 +107,8 @@ pub(super) fn check(
     Ok(())
 }
 
-fn has_check_passed(api: &Api) -> Result<bool, String> {
-    let requests = api.get("/pulls?state=all&sort=recentupdate&limit=10")?;
+fn has_check_passed(api: &Api) -> Result<bool, ApiError> {
+    let requests = api.get_newest("/pulls?state=all&sort=recentupdate&limit=10")?;
     for commit in items(&requests).filter_map(|request| at(request, "/head/sha").as_str()) {
         let statuses =
             api.get(&format!("/commits/{}/statuses?state=success&limit=50", encode(commit)))?;

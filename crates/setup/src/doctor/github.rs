@@ -3,21 +3,22 @@
 use serde_json::Value;
 
 use super::Findings;
-use super::api::{Expected, at, check_deploy_keys, items, names};
-use crate::pipeline::{Api, Job, MERGED_BRANCH, READ_ENVIRONMENT, encode};
+use super::api::{Expected, check_deploy_keys, names};
+use crate::host::{Api, ApiError, at, encode, items};
+use crate::pipeline::{Job, MERGED_BRANCH, READ_ENVIRONMENT};
 
 pub(super) fn check(
     api: &Api,
     expected: &Expected<'_>,
     findings: &mut Findings,
-) -> Result<(), String> {
+) -> Result<(), ApiError> {
     let Expected { branch, again, .. } = *expected;
-    if at(&api.get("")?, "/permissions/admin") != true {
-        return Err("sign in to `gh` as an administrator of the repository".to_owned());
+    if at(&api.get_existing("")?, "/permissions/admin") != true {
+        return Err(ApiError::NoAdministrator);
     }
     let rules = match api.get(&format!("/rules/branches/{}?per_page=100", encode(branch))) {
         // "Upgrade to GitHub Pro or make this repository public to enable this feature."
-        Err(why) if why.contains("Upgrade to GitHub") => {
+        Err(ApiError::Refused { message, .. }) if message.contains("Upgrade to GitHub") => {
             findings.require(
                 false,
                 format!("{branch} requires the check"),
@@ -113,10 +114,10 @@ pub(super) fn check(
 }
 
 /// The workflow that only comments has the same file, and another job.
-fn has_check_passed(api: &Api) -> Result<bool, String> {
+fn has_check_passed(api: &Api) -> Result<bool, ApiError> {
     let runs =
         "/actions/workflows/countersign.yml/runs?event=pull_request&status=success&per_page=5";
-    for commit in names(at(&api.get(runs)?, "/workflow_runs"), "head_sha") {
+    for commit in names(at(&api.get_newest(runs)?, "/workflow_runs"), "head_sha") {
         let jobs =
             api.get(&format!("/commits/{}/check-runs?check_name=countersign", encode(commit)))?;
         if names(at(&jobs, "/check_runs"), "conclusion").contains(&"success") {
@@ -127,9 +128,9 @@ fn has_check_passed(api: &Api) -> Result<bool, String> {
 }
 
 /// The kinds of actor that may bypass a rule.
-fn bypassers(api: &Api, rule: &Value) -> Result<Vec<String>, String> {
+fn bypassers(api: &Api, rule: &Value) -> Result<Vec<String>, ApiError> {
     let ruleset = api.get(&format!("/rulesets/{}", at(rule, "/ruleset_id")))?;
-    let actors =
-        ruleset.get("bypass_actors").ok_or("only who may edit a ruleset sees who bypasses it")?;
+    // Only who may edit a ruleset sees who bypasses it.
+    let actors = ruleset.get("bypass_actors").ok_or(ApiError::NoAdministrator)?;
     Ok(names(actors, "actor_type").into_iter().map(str::to_owned).collect())
 }

@@ -3,8 +3,9 @@
 use serde_json::Value;
 
 use super::Findings;
-use super::api::{Expected, at, items, names};
-use crate::pipeline::{Api, Credential, Job, chart_secret, encode};
+use super::api::{Expected, names};
+use crate::host::{Api, ApiError, at, encode, items};
+use crate::pipeline::{Credential, Job, chart_secret};
 
 const MAINTAINER: u64 = 40;
 
@@ -12,9 +13,9 @@ pub(super) fn check(
     api: &Api,
     expected: &Expected<'_>,
     findings: &mut Findings,
-) -> Result<(), String> {
+) -> Result<(), ApiError> {
     let Expected { branch, again, .. } = *expected;
-    let project = api.get("")?;
+    let project = api.get_existing("")?;
     let is_required = at(&project, "/only_allow_merge_if_pipeline_succeeds") == true
         && at(&project, "/allow_merge_on_skipped_pipeline") != true;
     // GitLab requires a pipeline, whichever jobs it has.
@@ -37,7 +38,7 @@ pub(super) fn check(
         "in the settings of merge requests, choose a semi-linear history or merge trains",
     );
     let rules = api.get("/protected_branches?per_page=100")?;
-    let only_level_pushes = |name: &str, level: u64| -> Result<bool, String> {
+    let only_level_pushes = |name: &str, level: u64| -> Result<bool, ApiError> {
         let is_level = |one: &Value| {
             (at(one, "/access_level") == level || at(one, "/access_level") == 0)
                 && ["/user_id", "/group_id", "/deploy_key_id"]
@@ -167,14 +168,14 @@ pub(super) fn check(
 }
 
 /// The job that only comments has the same name, and may fail.
-fn has_check_passed(api: &Api) -> Result<bool, String> {
+fn has_check_passed(api: &Api) -> Result<bool, ApiError> {
     let is_ours = |job: &Value| {
         at(job, "/name") == "countersign"
             && at(job, "/status") == "success"
             && at(job, "/allow_failure") != true
     };
     for pipeline in
-        items(&api.get("/pipelines?source=merge_request_event&status=success&per_page=5")?)
+        items(&api.get_newest("/pipelines?source=merge_request_event&status=success&per_page=5")?)
     {
         let Some(id) = at(pipeline, "/id").as_u64() else { continue };
         if items(&api.get(&format!("/pipelines/{id}/jobs?per_page=100"))?).any(is_ours) {

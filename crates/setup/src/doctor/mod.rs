@@ -11,10 +11,13 @@ mod project;
 mod targets;
 
 use clap::Args;
+use countersign_commands::ledger::open::git_environment;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::{TextKind, sanitize, sanitize_prose};
 use countersign_terminal::session::Session;
+
+use crate::GIT_TIMEOUT;
 use serde::Serialize;
 
 /// Check the set-up of the project, its pipeline and its forge, and name each fix
@@ -142,6 +145,9 @@ impl Findings {
 /// Runs `doctor`.
 pub fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let mut findings = Findings::default();
+    if let Some(fix) = git_environment(GIT_TIMEOUT, &session.workflow()).outdated_version() {
+        findings.fail(State::Problem, "Git is recent enough", "Git is too old", fix);
+    }
     if let Some(trusted) = findings.attempt(
         "configuration, trust.json and policies can be read",
         "configuration, trust.json or policies cannot be read",

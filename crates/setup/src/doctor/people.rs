@@ -5,11 +5,11 @@ use countersign_core::trust::principal::{APPLIER, PLANNER};
 use countersign_gate::is_shared_planner;
 use countersign_project::trusted::Trusted;
 use countersign_review::Untrusted;
-use serde_json::Value;
 
 use super::api::names;
 use super::{Findings, State};
-use crate::pipeline::{APPLIER_NAME, Api, Forge, is_login, logins, people_without_login};
+use crate::host::{Api, ApiError};
+use crate::pipeline::{APPLIER_NAME, Forge, is_login, logins, people_without_login};
 
 pub(super) fn check_machines(trusted: &Trusted, again: &str, findings: &mut Findings) {
     let root = &trusted.root;
@@ -80,16 +80,13 @@ pub(super) fn check_logins(
     }
 }
 
-fn is_member(api: &Api, forge: Forge, login: &str) -> Result<bool, String> {
+fn is_member(api: &Api, forge: Forge, login: &str) -> Result<bool, ApiError> {
     let (list, member) = match forge {
         Forge::Github => return api.exists(&format!("/collaborators/{login}")),
         Forge::Gitlab => {
-            (api.get(&format!("/members/all?per_page=100&query={login}"))?, "username")
+            (api.get_existing(&format!("/members/all?per_page=100&query={login}"))?, "username")
         }
-        Forge::Gitea => (api.get("/assignees")?, "login"),
+        Forge::Gitea => (api.get_existing("/assignees")?, "login"),
     };
-    if list == Value::Null {
-        return Err("the forge lists no members".to_owned());
-    }
     Ok(names(&list, member).iter().any(|known| known.eq_ignore_ascii_case(login)))
 }

@@ -12,9 +12,10 @@ use countersign_project::trusted::Trusted;
 use super::api::Expected;
 use super::{Findings, State, gitea, github, gitlab, level, people};
 use crate::GIT_TIMEOUT;
+use crate::host::{Api, ApiError};
 use crate::pipeline::gitlab::{Event, Likelihood, TeamConfig, Trigger};
 use crate::pipeline::{
-    self, Api, Forge, GITLAB_FILE, Job, Needs, PROGRAM_REFS, RENOVATE_SETTING, pinned, read_text,
+    self, Forge, GITLAB_FILE, Job, Needs, PROGRAM_REFS, RENOVATE_SETTING, pinned, read_text,
     versions,
 };
 
@@ -134,7 +135,7 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
             &again,
         );
     }
-    let api = Api::new(forge, pipeline::web_address(&address), session);
+    let api = Api::of_user(forge, pipeline::web_address(&address), session.shared_context());
     people::check_machines(trusted, &again, findings);
     people::check_logins(trusted, forge, api.as_ref().ok(), findings);
     if let Some((path, text)) = pipeline::renovate_config(top) {
@@ -170,7 +171,11 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         Forge::Gitlab => gitlab::check(&api, &expected, findings),
         Forge::Gitea => gitea::check(&api, &expected, findings),
     });
-    if let Err(why) = checked {
+    if let Err(error) = checked {
+        let why = match error {
+            ApiError::Refused { .. } => format!("{error}: {}", ApiError::NoAdministrator),
+            _ => error.to_string(),
+        };
         findings.fail(
             State::Unknown,
             "the forge protects the branches and the secrets",

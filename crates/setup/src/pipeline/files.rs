@@ -5,11 +5,12 @@ use std::path::Path;
 
 use clap::ValueEnum as _;
 use countersign_core::collect::CollectMap as _;
+use countersign_project::config::PipelineSettings;
 
 use super::needs::Needs;
 use super::sign_in::SignIn;
 use super::template::{Values, template};
-use super::{Forge, Job, runners};
+use super::{Forge, Job, Program, runners};
 
 /// Version 5.0.0, by its commit.
 const CHECKOUT: &str = "actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0";
@@ -24,21 +25,13 @@ const HEADER: &str = "Written by `countersign ci setup ";
 pub(crate) const GITEA_CHECK: &str = "countersign / request (pull_request)";
 /// On GitHub and Gitea, the branch that marks the last merge which the applier has tried.
 pub(crate) const MERGED_BRANCH: &str = "countersign-merged";
+/// The same on GitLab, where the push of a branch would start the team's own jobs.
+const MERGED_REF: &str = "refs/countersign-merged/last";
 /// On GitHub, the environment of the jobs that only read. It gives them other secrets than the
 /// applier's, and another subject in their OIDC tokens.
 pub(crate) const READ_ENVIRONMENT: &str = "countersign-read";
 /// The jobs on GitLab, which `.gitlab-ci.yml` includes.
 pub(crate) const GITLAB_FILE: &str = ".gitlab/countersign.yml";
-/// Followed by its SHA-256, the ref of a program that is stored in the repository.
-pub(crate) const PROGRAM_REFS: &str = "refs/countersign-program/";
-
-/// Where jobs get Countersign.
-pub(crate) enum Program {
-    /// From the repository, by its SHA-256.
-    Stored(String),
-    /// From the releases at an address, optionally with the SHA-256 of the archive.
-    Release(String, Option<String>),
-}
 
 /// A project's pipeline. Names and paths in it need no quoting in a shell, in YAML or in JSON.
 pub(crate) struct Pipeline {
@@ -70,6 +63,14 @@ pub(crate) fn install_path(folder: &str) -> String {
     format!("{folder}/countersign/install")
 }
 
+/// The file with the job that examines pull requests, from the top of the repository.
+pub(crate) fn check_path(forge: Forge, folder: &str) -> String {
+    match forge {
+        Forge::Gitlab => GITLAB_FILE.to_owned(),
+        Forge::Github | Forge::Gitea => format!("{folder}/workflows/countersign.yml"),
+    }
+}
+
 /// The forge, folder and install script of the pipeline that `ci setup` wrote into a checkout.
 pub(crate) fn find_installed(top: &Path) -> Option<(Forge, &'static str, String)> {
     [".github", ".gitlab", ".gitea", ".forgejo"].into_iter().find_map(|folder| {
@@ -79,9 +80,40 @@ pub(crate) fn find_installed(top: &Path) -> Option<(Forge, &'static str, String)
     })
 }
 
-/// The value of a variable in an install script, such as `helm_version`.
+/// What `ci merged` has to know of the pipeline that `ci setup` wrote.
+pub struct Applier {
+    /// The path of the install script. A commit without it is older than the pipeline.
+    pub install_path: String,
+    /// The full name of the ref that marks the last merge which was tried. `None` where merges are
+    /// applied from a published repository, which takes no orders from the first one.
+    pub mark: Option<String>,
+}
+
+/// Looks at the checkout whose top folder is `top`, and whose project has these settings.
+pub fn find_applier(top: &Path, settings: &PipelineSettings) -> Option<Applier> {
+    let (forge, folder, _) = find_installed(top)?;
+    let is_published = settings.apply_in.is_some() && forge != Forge::Gitea;
+    Some(Applier {
+        install_path: install_path(folder),
+        mark: (!is_published).then(|| mark_ref(forge)),
+    })
+}
+
+fn mark_ref(forge: Forge) -> String {
+    match forge {
+        Forge::Gitlab => MERGED_REF.to_owned(),
+        Forge::Github | Forge::Gitea => format!("refs/heads/{MERGED_BRANCH}"),
+    }
+}
+
+/// The value of a variable in an install script, or in a workflow that has the script in it.
+pub(super) fn script_variable<'s>(script: &'s str, name: &str) -> Option<&'s str> {
+    script.lines().find_map(|line| line.trim_start().strip_prefix(name)?.strip_prefix('='))
+}
+
+/// A version or a digest in an install script, such as `helm_version`.
 pub(crate) fn pinned<'s>(script: &'s str, name: &str) -> Option<&'s str> {
-    let value = script.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='))?;
+    let value = script_variable(script, name)?;
     value.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c)).then_some(value)
 }
 
@@ -133,15 +165,11 @@ impl Pipeline {
     pub(crate) fn comment_workflow(&self) -> (String, String) {
         let mut values = self.values();
         values.include("INSTALL_SCRIPT", template!("install.sh"));
-        match self.forge {
-            Forge::Gitlab => {
-                (GITLAB_FILE.to_owned(), values.render(template!("gitlab/comment.yml")))
-            }
-            Forge::Github | Forge::Gitea => (
-                format!("{}/workflows/countersign.yml", self.folder),
-                values.render(template!("comment.yml")),
-            ),
-        }
+        let template = match self.forge {
+            Forge::Gitlab => template!("gitlab/comment.yml"),
+            Forge::Github | Forge::Gitea => template!("comment.yml"),
+        };
+        (check_path(self.forge, self.folder), values.render(template))
     }
 
     pub(super) fn values(&self) -> Values {
@@ -161,6 +189,7 @@ impl Pipeline {
         values.set("CHECKOUT", CHECKOUT);
         values.set("APP_TOKEN", APP_TOKEN);
         values.set("MERGED", MERGED_BRANCH);
+        values.set("MARK", mark_ref(*forge));
         values.set("READ_ENVIRONMENT", READ_ENVIRONMENT);
         values.set("STAGE", serde_json::json!(stage).to_string());
         values.set("INSTALL", install_path(folder));
@@ -181,17 +210,14 @@ impl Pipeline {
         self.set_programs(&mut values);
         self.set_jobs(&mut values);
         values.flags.extend(needs.downloads_charts.then_some("charts"));
+        if values.flags.contains("charts") || values.flags.contains("source") {
+            values.flags.insert("caches");
+        }
         values.set("CACHE_VERSION", CACHE_VERSION);
         values.set("DOWNLOADS_CACHE", DOWNLOADS_CACHE);
         values.include("SAVE_DOWNLOADS", template!("github/save-downloads.yml"));
         values.include("PLAN_MODULES", template!("plan-modules.sh"));
-        values.include(
-            "POST_COMMENT",
-            match forge {
-                Forge::Gitea => template!("gitea/post-comment.yml"),
-                Forge::Github | Forge::Gitlab => template!("github/post-comment.yml"),
-            },
-        );
+        values.include("CACHE_PROGRAM", template!("cache-program.yml"));
         values.include("CHECK_OUT_OWN", template!("gitea/check-out-own.yml"));
         // The key that only reads comes last, so that it stays in CONNECT.
         for (name, key) in [
@@ -214,10 +240,10 @@ impl Pipeline {
             values.flags.insert("published");
             values.set("PUBLISHED", repository);
         }
-        values.set("RUNNER", runners::runner_keys(self.forge, settings));
-        values.set("RUNNER_LABELS", runners::labels_key(settings));
+        values.set("RUNNER", runners::runner_keys(self.forge, settings, &self.program));
         values.flags.extend(settings.image.as_ref().map(|_| "container"));
         values.include("TRUST_CHECKOUT", template!("github/trust-checkout.yml"));
+        values.include("CHECK_OUT", template!("github/check-out.yml"));
         for (job, [steps, secrets, exports, tokens]) in [
             (
                 Job::Request,
@@ -252,16 +278,6 @@ impl Pipeline {
         let others =
             self.versions.iter().map(|(name, version)| format!("{name}_version={version}\n"));
         values.set("VERSIONS", own + &others.collect::<String>());
-        values.set("PROGRAM_REFS", PROGRAM_REFS);
-        match &self.program {
-            Program::Stored(digest) => values.set("SHA256", digest),
-            Program::Release(address, digest) => {
-                values.flags.extend(
-                    ["releases", "downloads"].into_iter().chain(digest.as_ref().map(|_| "pinned")),
-                );
-                values.set("RELEASES", address);
-                values.set("SHA256", digest.clone().unwrap_or_default());
-            }
-        }
+        self.program.set_values(values);
     }
 }

@@ -1,28 +1,29 @@
 //! Makes the workflows of a pipeline, and the script that sets its secrets and protects its branches.
 //! They are in `templates/`.
 
-mod api;
 mod files;
 mod forge;
 pub(crate) mod gitlab;
 mod needs;
 mod neighbours;
+mod program;
 mod protection;
 mod runners;
 mod sign_in;
 mod template;
 pub(crate) mod versions;
 
-pub(crate) use api::{Api, encode};
 pub(crate) use countersign_project::config::Job;
+pub use files::{Applier, find_applier};
 pub(crate) use files::{
-    GITEA_CHECK, GITLAB_FILE, MERGED_BRANCH, PROGRAM_REFS, Pipeline, Program, READ_ENVIRONMENT,
+    GITEA_CHECK, GITLAB_FILE, MERGED_BRANCH, Pipeline, READ_ENVIRONMENT, check_path,
     find_installed, is_generated, pinned,
 };
 pub use forge::is_login;
 pub(crate) use forge::{Forge, web_address};
 pub(crate) use needs::{Credential, Needs, Tool, ledgers};
 pub(crate) use neighbours::{RENOVATE_SETTING, code_owners, read_text, renovate_config};
+pub(crate) use program::{PROGRAM_REFS, Program};
 pub(crate) use protection::{Secrets, logins, people_without_login};
 pub(crate) use sign_in::{GITLAB_READ_AUDIENCE, chart_secret, has_roles, words_of_settings};
 

@@ -17,6 +17,8 @@ pub(crate) struct Secrets<'a> {
     /// The folder of the pipeline's keys.
     pub(crate) keys: &'a Path,
     pub(crate) masking_key: &'a Path,
+    /// The name of the remote.
+    pub(crate) remote: &'a str,
     /// The repository's web address; empty if unknown.
     pub(crate) url: &'a str,
     /// On GitHub, whether code owners have to review what they own.
@@ -52,6 +54,7 @@ impl Pipeline {
         ] {
             values.set(name, quoted(&path.to_string_lossy()));
         }
+        values.set("REMOTE", quoted(secrets.remote));
         values.set("URL", quoted(secrets.url));
         values.set("FORGE", self.forge.name());
         values.set("CODE_OWNERS", secrets.asks_code_owners.to_string());

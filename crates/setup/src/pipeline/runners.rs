@@ -3,27 +3,20 @@
 use countersign_project::config::{Job, PipelineSettings, PipelineStep};
 use serde_json::json;
 
-use super::Forge;
+use super::{Forge, Program};
 
 /// The keys of a job that choose its runner and its image.
-pub(super) fn runner_keys(forge: Forge, settings: &PipelineSettings) -> String {
+pub(super) fn runner_keys(forge: Forge, settings: &PipelineSettings, program: &Program) -> String {
     let PipelineSettings { runs_on, image, .. } = settings;
     if forge == Forge::Gitlab {
-        let image =
-            image.as_ref().map_or("buildpack-deps:trixie".into(), |own| json!(own).to_string());
+        let image = image.as_ref().map_or(program.default_image(), |own| json!(own).to_string());
         let tags = (!runs_on.is_empty()).then(|| format!("tags: {}\n", json!(runs_on)));
         return format!("image: {image}\n{}", tags.unwrap_or_default());
     }
+    let labels =
+        if runs_on.is_empty() { "ubuntu-latest".to_owned() } else { json!(runs_on).to_string() };
     let container = image.as_ref().map(|image| format!("container: {}\n", json!(image)));
-    labels_key(settings) + &container.unwrap_or_default()
-}
-
-/// The key of a job of Actions that chooses its runner.
-pub(super) fn labels_key(settings: &PipelineSettings) -> String {
-    if settings.runs_on.is_empty() {
-        return "runs-on: ubuntu-latest\n".to_owned();
-    }
-    format!("runs-on: {}\n", json!(settings.runs_on))
+    format!("runs-on: {labels}\n{}", container.unwrap_or_default())
 }
 
 /// The team's steps of one job, as items of `steps`, or on GitLab of `script`.

@@ -4,6 +4,11 @@ name: countersign
 
 on:
   pull_request:
+#if source
+  # A pull request can use the cache of this branch, and not that of another pull request.
+  push:
+    branches: ["@BRANCH@"]
+#end
 
 permissions: {}
 
@@ -18,15 +23,12 @@ jobs:
       pull-requests: write # comments
     steps:
 #if github
-      - uses: @CHECKOUT@
-        with:
-          fetch-depth: 0
-          persist-credentials: true # to fetch the program
-      @TRUST_CHECKOUT@
+      @CHECK_OUT@
 #end
 #if gitea
       @CHECK_OUT_OWN@
 #end
+      @CACHE_PROGRAM@
       - name: Install
         run: |
           cat >"$RUNNER_TEMP/install" <<'END_OF_INSTALL'
@@ -34,15 +36,13 @@ jobs:
           END_OF_INSTALL
           bash "$RUNNER_TEMP/install" "$RUNNER_TEMP/bin"@BUILD_TOOLS@
       - name: Review
+#if source
+        if: github.event_name == 'pull_request'
+#end
+        shell: bash
         env:
           BASE: ${{ github.event.pull_request.base.ref }}
+          COUNTERSIGN_API_TOKEN: ${{ github.token }}
         run: |
           export PATH="$RUNNER_TEMP/bin:$PATH"
-          status=0
-          @COUNTERSIGN@ diff "origin/$BASE...HEAD" --download -o markdown >"$RUNNER_TEMP/review.md" || status=$?
-          [ -s "$RUNNER_TEMP/review.md" ] || echo "There is no review; the log of the job says why." >"$RUNNER_TEMP/review.md"
-          { echo "<!-- countersign -->"; cat "$RUNNER_TEMP/review.md"; } >"$RUNNER_TEMP/comment.md"
-          # A request from a fork cannot be commented on, and has its review here.
-          cat "$RUNNER_TEMP/review.md" >>"${GITHUB_STEP_SUMMARY:-/dev/stdout}"
-          exit $status
-      @POST_COMMENT@
+          @COUNTERSIGN@ diff "origin/$BASE...HEAD" --download -o markdown | countersign ci comment

@@ -26,15 +26,12 @@ jobs:
     defaults: {run: {shell: bash}}
     steps:
 #if github
-      - uses: @CHECKOUT@
-        with:
-          fetch-depth: 0
-          persist-credentials: true
-      @TRUST_CHECKOUT@
+      @CHECK_OUT@
 #end
 #if gitea
       @CHECK_OUT_OWN@
 #end
+      @CACHE_PROGRAM@
       - name: Install
         run: bash @INSTALL@ "$RUNNER_TEMP/bin"
       - name: Expire
@@ -46,10 +43,9 @@ jobs:
       - name: Look for merges that started no workflow
         if: ${{ !cancelled() }}
         env:
-          GH_TOKEN: ${{ github.token }}
+          COUNTERSIGN_API_TOKEN: ${{ github.token }}
         run: |
-          seen=$(git rev-parse --quiet --verify refs/remotes/origin/@MERGED@) || exit 0
-          [ "$seen" != "$(git rev-parse refs/remotes/origin/@BRANCH@)" ] || exit 0
-          gh api "repos/$GITHUB_REPOSITORY/actions/workflows/countersign-merged.yml/dispatches" -f ref=@BRANCH@ --silent
+          export PATH="$RUNNER_TEMP/bin:$PATH"
+          @COUNTERSIGN@ ci watch
 #end
 #end

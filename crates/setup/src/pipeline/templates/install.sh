@@ -38,14 +38,35 @@ download() {
 #end
 
 #if releases
+releases=@RELEASES@
 name=countersign-$countersign_version-$machine-linux
-download "@RELEASES@/download/v$countersign_version" "$name.tar.gz" SHA256SUMS
+download "$releases/download/v$countersign_version" "$name.tar.gz" SHA256SUMS
 #if pinned
-[ "$(digest "$work/$name.tar.gz")" = @SHA256@ ] || fail "$name.tar.gz is not the pinned archive"
+archive_sha256=@SHA256@
+[ "$(digest "$work/$name.tar.gz")" = $archive_sha256 ] || fail "$name.tar.gz is not the pinned archive"
 #end
 install -m 755 "$work/$name/countersign" "$bin"
 #end
-#if !releases
+#if source
+source=@SOURCE@
+commit=@COMMIT@
+# Only jobs without guarded credentials restore this folder from a cache.
+build=${COUNTERSIGN_BUILD:-${RUNNER_TEMP:-$work}/countersign-build}
+root=$build/$commit-$(uname -m)
+if [ ! -x "$root/bin/countersign" ]; then
+  git init --quiet "$work/source"
+  git -C "$work/source" fetch --quiet --depth 1 "$source" $commit || fail "$source does not have the pinned commit"
+  git -C "$work/source" checkout --quiet --detach $commit
+  cargo=(cargo)
+  ! command -v rustup >/dev/null || cargo=(rustup run --install @RUST_VERSION@ cargo)
+  command -v "${cargo[0]}" >/dev/null || fail "building Countersign needs rustup, or Rust @RUST_VERSION@"
+  # Not in the checkout, whose files could configure Cargo.
+  (cd "$work/source" && "${cargo[@]}" install --quiet --locked --path . --root "$root")
+  echo '*' >"$build/.gitignore"
+fi
+install -m 755 "$root/bin/countersign" "$bin"
+#end
+#if stored
 # The program is stored in this repository, outside its branches.
 sha256=@SHA256@
 program=$(command -v countersign || true)
@@ -57,7 +78,7 @@ if [ -z "$program" ] || [ "$(digest "$program")" != $sha256 ]; then
 fi
 [ "$program" -ef "$bin/countersign" ] || install -m 755 "$program" "$bin/countersign"
 #end
-"$bin/countersign" --version || fail "Countersign $countersign_version does not run here; give 'countersign ci setup' a static build with --program"
+"$bin/countersign" --version || fail "Countersign $countersign_version does not run here; give 'countersign ci setup' --source, or a static build with --program"
 #if tools
 
 for tool; do

@@ -30,11 +30,7 @@ jobs:
     defaults: {run: {shell: bash}}
     steps:
 #if github
-      - uses: @CHECKOUT@
-        with:
-          fetch-depth: 0
-          persist-credentials: true
-      @TRUST_CHECKOUT@
+      @CHECK_OUT@
 #end
 #if gitea
       @CHECK_OUT_PROJECT@

@@ -8,6 +8,7 @@ need() { for program; do command -v "$program" >/dev/null || refuse "$program is
 cd @TOP@
 PATH=$PATH:@PROGRAM_FOLDER@
 keys=@KEYS@
+remote=@REMOTE@
 url=${COUNTERSIGN_FORGE_URL:-@URL@}
 url=${url%/}
 [ -n "$url" ] || refuse "the forge is not known" "set COUNTERSIGN_FORGE_URL to the web address of the repository"
@@ -15,20 +16,24 @@ ledgers=(@LEDGERS@)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-git fetch --quiet origin refs/heads/@BRANCH@
+git fetch --quiet "$remote" refs/heads/@BRANCH@
 tip=$(git rev-parse FETCH_HEAD)
 [ "$(git rev-parse --quiet --verify "$tip:@INSTALL@")" = "$(git hash-object @INSTALL@)" ] ||
   refuse "@BRANCH@ does not have the pipeline yet" "commit it, and push or merge that"
 
 # Until now anybody could push, so the rules so far are the starting point. Once the ledger is protected, this fails.
 record_start() { @COUNTERSIGN@ ledger start >/dev/null 2>&1 || true; }
+#if !gitea
+# The applier looks for merges after this one.
+mark_start() { git ls-remote --exit-code "$remote" @MARK@ >/dev/null || git push --quiet "$remote" "$tip:@MARK@"; }
+#end
 
 # A required check that cannot pass would block every merge, also that of its repair. Sets next_steps if it is too early.
 may_require_check() {
   local pair person login logins=(@LOGINS@)
   if ! has_check_passed; then
     next_steps="it has not passed on a pull request. Open one, and run this again when its check is green. To try it without a change:
-  git push origin \"\$(git commit-tree -p $tip -m 'Try the check' '$tip^{tree}')\":refs/heads/try-countersign"
+  git push $remote \"\$(git commit-tree -p $tip -m 'Try the check' '$tip^{tree}')\":refs/heads/try-countersign"
     return 1
   fi
   for pair in ${logins[@]+"${logins[@]}"}; do

@@ -24,21 +24,9 @@ jobs:
         run: bash @TRUSTED_INSTALL@ "$RUNNER_TEMP/bin"@ALL_TOOLS@
       - name: Apply
         env:
-          AGAIN: ${{ inputs.commit }}
+          COMMIT: ${{ inputs.commit }}
           COUNTERSIGN_APPLIER_KEY: ${{ secrets.COUNTERSIGN_APPLIER_KEY }}
           @APPLY_SECRETS@
         run: |
           @APPLY_EXPORTS@
-          commits=$(git rev-list --first-parent --reverse refs/remotes/origin/@MERGED@..HEAD)
-          if [ -n "$AGAIN" ]; then
-            commits=$(git rev-list --first-parent HEAD | grep -Fx -e "$AGAIN") || { echo "That is no merge into @BRANCH@."; exit 1; }
-          fi
-          failed=0
-          for commit in $commits; do
-            echo "Merge $commit"
-            git clean --quiet --force -d
-            git checkout --quiet --force --detach "$commit"
-            @COUNTERSIGN@ ci merged --base "$commit^" || failed=$?
-            [ -n "$AGAIN" ] || git push --quiet origin "$commit:refs/heads/@MERGED@"
-          done
-          exit "$failed"
+          @COUNTERSIGN@ ci merged ${COMMIT:+--retry "$COMMIT"}

@@ -20,13 +20,14 @@ jobs:
     steps:
       @CHECK_OUT_OWN@
       @REQUEST_STEPS@
+      @CACHE_PROGRAM@
       - name: Install
         run: bash @INSTALL@ "$RUNNER_TEMP/bin"@BUILD_TOOLS@
       - name: Plan and check
         env:
+          COUNTERSIGN_API_TOKEN: ${{ github.token }}
           COUNTERSIGN_PLANNER_KEY: ${{ secrets.COUNTERSIGN_PLANNER_KEY }}
           @REQUEST_SECRETS@
         run: |
           @REQUEST_EXPORTS@
-          @COUNTERSIGN@ ci request --comment "$RUNNER_TEMP/comment.md"
-      @POST_COMMENT@
+          @COUNTERSIGN@ ci request

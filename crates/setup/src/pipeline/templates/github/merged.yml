@@ -1,7 +1,7 @@
 # @HEADER@
 # Checks each merge again and applies it. Only jobs of @BRANCH@ get the secrets of the environment.
 #if !published
-# The branch @MERGED@ marks the last merge that a run has taken on.
+# The branch @MERGED@ marks the last merge that a run has tried.
 #end
 #if published
 # It runs in @PUBLISHED@, which has those secrets, and gets only what `countersign publish` admits.
@@ -14,13 +14,20 @@ on:
   workflow_dispatch:
     inputs:
       commit:
-        description: The full id of a merge to try again; by default those that no run has taken on
+        description: The full id of a merge to try again; by default those that no run has tried
         required: false
         default: ""
 
 permissions: {}
 
+#if published
 # There is no concurrency group, because GitHub cancels runs that wait in one. The ledger has the locks.
+#end
+#if !published
+# GitHub cancels a run that waits here when the next one comes. That one then applies both merges.
+concurrency: countersign-merged
+
+#end
 jobs:
   merged:
 #if published
@@ -76,10 +83,9 @@ jobs:
         run: bash @INSTALL@ "$RUNNER_TEMP/bin"@ALL_TOOLS@
       - name: Apply
         env:
-          AGAIN: ${{ inputs.commit }}
-          BEFORE: ${{ github.event.before }}
+          COMMIT: ${{ inputs.commit }}
 #if !published
-          FORGE_TOKEN: ${{ github.token }}
+          COUNTERSIGN_API_TOKEN: ${{ github.token }}
 #end
 #if charts
           COUNTERSIGN_DOWNLOADS: ${{ runner.temp }}/downloads
@@ -87,86 +93,8 @@ jobs:
           COUNTERSIGN_APPLIER_KEY: ${{ secrets.COUNTERSIGN_APPLIER_KEY }}
           @APPLY_SECRETS@
         run: |
-#if published
-          if [ -n "$BEFORE" ] && [ -z "${BEFORE//0/}" ]; then
-            echo "This push is the publisher's start."
-            exit 0
-          fi
-#end
-          if [ -z "$COUNTERSIGN_APPLIER_KEY" ] && [ -n "$BEFORE" ] && ! git cat-file -e "$BEFORE:@INSTALL@" 2>/dev/null; then
-            echo "This push brings the pipeline, which has no keys yet."
-            exit 0
-          fi
           @APPLY_EXPORTS@
-          tip=$(git rev-parse HEAD)
-          failed=0
-          # leads_to EARLIER LATER: by first parents, so that no request chooses the rules.
-          leads_to() { git rev-list --first-parent "$2" | grep -Fx -e "$1" >/dev/null; }
-          # apply BASE COMMIT
-          apply() {
-            echo "Merge $2"
-            git checkout --quiet --force --detach "$2"
-            @COUNTERSIGN@ ci merged --base "$1" || failed=$?
-          }
-#if !published
-          has_one_parent() { [ -n "$(git rev-list --no-walk --min-parents=1 --max-parents=1 "$1")" ]; }
-          # request_of COMMIT: an address of the pull request that brought it, and nothing for a direct push.
-          request_of() {
-            local answer
-            answer=$(curl --fail --silent --show-error --retry 3 --header @<(echo "Authorization: Bearer $FORGE_TOKEN") \
-              "$GITHUB_API_URL/repos/$GITHUB_REPOSITORY/commits/$1/pulls") || return
-            grep -o '"diff_url": *"[^"]*"' <<<"$answer" || true
-          }
-          # base_of COMMIT: the branch before that merge. A rebase brings several commits with one pull request.
-          base_of() {
-            local base request="" earlier
-            base=$(git rev-parse --verify "$1^") || return
-            while has_one_parent "$1" && has_one_parent "$base"; do
-              [ -n "$request" ] || request=$(request_of "$1") || return
-              earlier=$(request_of "$base") || return
-              [[ -n $request && $earlier == "$request" ]] || break
-              base=$(git rev-parse "$base^")
-            done
-            echo "$base"
-          }
-          # merges_between EARLIER LATER: a line of BASE and COMMIT for each, the oldest first.
-          merges_between() {
-            local base
-            [ "$1" != "$2" ] && leads_to "$1" "$2" || return 0
-            base=$(base_of "$2") && merges_between "$1" "$base" && echo "$base $2"
-          }
-#end
-          if [ -n "$AGAIN" ]; then
-            leads_to "$AGAIN" "$tip" || { echo "That is no merge into @BRANCH@."; exit 1; }
-#if published
-            apply "$AGAIN^" "$AGAIN"
-#end
-#if !published
-            base=$(base_of "$AGAIN")
-            apply "$base" "$AGAIN"
-#end
-            exit "$failed"
-          fi
-#if published
-          [ -n "$BEFORE" ] || echo "To try a merge again, start this with its commit."
-#end
-#if !published
-          # Moving the mark takes on the merges since, unless another run has been faster.
-          seen=$(git rev-parse --quiet --verify refs/remotes/origin/@MERGED@ || true)
-          if ! waiting=$(merges_between "$seen" "${BEFORE:-$tip}"); then
-            echo "GitHub did not say which commits were merged together, so earlier merges wait for the next run."
-            failed=1
-          elif [ -n "$seen" ] && leads_to "$seen" "$tip" &&
-            git push --quiet --force-with-lease="@MERGED@:$seen" origin "$tip:refs/heads/@MERGED@" &&
-            [ -n "$waiting" ]; then
-            mapfile -t merges <<<"$waiting"
-            for merge in "${merges[@]}"; do apply "${merge% *}" "${merge#* }"; done
-          elif [ -z "$BEFORE" ]; then
-            echo "No merge is waiting. To try one again, start this with its commit."
-          fi
-#end
-          [ -z "$BEFORE" ] || apply "$BEFORE" "$tip"
-          exit "$failed"
+          @COUNTERSIGN@ ci merged ${COMMIT:+--retry "$COMMIT"}
 #if charts
       # Requests start from these. This job restores none, because unpacking a cache can overwrite any file.
       @SAVE_DOWNLOADS@

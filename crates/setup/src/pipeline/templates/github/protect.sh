@@ -158,7 +158,7 @@ ruleset() {
   done
 }
 record_start
-git ls-remote --exit-code origin refs/heads/@MERGED@ >/dev/null || git push --quiet origin "$tip:refs/heads/@MERGED@"
+mark_start
 history='{"type": "deletion"}, {"type": "non_fast_forward"}'
 ruleset "countersign ledger" "$writer" '{"type": "update", "parameters": {"update_allows_fetch_and_merge": false}}' "${ledgers[@]}"
 # Even the writer cannot take records back.

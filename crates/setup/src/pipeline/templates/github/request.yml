@@ -20,12 +20,9 @@ jobs:
       @REQUEST_TOKENS@
     defaults: {run: {shell: bash}}
     steps:
-      - uses: @CHECKOUT@
-        with:
-          fetch-depth: 0
-          persist-credentials: true
-      @TRUST_CHECKOUT@
+      @CHECK_OUT@
       @REQUEST_STEPS@
+      @CACHE_PROGRAM@
       - name: Install
         run: bash @INSTALL@ "$RUNNER_TEMP/bin"@BUILD_TOOLS@
 #if charts
@@ -40,38 +37,27 @@ jobs:
 #if charts
           COUNTERSIGN_DOWNLOADS: ${{ runner.temp }}/downloads
 #end
+          COUNTERSIGN_API_TOKEN: ${{ github.token }}
           COUNTERSIGN_PLANNER_KEY: ${{ secrets.COUNTERSIGN_PLANNER_KEY }}
           @REQUEST_SECRETS@
         run: |
           @REQUEST_EXPORTS@
-          @COUNTERSIGN@ ci request --comment "$RUNNER_TEMP/comment.md"
+          @COUNTERSIGN@ ci request
 #if charts
       @SAVE_DOWNLOADS@
 #end
-      @POST_COMMENT@
+#if !published
 
   # A merge by a workflow's token starts no workflow, as with the usual auto-merge for Dependabot.
   follow:
-    name: countersign after auto-merge
     needs: request
-    if: >-
-      github.event.pull_request.head.repo.full_name == github.repository &&
-      (github.event.pull_request.user.type == 'Bot' || github.event.pull_request.auto_merge)
-    @RUNNER_LABELS@
+    if: github.event.pull_request.user.type == 'Bot' || github.event.pull_request.auto_merge
+    @RUNNER@
     continue-on-error: true
-    permissions:
-      actions: write # starts countersign-merged.yml
-      pull-requests: read # sees the merge
+    permissions: {actions: write, contents: read, pull-requests: read}
     steps:
-      - name: Wait for the merge
-        env:
-          GH_TOKEN: ${{ github.token }}
-          PR: ${{ github.event.number }}
-        run: |
-          for _ in {1..60}; do
-            state=$(gh api "repos/$GITHUB_REPOSITORY/pulls/$PR" --jq 'if .merged then .merged_by.login elif .auto_merge then "auto merge" else "not merged" end')
-            [ "$state" = "auto merge" ] || break
-            sleep 10
-          done
-          [ "$state" = "github-actions[bot]" ] || exit 0
-          gh api "repos/$GITHUB_REPOSITORY/actions/workflows/countersign-merged.yml/dispatches" -f ref=@BRANCH@ --silent
+      @CHECK_OUT@
+      @CACHE_PROGRAM@
+      - env: {COUNTERSIGN_API_TOKEN: "${{ github.token }}"}
+        run: bash @INSTALL@ "$RUNNER_TEMP/bin" && "$RUNNER_TEMP"/bin/@COUNTERSIGN@ ci watch
+#end

@@ -1,5 +1,5 @@
 # @HEADER@
-# Links the review from each merge request. It has no key and no secret, and stops no merge.
+# Links the review from each merge request, and comments it if COUNTERSIGN_API_TOKEN is set. It stops no merge.
 countersign:
   @RUNNER@
   inherit:
@@ -13,7 +13,13 @@ countersign:
   interruptible: true
   variables:
     GIT_DEPTH: "0"
+#if source
+  cache: {key: countersign-@COMMIT@, paths: [.countersign-build], when: always}
+#end
   script:
+#if source
+    - export COUNTERSIGN_BUILD="$CI_PROJECT_DIR/.countersign-build"
+#end
     - |
       bin=$(mktemp -d)
       export PATH="$bin:$PATH"
@@ -22,7 +28,7 @@ countersign:
       END_OF_INSTALL
       bash "$bin/install.sh" "$bin"@BUILD_TOOLS@
     - set -o pipefail
-    - @COUNTERSIGN@ diff "$CI_MERGE_REQUEST_DIFF_BASE_SHA...HEAD" --download -o markdown | tee "$CI_PROJECT_DIR/countersign.md"
+    - @COUNTERSIGN@ diff "$CI_MERGE_REQUEST_DIFF_BASE_SHA...HEAD" --download -o markdown | countersign ci comment | tee "$CI_PROJECT_DIR/countersign.md"
   artifacts:
     when: always
     paths: [countersign.md]

@@ -40,15 +40,21 @@ countersign:
 #end
   environment: {name: countersign/request, action: access}
   @REQUEST_TOKENS@
-#if charts
-  # Each download is verified by its digest when it is used.
+#if caches
   cache:
-    key: countersign-downloads
-    paths: [.countersign-downloads]
-    when: always
+#end
+#if charts
+    # Each download is verified by its digest when it is used.
+    - {key: countersign-downloads, paths: [.countersign-downloads], when: always}
+#end
+#if source
+    - {key: countersign-@COMMIT@, paths: [.countersign-build], when: always}
 #end
   script:
     @REQUEST_STEPS@
+#if source
+    - export COUNTERSIGN_BUILD="$CI_PROJECT_DIR/.countersign-build"
+#end
     - bash @INSTALL@ "$bin"@BUILD_TOOLS@
 #if charts
     - |
@@ -70,6 +76,9 @@ countersign:
     paths: [countersign.md]
     expose_as: what the request changes
 
+#if !published
+# It also applies earlier merges whose pipelines were cancelled or skipped.
+#end
 countersign merged:
   extends: .countersign
   stage: @STAGE@
@@ -88,19 +97,11 @@ countersign merged:
   resource_group: countersign
   interruptible: false
   script:
-    - |
-      before=$CI_COMMIT_BEFORE_SHA
-      # A pipeline that somebody starts tries the newest merge again.
-      [ "${CI_PIPELINE_SOURCE:-}" != web ] || before=$(git rev-parse HEAD^)
-      if [ -z "${COUNTERSIGN_APPLIER_KEY:-}" ] && ! git cat-file -e "$before:@INSTALL@" 2>/dev/null; then
-        echo "This push brings the pipeline, which has no keys yet."
-        exit 0
-      fi
     @APPLY_STEPS@
     - bash @INSTALL@ "$bin"@ALL_TOOLS@
     - |
       @APPLY_EXPORTS@
-      @COUNTERSIGN@ ci merged --base "$before"
+      @COUNTERSIGN@ ci merged
 
 # A passed pipeline stays until its branch gets a commit. This makes one where an approval has expired.
 countersign expire:
@@ -109,7 +110,13 @@ countersign expire:
   rules:
     - if: $CI_PIPELINE_SCHEDULE_DESCRIPTION == "countersign expire"
   environment: {name: countersign/request, action: access}
+#if source
+  cache: {key: countersign-@COMMIT@, paths: [.countersign-build]}
+#end
   script:
+#if source
+    - export COUNTERSIGN_BUILD="$CI_PROJECT_DIR/.countersign-build"
+#end
     - bash @INSTALL@ "$bin"
     - @COUNTERSIGN@ ci expire
 #if drift

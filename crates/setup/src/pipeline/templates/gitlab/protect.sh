@@ -69,16 +69,20 @@ for branch in "${ledgers[@]}"; do
     refuse "nobody may push to $branch, so the applier could not write the ledger" "allow Maintainers under Settings, Repository"
 done
 
-# new_token NAME LEVEL: lasts a year. Running this script again makes new ones, and revokes the old.
+# new_token NAME LEVEL SCOPE: lasts a year. Running this script again makes new ones, and revokes the old.
 new_token() {
-  api POST /access_tokens "$(jq -n --arg name "$1" --argjson level "$2" \
-    '{name: $name, access_level: $level, scopes: ["write_repository"], expires_at: (now + 364 * 86400 | todate[:10])}')" | jq --exit-status -r .token ||
+  api POST /access_tokens "$(jq -n --arg name "$1" --argjson level "$2" --arg scope "$3" \
+    '{name: $name, access_level: $level, scopes: [$scope], expires_at: (now + 364 * 86400 | todate[:10])}')" | jq --exit-status -r .token ||
     refuse "there are no project access tokens here, as on the free plan of GitLab.com" \
-      "set COUNTERSIGN_REQUEST_TOKEN to a Developer's token and COUNTERSIGN_LEDGER_TOKEN to a Maintainer's, each with the scope write_repository"
+      "set COUNTERSIGN_REQUEST_TOKEN to a Developer's token and COUNTERSIGN_LEDGER_TOKEN to a Maintainer's, each with the scope write_repository" \
+      "for comments, also set COUNTERSIGN_API_TOKEN to a Reporter's token with the scope api"
 }
-old_tokens=$(list /access_tokens 2>/dev/null | jq '.[] | select(.revoked != true and (.name == "countersign request" or .name == "countersign ledger")) | .id' || true)
-request=${COUNTERSIGN_REQUEST_TOKEN:-$(new_token "countersign request" 30)}
-ledger=${COUNTERSIGN_LEDGER_TOKEN:-$(new_token "countersign ledger" 40)}
+old_tokens=$(list /access_tokens 2>/dev/null | jq '.[] | select(.revoked != true and (.name | test("^countersign (request|ledger|comments)$"))) | .id' || true)
+request=${COUNTERSIGN_REQUEST_TOKEN:-$(new_token "countersign request" 30 write_repository)}
+ledger=${COUNTERSIGN_LEDGER_TOKEN:-$(new_token "countersign ledger" 40 write_repository)}
+# Every branch can read this one. A Reporter can neither push nor merge.
+comments=${COUNTERSIGN_API_TOKEN:-}
+[ -n "$comments${COUNTERSIGN_REQUEST_TOKEN:-}" ] || comments=$(new_token "countersign comments" 20 api)
 
 # Variables of a pipeline could run commands in the applier's job, so Developers may set none. A stricter role stays.
 # shellcheck disable=SC2016
@@ -106,12 +110,15 @@ variable() {
 }
 line() { base64 | tr -d '\n'; }
 printf %s "$request" | variable COUNTERSIGN_REQUEST_TOKEN '*' false
+[ -z "$comments" ] || printf %s "$comments" | variable COUNTERSIGN_API_TOKEN '*' false
 printf %s "$ledger" | for_applier variable COUNTERSIGN_LEDGER_TOKEN apply true
 [ ! -f "$keys/ci-applier" ] || line <"$keys/ci-applier" | for_applier variable COUNTERSIGN_APPLIER_KEY apply true
 #if published
 #if masking
 [ ! -f "$keys/ci-applier" ] || for_applier variable COUNTERSIGN_MASKING_KEY apply true <@MASKING_KEY@
 #end
+# There, each job applies only its own push, so a newer one must not cancel it.
+for_applier api PUT "" '{"auto_cancel_pending_pipelines": "disabled"}' >/dev/null
 for_applier variable COUNTERSIGN_PROJECT apply true false <<<"$path"
 for name in $(list /variables | jq -r '.[].key | select(. == "COUNTERSIGN_APPLIER_KEY" or . == "COUNTERSIGN_LEDGER_TOKEN")'); do
   api DELETE "/variables/$name?filter[environment_scope]=$(encode countersign/apply)" >/dev/null
@@ -150,6 +157,7 @@ protect() {
   is_set "$@" || fail "GitLab did not keep who pushes to $1"
 }
 record_start
+mark_start
 for branch in "${ledgers[@]}"; do protect "$branch" 40 0; done
 protect @BRANCH@ 0 30
 

@@ -1,0 +1,105 @@
+//! What jobs ask of a forge about pull requests, and tell it.
+//!
+//! Sources: GitHub's OpenAPI description; `lib/api/notes.rb` and `commits.rb` of GitLab.
+
+use std::collections::BTreeSet;
+
+use countersign_project::git::ObjectId;
+use serde_json::{Value, json};
+
+use super::http::Method;
+use super::{Api, ApiError, at, items};
+use crate::pipeline::Forge;
+
+/// Begins our comment, so that the next run finds it.
+pub const COMMENT_MARK: &str = "<!-- countersign -->";
+/// The id of the user that the jobs of Gitea and Forgejo are.
+const GITEA_ACTIONS_USER: i64 = -2;
+/// How often and how many seconds apart a pull request is looked at that merges automatically.
+const MERGE_POLLS: u32 = 60;
+const MERGE_POLL_SECONDS: u64 = 10;
+
+impl Api {
+    /// Replaces our comment on a pull request, or adds the first. `text` begins with [`COMMENT_MARK`].
+    ///
+    /// # Errors
+    /// [`ApiError`].
+    pub fn post_comment(&self, number: u64, text: &str) -> Result<(), ApiError> {
+        let (list, body) = match self.forge {
+            Forge::Github | Forge::Gitea => {
+                (format!("/issues/{number}/comments"), json!({"body": text}))
+            }
+            // GitLab would run a line that begins with a slash as a quick action.
+            Forge::Gitlab => (
+                format!("/merge_requests/{number}/notes"),
+                json!({"body": text.replace("\n/", "\n /")}),
+            ),
+        };
+        match (self.find_own_comment(&list)?, self.forge) {
+            (None, _) => self.write(Method::Post(&body), &list),
+            (Some(id), Forge::Gitlab) => self.write(Method::Put(&body), &format!("{list}/{id}")),
+            (Some(id), Forge::Github | Forge::Gitea) => {
+                self.write(Method::Patch(&body), &format!("/issues/comments/{id}"))
+            }
+        }
+    }
+
+    /// Anybody can write the mark, and could edit the review later if it went into their comment.
+    fn find_own_comment(&self, list: &str) -> Result<Option<u64>, ApiError> {
+        let (pointer, own_author) = match self.forge {
+            Forge::Github => ("/user/type", json!("Bot")),
+            Forge::Gitea => ("/user/id", json!(GITEA_ACTIONS_USER)),
+            Forge::Gitlab => ("/author/id", at(&self.read_pages("user", 1)?, "/id").clone()),
+        };
+        let is_own = |comment: &&Value| {
+            comment.pointer(pointer) == Some(&own_author)
+                && at(comment, "/body").as_str().is_some_and(|body| body.starts_with(COMMENT_MARK))
+        };
+        let comments = self.get_existing(&format!("{list}?per_page=100"))?;
+        Ok(items(&comments).filter(is_own).filter_map(|comment| at(comment, "/id").as_u64()).max())
+    }
+
+    /// The numbers of the merged pull requests that brought a commit; none for a direct push.
+    ///
+    /// # Errors
+    /// [`ApiError`].
+    pub fn merged_requests_of(&self, commit: &ObjectId) -> Result<BTreeSet<u64>, ApiError> {
+        let (list, number) = match self.forge {
+            Forge::Github => ("pulls", "/number"),
+            Forge::Gitlab => ("merge_requests", "/iid"),
+            // The set-up allows only merges that make one commit, so nobody needs to know.
+            Forge::Gitea => return Ok(BTreeSet::new()),
+        };
+        let commits = if self.forge == Forge::Gitlab { "/repository/commits" } else { "/commits" };
+        let requests = self.get_existing(&format!("{commits}/{commit}/{list}"))?;
+        let merged = items(&requests).filter(|request| {
+            at(request, "/state") == "merged" || !at(request, "/merged_at").is_null()
+        });
+        Ok(merged.filter_map(|request| at(request, number).as_u64()).collect())
+    }
+
+    /// On GitHub, waits up to ten minutes for an automatic merge. Returns whether a workflow's token has
+    /// merged the pull request, which starts no other workflow.
+    ///
+    /// # Errors
+    /// [`ApiError`].
+    pub fn wait_for_merge_by_workflow(&self, number: u64) -> Result<bool, ApiError> {
+        for _ in 0..MERGE_POLLS {
+            let request = self.get_existing(&format!("/pulls/{number}"))?;
+            if at(&request, "/merged") == true || at(&request, "/auto_merge").is_null() {
+                return Ok(at(&request, "/merged_by/login") == "github-actions[bot]");
+            }
+            self.client.wait(MERGE_POLL_SECONDS)?;
+        }
+        Ok(false)
+    }
+
+    /// On GitHub, starts the workflow that applies the merges into `branch`.
+    ///
+    /// # Errors
+    /// [`ApiError`].
+    pub fn start_applier(&self, branch: &str) -> Result<(), ApiError> {
+        let path = "/actions/workflows/countersign-merged.yml/dispatches";
+        self.write(Method::Post(&json!({"ref": branch})), path)
+    }
+}

@@ -1,0 +1,200 @@
+//! Finds the merges that no job has tried yet, and runs `ci merged` for each in turn.
+//!
+//! Forges cancel or skip jobs, and start none for some merges. So a ref of the repository marks the last
+//! merge that was tried. It moves only afterwards, so a job that is killed loses nothing either. The mark
+//! proves nothing: each merge is checked under the rules of its own base, and the ledger has the locks.
+
+use countersign_change::request::{RequestError, WorkTree, config_at};
+use countersign_commands::session::{checkout, masker};
+use countersign_core::document::exit_code::Code;
+use countersign_core::error_chain;
+use countersign_project::git::{ObjectId, RefName, RefPushStatus, RefUpdate, Repository};
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
+use countersign_setup::host::Api;
+use countersign_setup::pipeline::{Applier, find_applier};
+use countersign_terminal::session::Session;
+
+use super::event::CiEvent;
+use super::merges::{Merge, MergeFinder};
+use super::{GIT_TIMEOUT, MergedArgs, merged};
+
+/// Runs `ci merged`. Only a job of the pipeline that `ci setup` wrote looks for merges by itself.
+pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
+    let event = CiEvent::read(session)?;
+    if args.base.is_some() || args.commit || (!event.is_job && args.retry.is_none()) {
+        return merged::run(args.base.as_deref(), args, session);
+    }
+    if !event.is_job {
+        return Err(WorkflowError::new(
+            Code::Usage,
+            "--retry discards edits, so it runs only in a job",
+        )
+        .hint("check the merge out, and run `countersign ci merged --base HEAD^`"));
+    }
+    let tree = checkout::open(GIT_TIMEOUT, &session.workflow())?;
+    let tip = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    let finder = MergeFinder::new(tree.repository(), Api::of_job(session.context()));
+    if let Some(name) = &args.retry {
+        return try_merge(&finder.named(name, &tip)?, &tree, args, session);
+    }
+    let settings = config_at(&tree, &tip)?.map(|config| config.pipeline).unwrap_or_default();
+    match find_applier(tree.top(), &settings) {
+        Some(applier) => Job { tree: &tree, tip, event, applier, finder, args }.run(session),
+        None => merged::run(None, args, session),
+    }
+}
+
+fn try_merge(
+    merge: &Merge,
+    tree: &WorkTree,
+    args: &MergedArgs,
+    session: &mut Session<'_, '_>,
+) -> Result<Code, WorkflowError> {
+    session.print_line(&format!("Merge {}", merge.last));
+    if tree.repository().head()?.as_ref() != Some(&merge.last) {
+        tree.repository().switch_to(&merge.last)?;
+    }
+    merged::run(Some(merge.base.as_str()), args, session)
+}
+
+/// A job of the protected branch, whose newest commit was `tip` when it was created.
+struct Job<'a> {
+    tree: &'a WorkTree,
+    tip: ObjectId,
+    event: CiEvent,
+    applier: Applier,
+    finder: MergeFinder<'a>,
+    args: &'a MergedArgs,
+}
+
+impl Job<'_> {
+    fn run(&self, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
+        let pushed = self.pushed_merge()?;
+        if let Some(pushed) = &pushed
+            && !self.has_pipeline(&pushed.base)?
+            && session.environment("COUNTERSIGN_APPLIER_KEY").is_none()
+        {
+            session.print_line("This push brings the pipeline, which has no keys yet.");
+            return Ok(Code::Ok);
+        }
+        let mut failures = Vec::new();
+        let end = pushed.as_ref().map_or(&self.tip, |pushed| &pushed.base);
+        // Without the earlier merges, the job's own is applied all the same, and the mark stays.
+        let (mut mark, mut merges) = self.find_waiting(end).unwrap_or_else(|error| {
+            failures.push(error.because("so earlier merges wait for the next job"));
+            (None, Vec::new())
+        });
+        merges.extend(pushed);
+        if merges.is_empty() && failures.is_empty() {
+            if !self.event.retries_newest {
+                session.print_line("No merge is waiting. To try one again, name its commit.");
+                return Ok(Code::Ok);
+            }
+            merges.push(self.finder.ending_at(&self.tip, None)?);
+        }
+
+        for merge in &merges {
+            let result = try_merge(merge, self.tree, self.args, session);
+            if session.is_interrupted() {
+                let message = "interrupted; the next job goes on from this merge";
+                return result.and(Err(WorkflowError::new(Code::Interrupted, message)));
+            }
+            if let Err(error) = result {
+                failures.push(error.because(format!("this is about the merge {}", merge.last)));
+            }
+            if let Some(mark) = &mut mark
+                && let Err(why) = mark.advance(&merge.last, self.tree.repository())
+            {
+                let (name, why) = (&mark.name, Untrusted::value(&why));
+                session.warn(&format!(
+                    "The next job will try this merge again, because {name} cannot be moved: {why}"
+                ));
+            }
+        }
+        let Some(last) = failures.pop() else { return Ok(Code::Ok) };
+        for failure in failures {
+            let masked = failure.masked(&masker::for_context(session));
+            session.print_stderr(&countersign_review::error_entry(&masked));
+        }
+        Err(last)
+    }
+
+    /// The push that has started this job. The first push of a branch has no base, and is no merge.
+    fn pushed_merge(&self) -> Result<Option<Merge>, WorkflowError> {
+        let Some(before) = &self.event.base else { return Ok(None) };
+        let base = self.tree.repository().resolve_revision(before)?;
+        let base = base.ok_or_else(|| RequestError::NoBase(before.clone()))?;
+        Ok(Some(Merge { base, last: self.tip.clone() }))
+    }
+
+    /// The mark, and the merges after it up to `end`, the oldest first.
+    fn find_waiting(&self, end: &ObjectId) -> Result<(Option<Mark>, Vec<Merge>), WorkflowError> {
+        let repository = self.tree.repository();
+        let Some(name) = &self.applier.mark else { return Ok((None, Vec::new())) };
+        let mark = Mark::fetch(name.parse()?, repository)?;
+        let start = match &mark.commit {
+            // A later job may have moved it beyond `end`.
+            Some(commit) => repository.merge_base(commit, end)?,
+            // Nothing was marked yet, so the merges count since this pipeline was written.
+            None => {
+                let paths = [self.applier.install_path.clone()];
+                repository.commits_changing(&self.tip, &paths)?.pop()
+            }
+        };
+        let merges = start.map(|start| self.finder.between(&start, end)).transpose()?;
+        Ok((Some(mark), merges.unwrap_or_default()))
+    }
+
+    fn has_pipeline(&self, commit: &ObjectId) -> Result<bool, WorkflowError> {
+        Ok(!self.tree.repository().tree(commit, Some(&self.applier.install_path))?.is_empty())
+    }
+}
+
+/// The ref that marks the last merge which was tried.
+struct Mark {
+    name: RefName,
+    commit: Option<ObjectId>,
+}
+
+impl Mark {
+    fn fetch(name: RefName, repository: &Repository) -> Result<Self, WorkflowError> {
+        let remote = repository.default_remote()?;
+        let commit = repository.remote_ref(&remote, &name)?;
+        if let Some(commit) = &commit
+            && !repository.contains(commit)?
+        {
+            repository.fetch_commits(&remote, &[commit])?;
+        }
+        Ok(Self { name, commit })
+    }
+
+    /// Moves it to `commit`, but never back. The error says why the remote did not take that.
+    fn advance(&mut self, commit: &ObjectId, repository: &Repository) -> Result<(), String> {
+        if let Some(marked) = &self.commit
+            && repository.is_ancestor(commit, marked).map_err(|error| error.to_string())?
+        {
+            return Ok(());
+        }
+        let remote = repository.default_remote().map_err(|error| error.to_string())?;
+        let update = RefUpdate {
+            name: self.name.clone(),
+            expected: self.commit.clone(),
+            new: commit.clone(),
+        };
+        match repository
+            .push(&remote, &[update], false)
+            .map_err(|error| error_chain::to_line(&error))?
+            .pop()
+        {
+            Some(RefPushStatus::Accepted) => {
+                self.commit = Some(commit.clone());
+                Ok(())
+            }
+            Some(RefPushStatus::Refused(why) | RefPushStatus::Contended(why)) => Err(why),
+            Some(RefPushStatus::Moved | RefPushStatus::Aborted) | None => {
+                Err("another job has moved it".to_owned())
+            }
+        }
+    }
+}
