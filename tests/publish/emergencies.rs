@@ -185,7 +185,7 @@ fn a_controller_that_verifies_commits_gets_only_signed_ones() {
     let pushed = world.push_value("b", "hot");
     world.open_emergency(|| world.set("a", "fixed"));
     world.merge("urgent");
-    world.publish(&[]).assert_message(Code::Error, "commit.gpgsign");
+    assert!(world.holds("cannot sign it")["hints"].to_string().contains("commit.gpgsign"));
     assert_eq!(world.deployed("a"), "0");
 
     let (key, signers) = (world.path("publisher-key"), world.path("signers"));

@@ -119,6 +119,8 @@ pub(super) enum EmergencyObstacle {
     WaitingChange,
     /// It would let the controller read past the publisher.
     Requirement(WorkflowError),
+    /// The publisher cannot make a commit that the controller would take.
+    NoCommit(WorkflowError),
 }
 
 struct WaitingEmergency {
@@ -145,6 +147,11 @@ impl WaitingEmergency {
                 hold.reasons.extend(unmet.causes().iter().cloned());
                 let again = format!("revert {urgent}, and merge an emergency without that fault");
                 hold.hints.insert(0, again);
+            }
+            EmergencyObstacle::NoCommit(error) => {
+                hold.reasons.push(format!("{waits}: {}", error.message()));
+                hold.reasons.extend(error.causes().iter().cloned());
+                hold.hints.splice(0..0, error.hints().iter().cloned());
             }
         }
         hold.emergency = Some(urgent);

@@ -156,8 +156,13 @@ impl Walk<'_> {
             }
         };
         let (mut position, date) = (position.clone(), step.waiting.first_seen);
-        position.published =
-            commit_emergency(self.judge.repositories, &files, commit, &position.published, date)?;
+        match commit_emergency(self.judge.repositories, &files, commit, &position.published, date) {
+            Ok(published) => position.published = published,
+            Err(error) => {
+                self.refusals.add_emergency(commit, plans, EmergencyObstacle::NoCommit(error));
+                return Ok(None);
+            }
+        }
         position.emergencies.insert(commit.clone());
         Ok(Some(Publication { position, approvals }))
     }
