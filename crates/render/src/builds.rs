@@ -53,7 +53,7 @@ pub(super) enum Recipe {
     /// Everything that Flux or Argo CD deploys to some clusters.
     Applications(EntryPoint, Destinations),
     /// One kustomization or chart.
-    Folder(FolderTarget),
+    Folder(Box<FolderTarget>),
     /// What a command prints.
     Command(CommandTarget),
 }
@@ -226,7 +226,8 @@ impl Builds {
         if let Some(command) = directory.and_then(DirectoryTarget::render_command) {
             return Ok(Recipe::Command(CommandTarget::new(target, command, &self.setup.prefix)));
         }
-        FolderTarget::new(config, environment, target, &self.setup.prefix).map(Recipe::Folder)
+        let folder = FolderTarget::new(config, environment, target, &self.setup.prefix)?;
+        Ok(Recipe::Folder(Box::new(folder)))
     }
 
     pub(super) fn engine(&self, config: &Config) -> Result<Arc<Engine>, RenderError> {

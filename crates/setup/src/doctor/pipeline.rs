@@ -172,9 +172,10 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         Forge::Gitea => gitea::check(&api, &expected, findings),
     });
     if let Err(error) = checked {
-        let why = match error {
-            ApiError::Refused { .. } => format!("{error}: {}", ApiError::NoAdministrator),
-            _ => error.to_string(),
+        let why = if matches!(error, ApiError::Refused { .. }) {
+            format!("{error}: {}", ApiError::NoAdministrator)
+        } else {
+            error.to_string()
         };
         findings.fail(
             State::Unknown,

@@ -59,11 +59,10 @@ pub enum ApiError {
 impl From<ApiError> for WorkflowError {
     fn from(error: ApiError) -> Self {
         let message = "a request to the forge's API has failed";
-        let hint = match error {
-            ApiError::Refused { status: 401 | 403 | 404, .. } => {
-                "check that COUNTERSIGN_API_TOKEN has not expired, and has the permissions that `ci setup` gives it"
-            }
-            _ => "run the job again",
+        let hint = if matches!(error, ApiError::Refused { status: 401 | 403 | 404, .. }) {
+            "check that COUNTERSIGN_API_TOKEN has not expired, and has the permissions that `ci setup` gives it"
+        } else {
+            "run the job again"
         };
         Self::new(Code::Error, message).because(error.to_string()).hint(hint)
     }

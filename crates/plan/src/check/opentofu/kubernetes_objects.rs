@@ -107,9 +107,11 @@ fn unknown_part<'c>(change: &ChangeView<'c>) -> Option<&'c Pointer> {
 
 /// `None` unless each side of the resource has an object that can be read.
 fn object_changes<'c>(change: &'c ChangeView<'c>) -> Option<Vec<ObjectChange<'c>>> {
-    let read_side = |attributes: &Value| match attributes {
-        Value::Null => Some(None),
-        _ => read_object(&change.resource.kind, attributes).map(Some),
+    let read_side = |attributes: &Value| {
+        if attributes.is_null() {
+            return Some(None);
+        }
+        read_object(&change.resource.kind, attributes).map(Some)
     };
     let new_change = |object, actions, before, after| ObjectChange {
         of: change,
@@ -138,15 +140,17 @@ fn object_changes<'c>(change: &'c ChangeView<'c>) -> Option<Vec<ObjectChange<'c>
 
 /// The object among a resource's attributes, and its identity.
 fn read_object(kind: &str, attributes: &Value) -> Option<(ResourceRef, Value)> {
-    let object = object_attributes(kind).iter().find_map(|name| match attributes.get(name)? {
-        Value::String(yaml) => {
+    let object = object_attributes(kind).iter().find_map(|name| {
+        let value = attributes.get(name)?;
+        if let Value::String(yaml) = value {
             let mut documents = read::documents(yaml, &Limits::default()).ok()?;
             documents
                 .pop()
                 .map(|last| last.value)
                 .filter(|one| one.is_object() && documents.is_empty())
+        } else {
+            Some(value.clone()).filter(Value::is_object)
         }
-        object => Some(object.clone()).filter(Value::is_object),
     })?;
     let mut identity = ResourceRef {
         api_version: text(&object, "/apiVersion").to_owned(),
