@@ -48,7 +48,8 @@ fn only_the_approved_changes_and_code_are_applied_and_only_once() {
         team.plan_saved().exits(13).says(&["it has another child/main.tf"]);
         team.write("infra/override.tf", "locals { greeting = \"; evil\" }\n");
         team.save(&[]);
-        team.refuses(13, "infra/override.tf is new");
+        team.refuses(13, "infra/override.tf has changed");
+        team.refuses(13, "plan --saved-plan FILE --name change");
         std::fs::remove_file(team.shop.path("shop/infra/override.tf")).unwrap();
         team.refuses(13, "it also has infra/override.tf");
 

@@ -4,7 +4,7 @@ mod recovery;
 mod git_commit;
 pub mod process;
 pub(crate) mod supersede;
-mod saved_plan;
+pub(crate) mod saved_plan;
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};

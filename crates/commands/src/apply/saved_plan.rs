@@ -28,7 +28,7 @@ pub(super) fn submission(
 }
 
 /// The usual way on for a stale plan is `plan --again`, which cannot make the runner's plan file.
-pub(super) fn stale_error(stale: &WorkflowError, name: &Label) -> WorkflowError {
+pub(crate) fn stale_error(stale: &WorkflowError, name: &Label) -> WorkflowError {
     WorkflowError::new(stale.code(), stale.message()).because_all(stale.causes()).hint(format!(
         "save a new plan file, run `countersign plan --saved-plan FILE --name {name}`, and ask for new approvals"
     ))

@@ -11,6 +11,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
 
 use super::PullRequestCheck;
+use crate::apply::saved_plan;
 use crate::standing::manage;
 
 const PLAN_THE_BRANCH: &str = "on the pull request's branch, run `countersign plan --base BRANCH` (BRANCH is what it merges into, such as main), and commit plans/";
@@ -51,16 +52,20 @@ impl PullRequestCheck {
     pub fn errors_of(&self, plan: &ExaminedPlan) -> Vec<WorkflowError> {
         let shown = shell_quote(&self.plans_folder.join(plan.name()).display().to_string());
         let is_of_edits = plan.plan().is_some_and(|plan| plan.document().proposal.edit().is_some());
+        let proposal = plan.plan().map(|plan| &plan.document().proposal);
+        let saved = proposal.filter(|proposal| proposal.is_saved_plan());
         let explain = |objection| match objection {
             PlanObjection::Refused(refusal @ Refusal::BelowQuorum(_))
                 if has_uncounted_approval(plan) =>
             {
                 refusal.to_error(&shown).hint(format!("{AUTHORS_DO_NOT_COUNT}: ask somebody else"))
             }
-            PlanObjection::Refused(refusal @ Refusal::Stale { readable: true, .. })
-                if is_of_edits =>
-            {
-                explain_stale_edits(refusal, &shown)
+            PlanObjection::Refused(refusal @ Refusal::Stale { readable: true, .. }) => {
+                match saved {
+                    Some(saved) => saved_plan::stale_error(&refusal.to_error(&shown), &saved.name),
+                    None if is_of_edits => explain_stale_edits(refusal, &shown),
+                    None => refusal.to_error(&shown),
+                }
             }
             PlanObjection::Refused(refusal) => refusal.to_error(&shown),
             PlanObjection::Doubt(doubt) => explain_doubt(doubt),
