@@ -46,6 +46,7 @@ fn init_sets_up_the_chart_and_one_error_names_all_that_it_still_needs() {
         ---\n{apiVersion: v1, kind: Secret, metadata: {name: d, namespace: other}, data: {e: Zg==}}\n\
         ---\n{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: g}}\n";
     template(&project, "all", &format!("{}{others}", map("a", "", lookup)));
+    project.shop.write("shop/chart/values.openshift.yaml", "{}\n");
     let init = project.shop.run(&["init", "--context", "prod", "--namespace", project.name()]);
     let table = init.exits(0).stdout;
     assert!(table.contains("source = \"chart\"\nrender = \"helm\""), "{table}");

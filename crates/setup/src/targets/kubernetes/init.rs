@@ -51,6 +51,11 @@ pub(crate) fn find_chart(
     let has_own_values = charts.iter().any(|chart| chart.environment() == wanted);
     let wanted = wanted.filter(|_| has_own_values);
     charts.retain(|chart| chart.environment() == wanted);
+    // Values that name no environment, such as `values.openshift.yaml`, are examples beside the defaults.
+    let has_defaults = |chart: &Build| chart.target().helm.values.is_empty();
+    if charts.iter().any(has_defaults) && !has_own_values {
+        charts.retain(has_defaults);
+    }
     if let [chart] = charts.as_slice() {
         return Some(chart.target());
     }
