@@ -147,7 +147,7 @@ fn every_plan_of_a_stream_is_reviewed_and_none_is_lost() {
 fn plans_are_taken_from_files_and_from_a_folder() {
     let shop = Shop::bare();
     shop.write("shop/out/db/tfplan.json", replaced_database().to_string());
-    shop.write("shop/out/news/tfplan.json", plan_of(&[new_topic()]).to_string());
+    shop.write("shop/out/news/tfplan.json", new_topic().to_string());
     shop.write("shop/out/other.json", "{}");
     for named in [&["out"][..], &["out/news/tfplan.json", "out/db/tfplan.json"]] {
         let run = shop.run(&[&["diff", "--fail-on", "data-loss"], named].concat()).exits(2);

@@ -74,9 +74,9 @@ fn an_encrypted_manifest_is_not_understood_and_one_that_stops_parsing_is_broken(
 }
 
 #[test]
-fn a_cloudformation_template_is_not_understood() {
+fn a_cloudformation_template_that_cannot_be_compared_is_not_understood() {
     let shop = committed();
-    shop.write("shop/template.yaml", "Resources: {News: {Type: 'AWS::SNS::Topic'}}\n");
+    shop.write("shop/template.yaml", "Resources: {Inner: {Type: 'AWS::CloudFormation::Stack'}}\n");
     shop.run(&["diff", "--fail-on", "data-loss"]).exits(1).prints("Not understood: template.yaml");
 }
 
