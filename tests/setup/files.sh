@@ -10,6 +10,7 @@ setting_up_again_changes_nothing_and_bad_input_changes_nothing() {
   says "checkout.defaultRemote"
   git remote remove second
   # On a terminal, nothing is pushed without a yes.
+  # shellcheck disable=SC2329 # `exits` calls it.
   decline() { echo n | script --quiet --return --command "countersign ci setup github --program $ROOT/program" /dev/null; }
   exits 1 decline
   says "This pushes to $ROOT/remote.git: the program for the runners (1 MB)" "a branch for the ledger"
@@ -148,7 +149,7 @@ runners_build_a_pinned_commit_once() {
   team github
   mkdir -p "$ROOT/source/src"
   (
-    cd "$ROOT/source"
+    cd "$ROOT/source" || exit
     git init -q
     printf '[package]\nname = "countersign"\nversion = "0.0.0"\nedition = "2024"\n' >Cargo.toml
     printf 'version = 4\n[[package]]\nname = "countersign"\nversion = "0.0.0"\n' >Cargo.lock

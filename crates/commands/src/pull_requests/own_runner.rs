@@ -164,6 +164,12 @@ impl RunnerCheckout {
             withdrawn: &[],
         };
         let checked = check(inputs, session)?;
+        // An edit in the runner's checkout also leaves the module uncovered. The stale plan is the cause.
+        let own_plan = checked.found.plans.iter().filter(|examined| examined.name() == name);
+        let mut errors = own_plan.flat_map(|examined| checked.errors_of(examined));
+        if let Some(stale) = errors.find(|error| error.code() == Code::PlanStale) {
+            return Err(stale);
+        }
         checked.verdict().map_err(|refusal| {
             refusal.because("an apply before the merge needs a pull request that passes its check")
         })?;

@@ -25,5 +25,8 @@ pub use checkout::{Checkout, Storage, is_state, is_tool_data};
 #[cfg(feature = "opentofu")]
 pub use error::SourceError;
 #[cfg(feature = "opentofu")]
-pub use sources::{LOCK_FILE, Sources, is_documentation, is_script};
+pub use sources::{Sources, is_documentation, is_script};
 pub use state_links::StateLinks;
+
+/// The dependency lock file, which holds the provider checksums.
+pub const LOCK_FILE: &str = ".terraform.lock.hcl";

@@ -8,15 +8,13 @@ use countersign_manifest::kustomization::{is_within, resolve, split};
 use countersign_project::config::OpentofuTarget;
 use countersign_project::files::join_path;
 
+use super::LOCK_FILE;
 use super::checkout::{Checkout, Storage, is_state};
 use super::code::{
     self, Code, Literal, PathPattern, References, TERRAGRUNT_FILE, is_automatic_variable_file,
     is_configuration,
 };
 use super::error::SourceError;
-
-/// The dependency lock file, which holds the provider checksums.
-pub const LOCK_FILE: &str = ".terraform.lock.hcl";
 
 /// Endings of files that run, and that other programs load without being told to.
 const SCRIPT_ENDINGS: [&str; 17] = [
