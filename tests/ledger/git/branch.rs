@@ -286,7 +286,8 @@ fn a_change_is_one_commit_and_one_push_and_a_look_is_one_fetch() {
     };
     let repository = Repository::open(&clone, surroundings).unwrap();
     let store = GitStore::open(&repository, at(BRANCH)).unwrap();
-    assert_eq!(ran(), ["rev-parse", "remote", "fetch", "rev-parse", "ls-tree"]);
+    // One run lists the remotes, since none need be called `origin`, and one gives the address.
+    assert_eq!(ran(), ["rev-parse", "remote", "remote", "fetch", "rev-parse", "ls-tree"]);
     let puts = vec![put("plan/a", "1", None), put("plan/b", "1", None), put("lock/a", "1", None)];
     let several = Change { message: "Several".into(), steps: vec![puts], branch_update: None };
     let versions = store.write(&several).unwrap();
