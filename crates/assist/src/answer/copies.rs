@@ -7,7 +7,7 @@ use countersign_manifest::kustomization::{is_within, split};
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::{Origin, Resolver};
+use super::resolver::{Origin, Resolver};
 
 const GIVE_THE_TEXT: &str = "give the text of the new file in the answer, or run this command yourself and then `countersign plan`";
 

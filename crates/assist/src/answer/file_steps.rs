@@ -14,8 +14,8 @@ use similar::{ChangeTag, TextDiff};
 
 use super::candidates::{Candidate, MAX_FILES};
 use super::paths::{list_some, prefer};
+use super::resolver::{LooseFile, Origin, Resolver};
 use super::snippets::Syntax;
-use super::{LooseFile, Origin, Resolver};
 
 const BY_HAND: &str = "a model edits only what targets are made from; make this edit by hand";
 pub(super) const NAME_THE_FILE: &str =

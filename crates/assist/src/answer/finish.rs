@@ -22,7 +22,8 @@ use serde_json::{Map, Value, json};
 use super::deploy::{Deployment, DeploymentKind};
 use super::objects::PendingObject;
 use super::overlay::EDIT_SOURCES;
-use super::{Resolved, omissions, private_copy, work_tree};
+use super::resolved::Resolved;
+use super::{omissions, private_copy, work_tree};
 
 pub(super) fn plan(
     resolved: Resolved,

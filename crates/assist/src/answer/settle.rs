@@ -9,9 +9,10 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_snippets::edit::Standing;
 use countersign_snippets::{Answer, Change, Doubt, Hedge, Step};
 
+use super::Resolver;
 use super::confirmation::{self, CONFIRM, Inference};
 use super::question::{self, Choices, Offer, Question};
-use super::{Resolved, Resolver};
+use super::resolved::Resolved;
 
 /// How many readings a question offers.
 const MAX_OFFERS: usize = 8;
