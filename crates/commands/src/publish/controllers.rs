@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::WorkTree;
+use countersign_manifest::document::json::{list, text};
 use countersign_manifest::{Limits, read};
 use countersign_project::config::Config;
 use countersign_project::git::{GitError, ObjectId, Remote};
@@ -23,14 +24,6 @@ pub(super) fn parse_objects(files: &[(String, String)]) -> Vec<(&String, Value)>
         objects.extend(documents.into_iter().map(|document| (path, document.value)));
     }
     objects
-}
-
-pub(super) fn text<'v>(object: &'v Value, pointer: &str) -> &'v str {
-    object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
-}
-
-fn items<'v>(object: &'v Value, pointer: &str) -> &'v [Value] {
-    object.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
 fn is_own(url: &str, config: &Config) -> bool {
@@ -57,8 +50,8 @@ pub(super) fn find_commit_verification(
                 && is_published(text(object, "/spec/url"))
         }
         "AppProject" => {
-            let mut sources = items(object, "/spec/sourceRepos").iter().filter_map(Value::as_str);
-            !items(object, "/spec/signatureKeys").is_empty()
+            let mut sources = list(object, "/spec/sourceRepos").iter().filter_map(Value::as_str);
+            !list(object, "/spec/signatureKeys").is_empty()
                 && sources.any(|url| url.contains('*') || is_published(url))
         }
         _ => false,
@@ -116,7 +109,7 @@ fn has_digest(source: &Value) -> bool {
 /// Looks at the sources of an application of Argo CD, whose settings are at the pointer `spec`.
 fn has_open_artifact(application: &Value, spec: &str, config: &Config) -> bool {
     let single = application.pointer(&format!("{spec}/source"));
-    items(application, &format!("{spec}/sources")).iter().chain(single).any(|source| {
+    list(application, &format!("{spec}/sources")).iter().chain(single).any(|source| {
         let url = text(source, "/repoURL");
         let is_chart = source.get("chart").is_some() || source.get("helm").is_some();
         url.starts_with("oci://")

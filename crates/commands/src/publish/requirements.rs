@@ -9,12 +9,13 @@ use std::collections::BTreeSet;
 use countersign_change::request::WorkTree;
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::ensure_publishable_rules;
+use countersign_manifest::document::json::text;
 use countersign_project::config::Config;
 use countersign_project::git::{ObjectId, Remote};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::is_same_repository;
 
-use super::controllers::{parse_objects, text};
+use super::controllers::parse_objects;
 
 /// Every file that names a source of Flux or Argo CD, or deploys one, has one of these.
 const MARKERS: [&str; 4] = ["repoURL", "sourceRef", "GitRepository", "FluxInstance"];
