@@ -295,8 +295,11 @@ impl Ledger {
         Ok((lock, LockedRecords { plan: of_plan, trust, latest_receipt: newest }))
     }
 
-    /// Whether this plan may be partially applied.
-    pub(super) fn may_be_partially_applied(&self, plan: Digest) -> Result<bool, LedgerError> {
+    /// Whether this plan may be partially applied: its apply has stopped half-way, or is running.
+    ///
+    /// # Errors
+    /// The plan's record cannot be read.
+    pub fn may_be_partially_applied(&self, plan: Digest) -> Result<bool, LedgerError> {
         Ok(self.plan_record(&plan)?.is_some_and(|(found, _): (PlanRecord, _)| {
             found.rounds.last().is_some_and(|round| round.state.may_be_partial())
         }))

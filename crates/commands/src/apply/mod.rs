@@ -148,7 +148,7 @@ fn apply_once(
     let wish = git_commit::commit_settings(args, &whose, &trusted)?;
     let ledger = whose.open(&trusted, session)?;
     let resumes = args.resume
-        || (recovery::is_automatic(args, &trusted) && recovery::is_unfinished(digest, &ledger)?);
+        || (recovery::is_automatic(args, &trusted) && ledger.may_be_partially_applied(digest)?);
     let submission = match &args.origin {
         PlanOrigin::Folder => {
             let exposed = args.refuse_exposed_keys.then(|| keys::find_exposed(&trusted, session));

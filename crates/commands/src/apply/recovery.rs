@@ -32,11 +32,6 @@ pub(super) fn is_automatic(args: &ApplyRequest, trusted: &Trusted) -> bool {
     !args.abandon && (args.is_job_of_merge() || trusted.config.edition >= Edition::Second)
 }
 
-/// Whether an apply of a plan has stopped half-way, or is running.
-pub(super) fn is_unfinished(plan: Digest, ledger: &Ledger) -> Result<bool, WorkflowError> {
-    Ok(ledger.attempts(plan)?.last().is_some_and(|last| last.state.may_be_partial()))
-}
-
 /// Applies a plan, and tries again if the lock of its target can be had.
 pub(super) fn apply_when_free(
     args: &ApplyRequest,
@@ -97,7 +92,7 @@ impl BlockedApply {
     }
 
     fn is_of_other_unfinished_plan(&self, lock: &LockView) -> Result<bool, WorkflowError> {
-        Ok(lock.plan != self.digest && is_unfinished(lock.plan, &self.ledger)?)
+        Ok(lock.plan != self.digest && self.ledger.may_be_partially_applied(lock.plan)?)
     }
 
     /// Ends the unfinished apply that has left this lock.
@@ -110,7 +105,7 @@ impl BlockedApply {
         // It may have died after its last write, and then needs no successor.
         let applier = keys::load_applier(args.key.as_deref(), &self.trusted, session)?;
         close_from_receipt(&self.target, lock.plan, &self.ledger, &applier, session)?;
-        if is_unfinished(lock.plan, &self.ledger)? {
+        if self.ledger.may_be_partially_applied(lock.plan)? {
             supersede(lock, &self.folder, args, &self.ledger, session)?;
         }
         Ok(())
