@@ -51,8 +51,8 @@ impl PullRequestCheck {
     /// The reasons to refuse one plan, most important first.
     pub fn errors_of(&self, plan: &ExaminedPlan) -> Vec<WorkflowError> {
         let shown = shell_quote(&self.plans_folder.join(plan.name()).display().to_string());
-        let is_of_edits = plan.plan().is_some_and(|plan| plan.document().proposal.edit().is_some());
         let proposal = plan.plan().map(|plan| &plan.document().proposal);
+        let is_of_edits = proposal.is_some_and(|proposal| proposal.edit().is_some());
         let saved = proposal.filter(|proposal| proposal.is_saved_plan());
         let explain = |objection| match objection {
             PlanObjection::Refused(refusal @ Refusal::BelowQuorum(_))
