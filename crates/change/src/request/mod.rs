@@ -50,8 +50,8 @@ pub use plain_files::{ChangedFile, changes_nothing};
 pub use plan_records::{is_plan_record, split_plan_path, split_standing_path};
 pub use proposal::{ProposalMetadata, edit_proposal};
 pub use protected::{
-    config_at, is_protected, merged_plans, protected_config, protected_name, protected_plans,
-    protected_remote_tip, protected_tip, taken_names,
+    USUAL_BRANCHES, config_at, is_protected, merged_plans, protected_config, protected_name,
+    protected_plans, protected_remote_tip, protected_tip, taken_names,
 };
 pub use publish::{COMMIT_ADDRESS, Destination, Identity, PublishedCommit, publish, push_commit};
 pub use pushes::{

@@ -15,7 +15,7 @@ const MAX_CONFIG_SIZE: u64 = 1 << 20;
 /// Maximum total size of the branch's plans, in bytes.
 const MAX_PLANS_SIZE: u64 = 1 << 30;
 /// What the protected branch is called, unless the clone or the project says otherwise.
-const USUAL_NAMES: [&str; 2] = ["main", "master"];
+pub const USUAL_BRANCHES: [&str; 2] = ["main", "master"];
 
 /// The configuration on the protected branch; `None` if the clone has no such branch, or the file
 /// is missing or invalid.
@@ -87,7 +87,7 @@ pub fn taken_names(tree: &WorkTree, base: Option<&str>) -> Result<BTreeSet<Strin
 pub fn is_protected(tree: &WorkTree, name: &RefName) -> Result<bool, RequestError> {
     Ok(match tree.repository().default_branch()? {
         Some(default) => default == name.short(),
-        None => USUAL_NAMES.contains(&name.short()) || protected_name(tree)? == name.short(),
+        None => USUAL_BRANCHES.contains(&name.short()) || protected_name(tree)? == name.short(),
     })
 }
 
@@ -101,7 +101,7 @@ pub fn protected_name(tree: &WorkTree) -> Result<String, RequestError> {
         return Ok(default);
     }
     for prefix in [repository.tracking_ref("")?, "refs/heads/".to_owned()] {
-        for name in USUAL_NAMES {
+        for name in USUAL_BRANCHES {
             if repository.resolve_revision(&format!("{prefix}{name}"))?.is_some() {
                 return Ok(name.to_owned());
             }
@@ -152,7 +152,7 @@ fn find_tip(tree: &WorkTree, prefixes: &[String]) -> Result<Option<ObjectId>, Re
     let repository = tree.repository();
     let mut refs = vec![repository.tracking_ref("HEAD")?];
     for prefix in prefixes {
-        refs.extend(USUAL_NAMES.map(|name| format!("{prefix}{name}")));
+        refs.extend(USUAL_BRANCHES.map(|name| format!("{prefix}{name}")));
     }
     if let Some(tip) = repository.resolve_first(&refs)? {
         return Ok(Some(tip));

@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use countersign_change::request::{RequestError, WorkTree, protected_name, protected_tip};
+use countersign_change::request::{
+    RequestError, USUAL_BRANCHES, WorkTree, protected_name, protected_tip,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::kustomization::{is_within, resolve};
 use countersign_project::files::Scratch;
@@ -116,7 +118,7 @@ impl Checkout {
     ) -> Result<bool, WorkflowError> {
         let remote = format!("{}/", self.repository().default_remote()?);
         let name = typed.strip_prefix(&remote).unwrap_or(typed);
-        if !matches!(name, "main" | "master") && name != protected_name(&self.tree)? {
+        if !USUAL_BRANCHES.contains(&name) && name != protected_name(&self.tree)? {
             return Ok(false);
         }
         let current = self.tree.branch()?;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_change::request::USUAL_BRANCHES;
 use countersign_commands::ledger::open::{OpenMode, open};
 use countersign_commands::session::external_access;
 use countersign_core::document::exit_code::Code;
@@ -58,7 +59,7 @@ pub(super) fn for_pipeline(
     if ledgers(&config).iter().any(|ledger| matches!(ledger, Ledger::Local(_))) {
         return Err(by_hand(shared));
     }
-    let is_usual = config.protected_branch.is_none() && matches!(branch, "main" | "master");
+    let is_usual = config.protected_branch.is_none() && USUAL_BRANCHES.contains(&branch);
     if !is_usual && config.protected_branch.as_deref() != Some(branch) {
         let line = format!("protected-branch = {}", serde_json::json!(branch));
         text = set_at_top(&text, "protected-branch", &line);
