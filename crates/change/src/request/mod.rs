@@ -53,7 +53,7 @@ pub use protected::{
     USUAL_BRANCHES, config_at, is_protected, merged_plans, protected_config, protected_name,
     protected_plans, protected_remote_tip, protected_tip, taken_names,
 };
-pub use publish::{COMMIT_ADDRESS, Destination, Identity, PublishedCommit, publish, push_commit};
+pub use publish::{Destination, Identity, PublishedCommit, publish, push_commit};
 pub use pushes::{
     PushRecord, PushRecords, RecordedPush, RequestEvent, RequestId, Trigger, fetch_record,
     fetch_records, fetch_records_from, record_push,

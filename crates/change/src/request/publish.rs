@@ -3,8 +3,8 @@
 
 use countersign_project::files;
 use countersign_project::git::{
-    CommitAuthor, CreatedCommit, Edit, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate,
-    Remote, Repository,
+    COMMIT_ADDRESS, CommitAuthor, CreatedCommit, Edit, NewCommit, ObjectId, RefName, RefPushStatus,
+    RefUpdate, Remote, Repository,
 };
 
 use super::WorkTree;
@@ -13,9 +13,6 @@ use super::protected::is_protected;
 
 /// Maximum size of a file in a plan's folder, in bytes.
 const MAX_FILE_SIZE: u64 = 1 << 30;
-
-/// The address in the commits of plans and signatures. Renovate can be told to ignore it.
-pub const COMMIT_ADDRESS: &str = "countersign@localhost";
 
 /// Whose address a commit has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,8 +171,6 @@ fn author(repository: &Repository) -> Result<CommitAuthor, RequestError> {
     let mut settings = repository.config_values(&["user.name", "user.email"])?;
     Ok(match (settings.remove("user.name"), settings.remove("user.email")) {
         (Some(name), Some(address)) => CommitAuthor { name, address },
-        (Some(_), None) | (None, Some(_)) | (None, None) => {
-            CommitAuthor { name: "countersign".to_owned(), address: COMMIT_ADDRESS.to_owned() }
-        }
+        (Some(_), None) | (None, Some(_)) | (None, None) => CommitAuthor::countersign(),
     })
 }

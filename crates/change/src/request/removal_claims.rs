@@ -13,10 +13,7 @@ use countersign_project::git::{
     CommitAuthor, Edit, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate, Repository,
 };
 
-use super::{
-    COMMIT_ADDRESS, Destination, RemoteBranches, RequestError, WorkTree, is_plan_record,
-    split_plan_path,
-};
+use super::{Destination, RemoteBranches, RequestError, WorkTree, is_plan_record, split_plan_path};
 
 /// Each project has one ref below this.
 const REFS: &str = "refs/countersign-removals";
@@ -123,7 +120,7 @@ fn commit_claims(repository: &Repository, claims: &Claims) -> Result<ObjectId, R
     let new = NewCommit {
         parent: None,
         edits: vec![Edit::Put { path: FILE.to_owned(), bytes, executable: false }],
-        author: CommitAuthor { name: "countersign".to_owned(), address: COMMIT_ADDRESS.to_owned() },
+        author: CommitAuthor::countersign(),
         message: "Record which branch removes each applied plan".to_owned(),
     };
     Ok(repository.commit(&new)?.commit)

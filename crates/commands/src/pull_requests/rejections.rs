@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use countersign_change::request::{
-    COMMIT_ADDRESS, RequestError, RequestId, WorkTree, is_plan_record, split_plan_path,
+    RequestError, RequestId, WorkTree, is_plan_record, split_plan_path,
 };
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
@@ -46,8 +46,7 @@ impl<'t> RejectionCopies<'t> {
     /// Replaces a person's copy with the files of `edits`. Without any, that withdraws it.
     pub(crate) fn replace(&self, person: &Label, edits: Vec<Edit>) -> Result<(), WorkflowError> {
         let (repository, name) = (self.tree.repository(), self.ref_of(person)?);
-        let author =
-            CommitAuthor { name: "countersign".to_owned(), address: COMMIT_ADDRESS.to_owned() };
+        let author = CommitAuthor::countersign();
         let message = format!("Keep the rejections of a request\n\n{person}");
         let new = repository.commit(&NewCommit { parent: None, edits, author, message })?.commit;
         let expected = repository.remote_ref(&repository.default_remote()?, &name)?;

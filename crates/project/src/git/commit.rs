@@ -38,6 +38,9 @@ pub enum Edit {
     },
 }
 
+/// The address in Countersign's own commits. Renovate can be told to ignore it.
+pub const COMMIT_ADDRESS: &str = "countersign@localhost";
+
 /// The author of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitAuthor {
@@ -45,6 +48,13 @@ pub struct CommitAuthor {
     pub name: String,
     /// The email field, which need not be a real address.
     pub address: String,
+}
+
+impl CommitAuthor {
+    /// The author of commits that no person makes.
+    pub fn countersign() -> Self {
+        Self { name: "countersign".to_owned(), address: COMMIT_ADDRESS.to_owned() }
+    }
 }
 
 /// A newly created commit.

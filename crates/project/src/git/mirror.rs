@@ -84,11 +84,10 @@ impl Repository {
         for parent in parents {
             call = call.argument("-p").argument(parent.as_str());
         }
+        let own = CommitAuthor::countersign();
         let author = CommitAuthor {
-            name: user.remove("user.name").unwrap_or_else(|| "countersign".to_owned()),
-            address: user
-                .remove("user.email")
-                .unwrap_or_else(|| "countersign@localhost".to_owned()),
+            name: user.remove("user.name").unwrap_or(own.name),
+            address: user.remove("user.email").unwrap_or(own.address),
         };
         let call = call.argument(tree.as_str()).with_author(&author, date);
         self.run(call.stdin(format!("{message}\n").into()))?.into_text()?.trim_end().parse()

@@ -35,7 +35,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 pub use autocrlf::AutoCrlf;
 pub use branches::RemoteRefs;
 pub use checkout::WorkTreeLocation;
-pub use commit::{CommitAuthor, CreatedCommit, Edit, NewCommit};
+pub use commit::{COMMIT_ADDRESS, CommitAuthor, CreatedCommit, Edit, NewCommit};
 pub use differences::{Difference, Entry, MergeOutcome, MergedTree};
 pub use environment::GitEnvironment;
 pub use error::GitError;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use countersign_change::request::COMMIT_ADDRESS;
 use countersign_project::config::Config;
+use countersign_project::git::COMMIT_ADDRESS;
 
 use super::Files;
 use crate::pipeline::{Forge, RENOVATE_SETTING, code_owners, renovate_config};

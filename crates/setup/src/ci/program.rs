@@ -1,6 +1,5 @@
 //! Chooses where runners get Countersign, and pushes it to the repository if they get it from there.
 
-use countersign_change::request::COMMIT_ADDRESS;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_project::files;
@@ -165,10 +164,7 @@ impl Upload {
         let made = repository.commit(&NewCommit {
             parent: None,
             edits: vec![Edit::Put { path: "countersign".to_owned(), bytes, executable: true }],
-            author: CommitAuthor {
-                name: "countersign".to_owned(),
-                address: COMMIT_ADDRESS.to_owned(),
-            },
+            author: CommitAuthor::countersign(),
             message: "The program for the pipeline".to_owned(),
         })?;
         let update = RefUpdate { name, expected: None, new: made.commit };

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use countersign_change::request::{COMMIT_ADDRESS, RemoteBranches, WorkTree};
+use countersign_change::request::{RemoteBranches, WorkTree};
 use countersign_commands::Session;
 use countersign_commands::rules::rule_history;
 use countersign_commands::session::checkout;
+use countersign_project::git::COMMIT_ADDRESS;
 use countersign_project::git::RefName;
 use countersign_project::trusted::Trusted;
 

@@ -29,7 +29,7 @@ use countersign_project::git::{
     Remote, Repository,
 };
 
-use super::{COMMIT_ADDRESS, RequestError, WorkTree};
+use super::{RequestError, WorkTree};
 
 /// Each request has one ref below this.
 const REFS: &str = "refs/countersign-pushes";
@@ -163,8 +163,7 @@ fn commit_record(
     let payload = serde_json::to_vec(record).map_err(|error| not_signed(&error))?;
     let sealed = envelope::seal(&payload, planner).map_err(|error| not_signed(&error))?;
     let message = format!("Record who pushed to a request\n\n{}", String::from_utf8_lossy(&sealed));
-    let author =
-        CommitAuthor { name: "countersign".to_owned(), address: COMMIT_ADDRESS.to_owned() };
+    let author = CommitAuthor::countersign();
     Ok(repository.commit(&NewCommit { parent: None, edits: Vec::new(), author, message })?.commit)
 }
 
