@@ -26,7 +26,7 @@ pub(super) struct ApproveArgs {
     plan: Option<PathBuf>,
     /// Approve a pull request: fetch it, sign under the protected branch's rules, and push. Your
     /// checkout stays as it is
-    #[arg(long, value_name = "NUMBER|BRANCH", conflicts_with_all = ["plan", "prepare"])]
+    #[arg(long, alias = "pr", value_name = "NUMBER|BRANCH", conflicts_with_all = ["plan", "prepare"])]
     request: Option<String>,
     /// Commit the plan with your signature and push it to the current branch
     #[arg(long, conflicts_with = "prepare")]
@@ -72,7 +72,7 @@ pub(super) struct RejectArgs {
     plan: Option<PathBuf>,
     /// Reject a pull request, even one that a standing approval covers, and push that. Your checkout
     /// stays as it is
-    #[arg(long, value_name = "NUMBER|BRANCH", conflicts_with = "plan")]
+    #[arg(long, alias = "pr", value_name = "NUMBER|BRANCH", conflicts_with = "plan")]
     request: Option<String>,
     /// The reason to record in the rejection
     #[arg(long)]
