@@ -11,11 +11,17 @@ use countersign_gate::standing::{
 };
 use countersign_manifest::document::effect::{Class, Flag};
 use countersign_manifest::document::plan::ApiVersion;
+use countersign_project::config::Config;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
 use countersign_terminal::session::Session;
+use countersign_verify::patterns::Patterns;
+use countersign_verify::standing::{SourceTerms, ValueForm};
 use serde_json::{Value, json};
+
+/// The keys under which manifests, kustomizations and charts usually have a version.
+const VERSION_KEYS: [&str; 5] = ["*image*", "*tag", "*digest", "*version", "*revision"];
 
 /// Approve routine changes in advance, such as new image tags
 #[derive(Debug, Subcommand)]
@@ -100,6 +106,12 @@ pub(super) struct CreateArgs {
     /// A downloaded chart whose version may change, by name or address (repeatable)
     #[arg(long, value_name = "NAME")]
     chart: Vec<String>,
+    /// Files in which values may be replaced, as in .gitignore; defaults to all (repeatable)
+    #[arg(long, value_name = "PATTERN")]
+    source_path: Vec<String>,
+    /// Keys in those files whose values may be replaced, with `*` for any text (repeatable)
+    #[arg(long, value_name = "KEY")]
+    source_key: Vec<String>,
     /// The highest class of a change; a new image is `disruptive`
     #[arg(long, value_parser = super::approve::parse_class)]
     class: Class,
@@ -221,12 +233,38 @@ fn create(
         objects: args.object.clone(),
         fields: fields.collect(),
         charts: args.chart.clone(),
+        sources: source_terms(args, &trusted.config)?,
         class: args.class,
         flags: args.flag.iter().copied().collect(),
         expires_at: args.until,
         policy_digest: trusted.bundle.digest(),
     };
     manage::propose(&terms, &person, trusted, &mut session.workflow())
+}
+
+/// What the verifier checks in the source text. By default it allows versions under the usual keys,
+/// and any word if a field may change in any way.
+fn source_terms(args: &CreateArgs, config: &Config) -> Result<Option<SourceTerms>, WorkflowError> {
+    if !config.signs_changes() && args.source_path.is_empty() && args.source_key.is_empty() {
+        return Ok(None);
+    }
+    let patterns = |typed: &[String], default: Vec<String>| {
+        let texts = if typed.is_empty() { default } else { typed.to_vec() };
+        Patterns::try_from(texts).map_err(|error| WorkflowError::from_error(Code::Usage, &error))
+    };
+    let any = vec!["*".to_owned()];
+    let mut keys = Vec::from(VERSION_KEYS.map(str::to_owned));
+    let named = args.image_field.iter().chain(&args.version_field);
+    for key in named.filter_map(|field| field.segments().last()) {
+        // The verifier reads a slash in a key as `_`.
+        keys.extend(Some(key.replace('/', "_")).filter(|key| !keys.contains(key)));
+    }
+    let (keys, values) = match args.field.is_empty() {
+        true => (keys, ValueForm::Version),
+        false => (any.clone(), ValueForm::Word),
+    };
+    let paths = patterns(&args.source_path, any)?;
+    Ok(Some(SourceTerms { paths, keys: patterns(&args.source_key, keys)?, values }))
 }
 
 fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
@@ -258,10 +296,10 @@ fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, Workfl
 
 /// Who has signed, and whether that is enough.
 fn state(standing: &Standing, trusted: &Trusted, now: Instant) -> String {
-    let signers: Vec<String> = standing.signers().iter().map(Label::to_string).collect();
+    let signers: Vec<String> = standing.signed.signers().iter().map(Label::to_string).collect();
     let signers = if signers.is_empty() { "nobody".to_owned() } else { signers.join(", ") };
     let mut text = format!("Signed by {signers}.\n");
-    for (file, error) in &standing.ignored {
+    for (file, error) in &standing.signed.ignored {
         text.push_str(&format!("Not counted: {}\n", Untrusted::prose(format!("{file}: {error}"))));
     }
     text + &match standing.check(trusted, &[], now) {
@@ -284,7 +322,7 @@ fn not_in_force(error: &StandingError, name: &str) -> String {
 fn to_json(standing: &Standing, trusted: &Trusted, now: Instant) -> Value {
     let because = standing.check(trusted, &[], now).err().map(|error| error.to_string());
     json!({
-        "name": standing.terms.name, "digest": standing.digest, "terms": standing.terms,
-        "signers": standing.signers(), "inForce": because.is_none(), "because": because,
+        "name": standing.terms.name, "digest": standing.signed.digest, "terms": standing.terms,
+        "signers": standing.signed.signers(), "inForce": because.is_none(), "because": because,
     })
 }

@@ -1,5 +1,6 @@
 //! `countersign trust show`, `check`, `whoami`, `add`, `remove`, `revoke`, `quorum`, `renew`, `fmt`
 
+mod emergency;
 mod format;
 mod hand_over;
 pub(super) mod show;
@@ -13,9 +14,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::PrincipalKind;
 use countersign_core::trust::quorum::RoleRequirement;
-use countersign_core::trust::root::{
-    EmergencyRule, NewPrincipal, Revocation, RootError, TrustRoot,
-};
+use countersign_core::trust::root::{NewPrincipal, Revocation, RootError, TrustRoot};
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::nearest::nearest;
 use countersign_project::files::{self, FileError};
@@ -197,19 +196,7 @@ pub(super) fn run(
             )
             .map_err(root_error)?
         }
-        TrustCommand::Emergency(args) => {
-            let (environment, review_hours) = (args.environment.clone(), args.review_hours);
-            match args.role.clone() {
-                Some(role) => {
-                    root.with_emergencies(EmergencyRule { environment, review_hours, role })
-                }
-                None => {
-                    countersign_commands::rules::past::keep_root(&root, session)?;
-                    root.without_emergencies(&environment)
-                }
-            }
-            .map_err(root_error)?
-        }
+        TrustCommand::Emergency(args) => emergency::edit(args, &root, session)?,
         TrustCommand::Renew(args) => {
             let at = session.now().plus_seconds(i64::from(args.days) * 86_400);
             root.renewed(at, args.approval_max_hours).map_err(root_error)?

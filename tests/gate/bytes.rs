@@ -124,7 +124,7 @@ fn any_changed_byte_in_a_planner_statement_is_refused() {
     let plan = Plan::open(std::fs::read(project.plan_file("plan.json")).unwrap()).unwrap();
     let good = project.attestations().planner.unwrap();
     let said = |bytes: Vec<u8>| {
-        let papers = Attestations { planner: Some(bytes), approvals: Vec::new() };
+        let papers = Attestations { change: None, planner: Some(bytes), approvals: Vec::new() };
         verify_planner(&plan, &papers, &trusted.root).map_err(Box::new)
     };
     said(good.clone()).unwrap();
@@ -146,7 +146,7 @@ fn any_changed_byte_in_an_approval_is_refused() {
     let against = ApprovalContext {
         policy: Some(trusted.bundle.accepted_digests()),
         root: &trusted.root,
-        now: now(),
+        now: Some(now()),
         spent: &|_| false,
     };
     let paper = project.attestations().approvals.remove(0);
@@ -176,7 +176,7 @@ fn any_changed_byte_in_an_ssh_keygen_approval_is_refused() {
     let against = ApprovalContext {
         policy: Some(trusted.bundle.accepted_digests()),
         root: &trusted.root,
-        now: now(),
+        now: Some(now()),
         spent: &|_| false,
     };
     let paper = project.attestations().approvals.remove(0);
@@ -215,7 +215,7 @@ fn a_non_canonical_encoding_is_refused_even_if_signed() {
     let against = ApprovalContext {
         policy: Some(trusted.bundle.accepted_digests()),
         root: &trusted.root,
-        now: now(),
+        now: Some(now()),
         spent: &|_| false,
     };
     let mut refused = 0;

@@ -30,6 +30,12 @@ pub fn evaluate_policies(
     plan: &Plan,
 ) -> Result<Verdict, PolicyError> {
     let mut verdict = evaluate_plan(worker, &trusted.bundle, plan, WorkerLimits::default())?;
+    let own = &plan.document().proposal.environment;
+    for other in plan.environments().into_iter().filter(|name| *name != own) {
+        let seen = plan.as_seen_in(other);
+        verdict =
+            verdict.merge(evaluate_plan(worker, &trusted.bundle, &seen, WorkerLimits::default())?);
+    }
     // One final denial makes it pointless to accept the others.
     let denials: Option<BTreeSet<Denial>> = verdict.deny.iter().map(Finding::denial).collect();
     let denials = Vec::from_iter(denials.unwrap_or_default());
@@ -41,8 +47,10 @@ pub fn evaluate_policies(
 
 /// Whether the configuration lets people accept all of these in the plan's environment.
 fn are_acceptable(denials: &[Denial], plan: &Plan, trusted: &Trusted) -> bool {
-    let allowed = trusted.config.acceptable_denials_in(&plan.document().proposal.environment);
-    denials.iter().all(|denial| allowed.contains(&denial.rule))
+    plan.environments().into_iter().all(|environment| {
+        let allowed = trusted.config.acceptable_denials_in(environment);
+        denials.iter().all(|denial| allowed.contains(&denial.rule))
+    })
 }
 
 /// Denials that were accepted. A plan can have thousands, so they are looked up by object.
@@ -92,7 +100,7 @@ pub(super) fn count_accepting_quorum(
 }
 
 /// A status that is met only if both are. One person can count in both.
-fn combine(first: QuorumStatus, second: QuorumStatus) -> QuorumStatus {
+pub(super) fn combine(first: QuorumStatus, second: QuorumStatus) -> QuorumStatus {
     let mut counted = [first.counted, second.counted].concat();
     counted.sort_by(|a, b| (&a.role, &a.principal).cmp(&(&b.role, &b.principal)));
     counted.dedup_by(|a, b| (&a.role, &a.principal) == (&b.role, &b.principal));

@@ -3,11 +3,12 @@
 use std::io;
 use std::path::Path;
 
+use countersign_change::request::{ProposalMetadata, edit_proposal};
 use countersign_core::document::denial::Denial;
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain::to_line;
 use countersign_manifest::document::proposal::Proposal;
-use countersign_plan::{Plan, Risk, live_text};
+use countersign_plan::{Plan, Risk, live_text, rebase};
 use countersign_policy::verdict::{ApprovalRequirement, Finding, Verdict};
 use countersign_project::trusted::Trusted;
 use flate2::Compression;
@@ -115,8 +116,12 @@ fn ensure_same_edits(
     let others = live.unexpected_files(&edits, true);
     let others = others.map_err(|error| observe_error_to_refusal(digest, error))?;
     if !others.is_empty() {
-        let told = |path| format!("{path} was edited again after it was planned");
-        return Err(stale(digest, others.into_iter().map(told).collect()));
+        let Some(fresh) = plan_on_newer_base(&plan, &others, live) else {
+            let told = |path| format!("{path} was edited again after it was planned");
+            return Err(stale(digest, others.into_iter().map(told).collect()));
+        };
+        ensure_no_riskier(&plan, &fresh, trusted, worker)?;
+        return Ok(plan.carried_over_to(fresh));
     }
     let observed = live.observe_edits(plan.document().proposal.clone(), edits);
     match observed
@@ -127,6 +132,40 @@ fn ensure_same_edits(
         Ok(again) => ensure_same_effect(plan, &again, trusted, worker),
         Err(error) => Err(plan_error_to_refusal(digest, error)),
     }
+}
+
+/// Plans the same edits again, if the `moved` files have them, beside changes of other fields.
+fn plan_on_newer_base(plan: &Plan, moved: &[String], live: &dyn Preview) -> Option<Plan> {
+    let document = plan.document();
+    if !rebase::may_be_carried_over(document) {
+        return None;
+    }
+    let mut edits = document.effect.files().to_vec();
+    for edit in edits.iter_mut().filter(|edit| moved.contains(&edit.path)) {
+        *edit = rebase::edit_leading_to(edit, &live.file_text(&edit.path)?)?;
+    }
+    let replace = document.proposal.operations.first()?.replace;
+    let names = ProposalMetadata::from_proposal(&document.proposal);
+    let operations = edit_proposal(names, &edits, replace).ok()?.operations;
+    let observed = live.observe_edits(Proposal { operations, ..document.proposal.clone() }, edits);
+    observe::plan_from_observed(observed.ok()?, live).ok()
+}
+
+/// Compares a plan with the same edits on a newer base: no higher risk, and no new finding.
+pub(crate) fn ensure_no_riskier(
+    signed: &Plan,
+    fresh: &Plan,
+    trusted: &Trusted,
+    worker: &Path,
+) -> Result<(), Refusal> {
+    let (then, now) = (&signed.document().effect, &fresh.document().effect);
+    let mut differences = Risk::of(now).increase_over(&Risk::of(then));
+    if differences.is_empty() {
+        let verdict = evaluate_plan(worker, &trusted.bundle, fresh, WorkerLimits::default());
+        let verdict = verdict.map_err(|error| Refusal::NoVerdict(Box::new(error)))?;
+        differences = new_findings(signed, &verdict, trusted, worker)?;
+    }
+    if differences.is_empty() { Ok(()) } else { Err(stale(signed.digest(), differences)) }
 }
 
 fn ensure_same_effect(
@@ -240,7 +279,7 @@ fn plan_error_to_refusal(plan: Digest, error: PlanError) -> Refusal {
     }
 }
 
-fn stale(plan: Digest, differences: Vec<String>) -> Refusal {
+pub(crate) fn stale(plan: Digest, differences: Vec<String>) -> Refusal {
     Refusal::Stale { plan, differences, readable: true }
 }
 

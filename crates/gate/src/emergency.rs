@@ -14,41 +14,22 @@ use countersign_core::trust::root::TrustRoot;
 use countersign_manifest::document::effect::{Class, Flag};
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;
+use countersign_verify::document::withdraws_emergency;
 
-use crate::approval::{ApprovalError, authenticate};
+use crate::approval::{ApprovalError, EmergencyError, authenticate, check_emergency};
 use crate::verify::Exception;
 
-/// The longest that an emergency approval is valid.
-pub const MAX_SECONDS: i64 = 3_600;
-
-/// Checks what an emergency approval needs beyond an ordinary one.
+/// Checks what an emergency approval needs beyond an ordinary one, in each environment of a plan.
 ///
 /// # Errors
 /// [`ApprovalError::Emergency`].
 pub fn check(approval: &Approval, plan: &Plan, root: &TrustRoot) -> Result<(), ApprovalError> {
-    let refuse = |why: String| Err(ApprovalError::Emergency(why));
-    let (environment, effect) = (&plan.document().proposal.environment, &plan.document().effect);
-    let signer = &approval.principal;
+    let effect = &plan.document().effect;
     if effect.target.is_rules() || effect.has_flag(Flag::RuleChange) {
-        return refuse("a change of the rules always needs its quorum".to_owned());
+        return Err(ApprovalError::Emergency(EmergencyError::RuleChange));
     }
-    let Some(rule) = root.emergency_rule(environment) else {
-        return refuse(format!("trust.json allows no emergencies in {environment}"));
-    };
-    if !root.people_with_role(&rule.role).any(|person| person.id() == signer) {
-        return refuse(format!("{signer} does not have the role {}", rule.role));
-    }
-    if approval.decision != Decision::Approve {
-        return refuse("it approves nothing".to_owned());
-    }
-    if !approval.accepts.is_empty() {
-        return refuse("one person alone accepts no denial".to_owned());
-    }
-    if !approval.reason.chars().any(char::is_alphanumeric) {
-        return refuse("it gives no reason".to_owned());
-    }
-    if approval.expires_at.seconds_since(approval.approved_at) > MAX_SECONDS {
-        return refuse("it is valid for longer than an hour".to_owned());
+    for environment in plan.environments() {
+        check_emergency(approval, environment, root).map_err(ApprovalError::Emergency)?;
     }
     Ok(())
 }
@@ -70,13 +51,7 @@ pub(super) fn find(
     Signed { usual, emergencies, is_frozen }: Signed<'_>,
     count: &dyn Fn(&[Approval]) -> Result<QuorumStatus, QuorumError>,
 ) -> Result<Option<Exception>, QuorumError> {
-    let is_withdrawn = |one: &Approval| {
-        let mut rejections = usual.iter().filter(|said| said.decision == Decision::Reject);
-        rejections.any(|no| {
-            no.principal == one.principal
-                && (no.approved_at >= one.approved_at || no.withdraws.contains(&one.approval_id))
-        })
-    };
+    let is_withdrawn = |one: &Approval| usual.iter().any(|other| withdraws_emergency(other, one));
     let latest =
         emergencies.iter().filter(|one| !is_withdrawn(one)).max_by_key(|one| one.expires_at);
     let rule = root.emergency_rule(&plan.document().proposal.environment);
@@ -120,10 +95,12 @@ pub(super) fn find(
 pub fn reviews(
     emergency: &Emergency,
     plan: Digest,
+    environment: &Label,
     attestations: &Attestations,
     root: &TrustRoot,
 ) -> Vec<Approval> {
-    let review = |paper| match authenticate(paper, plan, root).ok()? {
+    let subject = attestations.subject(plan, environment);
+    let review = |paper| match authenticate(paper, subject, root).ok()? {
         (Purpose::Review | Purpose::Apply, said) => Some(said),
         (Purpose::Emergency | Purpose::Standing, _) => None,
     };

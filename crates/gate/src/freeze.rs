@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::basis::Basis;
-use countersign_core::document::ids::ResourceId;
+use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::instant::Instant;
 use countersign_ledger::ApplyAttempt;
 use countersign_plan::{Plan, diff};
@@ -15,11 +15,15 @@ use crate::refusal::Refusal;
 
 /// The freeze that concerns a plan at `time`. None concerns a rule change, which is how one is lifted.
 pub fn in_force(plan: &Plan, config: &Config, time: Instant) -> Option<Freeze> {
-    let document = plan.document();
-    if document.effect.target.is_rules() {
+    find(plan, config, time).map(|(_, freeze)| freeze)
+}
+
+fn find(plan: &Plan, config: &Config, time: Instant) -> Option<(Label, Freeze)> {
+    if plan.document().effect.target.is_rules() {
         return None;
     }
-    config.freeze_at(&document.proposal.environment, time)
+    let mut environments = plan.environments().into_iter();
+    environments.find_map(|name| Some((name.clone(), config.freeze_at(name, time)?)))
 }
 
 /// Refuses a plan of a frozen environment, unless its `basis` is an emergency, or its last apply has
@@ -36,11 +40,10 @@ pub fn refusal(
     if matches!(basis, Some(Basis::Emergency(_))) {
         return None;
     }
-    let Freeze { until, reason, .. } = in_force(plan, config, time)?;
+    let (environment, Freeze { until, reason, .. }) = find(plan, config, time)?;
     if last_attempt().is_some_and(|attempt| attempt.state.may_be_partial()) {
         return None;
     }
-    let environment = plan.document().proposal.environment.clone();
     Some(Refusal::Frozen { environment, until, reason })
 }
 

@@ -15,7 +15,6 @@ mod drift;
 pub mod emergency;
 pub mod freeze;
 pub mod standing;
-pub mod approval;
 mod authorize;
 mod verify;
 mod key_recovery;
@@ -32,10 +31,11 @@ pub use acceptance::evaluate_policies;
 pub use authorize::{
     AuthorizeInputs, Authorized, AuthorizedParts, authorize, find_applier, target_key,
 };
+pub use countersign_verify::approval;
 pub use drift::{ensure_files_unchanged, ensure_no_drift};
 pub use pipeline::is_shared_planner;
 pub use planner::verify_planner;
-pub use quorum::required_quorum;
+pub use quorum::{quorum_class, required_quorum};
 pub use refusal::{Refusal, Refusals};
 pub use scope::check_trust_root;
 pub use signed_receipt::verify_receipt;

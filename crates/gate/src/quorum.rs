@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::denial::Denial;
 use countersign_core::document::ids::Label;
+use countersign_core::document::source_edit::SourceContent;
 use countersign_core::document::statement::{
     Approval, ApprovalId, Decision, PlannerPredicate, Purpose,
 };
@@ -55,11 +56,12 @@ pub(super) fn check_approvals(
 ) -> Approvals {
     let policy =
         (!plan.document().effect.target.is_rules()).then(|| trusted.bundle.accepted_digests());
-    let against = ApprovalContext { policy, root: &trusted.root, now, spent };
+    let against = ApprovalContext { policy, root: &trusted.root, now: Some(now), spent };
+    let subject = attestations.subject(plan.digest(), &plan.document().proposal.environment);
     let (mut checked, mut emergencies) = (Vec::<CheckedApproval>::new(), Vec::new());
     let (mut emergency_signers, mut set_aside) = (BTreeSet::new(), Vec::new());
     for paper in &attestations.approvals {
-        let said = approval::authenticate(paper, plan.digest(), &trusted.root)
+        let said = approval::authenticate(paper, subject, &trusted.root)
             .and_then(|(purpose, said)| Ok((purpose, ensure_key_not_exposed(said, submission)?)));
         let (result, uncounted) = match said {
             Err(fault) => (Err(fault), None),
@@ -136,7 +138,7 @@ pub fn required_quorum(
 }
 
 /// The class that selects a plan's quorum: the higher of the recorded one and this program's.
-pub(super) fn quorum_class(plan: &Plan) -> Class {
+pub fn quorum_class(plan: &Plan) -> Class {
     recorded_quorum_class(plan).max(plan.document().effect.worst_class())
 }
 
@@ -144,11 +146,14 @@ pub(super) fn quorum_class(plan: &Plan) -> Class {
 pub(super) fn recorded_quorum_class(plan: &Plan) -> Class {
     let effect = &plan.document().effect;
     let recorded = plan.recorded_risk().map_or_else(|| effect.worst_class(), |risk| risk.class);
+    let mut sources = plan.document().proposal.sources.iter();
+    let is_in_change = sources.any(|edit| matches!(edit.content, SourceContent::InChange(_)));
     match effect.target.source_scope() {
         _ if effect.has_flag(Flag::EffectUnknown) => Class::DataLoss,
         Some(SourceScope::Rules | SourceScope::Unbuilt) => Class::DataLoss,
         // That no object is known to change does not make an edit as harmless as a comment.
         Some(SourceScope::Edits) => recorded.max(Class::Mutating),
+        None if is_in_change => recorded.max(Class::Mutating),
         None => recorded,
     }
 }
@@ -173,7 +178,7 @@ pub(super) fn count_quorum(
         environment: &proposal.environment,
         worst: demands.class,
         raised: &demands.raised,
-        planner: Some(&proposal.planner),
+        planner: Some(&proposal.planner).filter(|_| plan.as_change().is_none()),
         by_pipeline: crate::pipeline::is_by_pipeline(planned, &trusted.root, submission),
         requested_by: proposal.requested_by.as_ref(),
         author: match submission.author() {
@@ -184,11 +189,22 @@ pub(super) fn count_quorum(
         statements,
         lapsed,
     };
-    if demands.denials.is_empty() {
-        crate::key_recovery::count(plan, trusted, &question)
-    } else {
-        acceptance::count_accepting_quorum(&trusted.root, &question, demands.denials)
+    let count_in = |environment| {
+        let of_change =
+            plan.as_change().and_then(|change| change.content().environments.get(environment));
+        let worst = of_change.map_or(demands.class, |entry| entry.class.max(demands.class));
+        let question = QuorumInputs { environment, worst, ..question };
+        if demands.denials.is_empty() {
+            crate::key_recovery::count(plan, trusted, &question)
+        } else {
+            acceptance::count_accepting_quorum(&trusted.root, &question, demands.denials)
+        }
+    };
+    let mut status = count_in(&proposal.environment)?;
+    for other in plan.environments().into_iter().filter(|name| **name != proposal.environment) {
+        status = acceptance::combine(status, count_in(other)?);
     }
+    Ok(status)
 }
 
 /// The refusals that follow from a quorum status.

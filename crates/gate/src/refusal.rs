@@ -319,6 +319,7 @@ impl Refusal {
                 }
                 OpenError::Canonical(_)
                 | OpenError::Unpack(_)
+                | OpenError::Change(_)
                 | OpenError::Contradiction(_)
                 | OpenError::DerivedPlan { .. } => {
                     "restore plan.json as it was planned (`git checkout {plan}/plan.json`), or plan again"

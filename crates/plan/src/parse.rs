@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_manifest::document::effect::Flag;
-use countersign_manifest::document::plan::{PlanDocument, RULES};
+use countersign_manifest::document::plan::{PlanDocument, RULES, rules_for};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -44,6 +44,9 @@ pub(super) fn parse(bytes: &[u8]) -> Result<ParsedPlan, OpenError> {
     let mut document = PlanDocument::deserialize(&value).map_err(CanonicalError::Shape)?;
     // Deserialization is lenient: it takes an array for a struct, and an absent member for an option.
     if serde_json::to_value(&document).map_err(CanonicalError::Shape)? != value {
+        return Err(CanonicalError::Bytes { at: 0 }.into());
+    }
+    if rules_for(&document.proposal) > document.rules.max(2) {
         return Err(CanonicalError::Bytes { at: 0 }.into());
     }
     for (change, [before, after]) in document.effect.changes.iter_mut().zip(objects) {

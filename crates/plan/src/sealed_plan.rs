@@ -17,6 +17,7 @@ use countersign_risk::objects::assessment::{Assessment, ChangeView};
 use countersign_risk::objects::facts;
 use countersign_risk::objects::observed::{ObservedChange, RelatedObjects, ResourceList};
 use countersign_risk::objects::validate::DeriveError;
+use countersign_verify::change::{Change as ChangeDocument, ChangeError};
 use serde_json::Value;
 use thiserror::Error;
 
@@ -65,6 +66,9 @@ pub enum OpenError {
     /// A member that stands for others is damaged.
     #[error(transparent)]
     Unpack(#[from] UnpackError),
+    /// It is a `change.json`, and invalid.
+    #[error(transparent)]
+    Change(#[from] ChangeError),
     /// The document contradicts itself.
     #[error("plan.json contradicts itself")]
     Contradiction(#[from] DeriveError),
@@ -79,9 +83,11 @@ pub enum OpenError {
 /// A sealed plan: its bytes, their digest, and the parsed document.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    bytes: Vec<u8>,
-    digest: Digest,
-    document: PlanDocument,
+    pub(super) bytes: Vec<u8>,
+    pub(super) digest: Digest,
+    pub(super) document: PlanDocument,
+    /// Present if the bytes are a `change.json`.
+    pub(super) change: Option<Arc<ChangeDocument>>,
     assessments: Vec<Assessment>,
     order: Vec<String>,
     recorded: Option<RecordedRisk>,
@@ -151,7 +157,16 @@ impl Plan {
         let mut document = PlanDocument { api_version, kind, rules, proposal, effect };
         let bytes = packing::to_bytes(&mut document, None)?;
         let digest = Digest::of(&bytes);
-        Ok(Self { bytes, digest, document, assessments, order, recorded: None, live_verdict: None })
+        Ok(Self {
+            bytes,
+            digest,
+            document,
+            change: None,
+            assessments,
+            order,
+            recorded: None,
+            live_verdict: None,
+        })
     }
 
     /// Records in a fresh plan why it will not apply.
@@ -173,7 +188,8 @@ impl Plan {
     /// [`MakeError`].
     pub fn without_live_text(&self) -> Result<Option<Self>, MakeError> {
         let Some(derived) = live_text::derive_without(self) else { return Ok(None) };
-        Self::from_derived(PACKED_RULES, self.document.proposal.clone(), derived).map(Some)
+        let rules = self.document.rules.max(PACKED_RULES);
+        Self::from_derived(rules, self.document.proposal.clone(), derived).map(Some)
     }
 
     /// The plan with the text of these masked objects in place of its markers, assessed again. It is
@@ -207,6 +223,9 @@ impl Plan {
     /// # Errors
     /// [`OpenError`], which names the first invalid member.
     pub fn open(bytes: Vec<u8>) -> Result<Self, OpenError> {
+        if ChangeDocument::is_meant(&bytes) {
+            return Self::of_change(ChangeDocument::parse(&bytes)?);
+        }
         let ParsedPlan { mut document, other_flags, live_verdict } = parse::parse(&bytes)?;
         let signed = &mut document.effect;
         // Texts and observed facts are large and pass through unchanged, so they are moved, not copied.
@@ -254,7 +273,16 @@ impl Plan {
         }
         signed.facts = facts.unwrap_or(effect.facts);
         let digest = Digest::of(&bytes);
-        Ok(Self { bytes, digest, document, assessments, order, recorded, live_verdict })
+        Ok(Self {
+            bytes,
+            digest,
+            document,
+            change: None,
+            assessments,
+            order,
+            recorded,
+            live_verdict,
+        })
     }
 
     /// The risk that the bytes record, if they differ from [`Plan::document`].

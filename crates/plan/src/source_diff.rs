@@ -1,14 +1,18 @@
-//! Makes the hunks of a source edit, and finds the text that they give.
-//!
-//! A hunk has no position. It fits where its old lines are, and only if they are in exactly one
-//! place. There is no fuzz: every line that an approver has read must be there.
+//! Makes the hunks of a source edit. The verifier applies them.
 
 use std::collections::HashMap;
 use std::ops::Range;
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::source_edit::SourceLine;
+use countersign_core::document::source_edit::{PlacedHunk, SourceEdit, SourceKind, SourceLine};
+use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_verify::hunks::{LineIndex, lines};
+use countersign_verify::path_change::{PathChange, Version};
+use countersign_verify::place::Places;
 use similar::{Algorithm, DiffOp, capture_diff_slices};
+
+use crate::check;
 
 /// One side of an edit.
 #[derive(Clone, Copy, Debug, Default)]
@@ -31,33 +35,66 @@ struct Window {
     replacements: Vec<Replacement>,
 }
 
-/// The lines of a text, each with its line ending.
-pub fn lines(text: &str) -> Vec<&str> {
-    text.split_inclusive('\n').collect()
-}
-
-/// The hunks that turn `before` into `after`. Each has `context` unchanged lines on both sides, and
-/// more where that is needed to tell its place.
-pub fn hunks(
-    before: SourceText<'_>,
-    after: SourceText<'_>,
-    context: usize,
-) -> Vec<Vec<SourceLine>> {
-    let (old, new) = (Side::new(before), Side::new(after));
+/// The hunks that turn `before` into `after`, with their places. Each has `context` unchanged lines on
+/// both sides, and more where its old lines would otherwise occur twice.
+pub fn hunks(before: SourceText<'_>, after: SourceText<'_>, context: usize) -> Vec<PlacedHunk> {
+    let old = Side::new(before);
+    let new = Side::new(after);
+    let mut places = Places::new(&old.lines);
     let mut hunks = Vec::new();
     for window in windows(&old.lines, &new.lines, context) {
         let mut hunk = Vec::new();
         let mut next = window.lines.start;
         for replacement in window.replacements {
-            hunk.extend(old.signed(' ', next..replacement.old.start));
+            hunk.extend(old.lines_with_sign(' ', next..replacement.old.start));
             next = replacement.old.end;
-            hunk.extend(old.signed('-', replacement.old));
-            hunk.extend(new.signed('+', replacement.new));
+            hunk.extend(old.lines_with_sign('-', replacement.old));
+            hunk.extend(new.lines_with_sign('+', replacement.new));
         }
-        hunk.extend(old.signed(' ', next..window.lines.end));
-        hunks.push(hunk);
+        hunk.extend(old.lines_with_sign(' ', next..window.lines.end));
+        let place = places.of_hunk(window.lines.start, hunk.iter().map(|(text, _)| *text));
+        hunks.push(PlacedHunk {
+            place: place.iter().map(|line| old.signed(' ', line.number, line.text)).collect(),
+            lines: hunk.into_iter().map(|(_, signed)| signed).collect(),
+        });
     }
     hunks
+}
+
+/// The diffs of a plan, without those that say the same as one of its whole texts.
+pub fn beyond_whole_texts(plan: &PlanDocument) -> Vec<&SourceEdit> {
+    let target = &plan.effect.target;
+    let mut edits = Vec::from_iter(&plan.proposal.sources);
+    if check::of(target).has_built_files(target) {
+        return edits;
+    }
+    let directory = target.folder().filter(|folder| *folder != ".");
+    let files: HashMap<String, &FileChange> = (plan.effect.files().iter())
+        .map(|file| match directory {
+            Some(directory) => (format!("{directory}/{}", file.path), file),
+            None => (file.path.clone(), file),
+        })
+        .collect();
+    edits.retain(|edit| {
+        // The project may be in a directory of the repository, which the plan does not name.
+        let below =
+            edit.path.match_indices('/').filter_map(|(slash, _)| edit.path.get(slash + 1..));
+        let mut candidates = [edit.path.as_str()].into_iter().chain(below);
+        !candidates.any(|path| files.get(path).is_some_and(|file| is_edit_of(edit, file)))
+    });
+    edits
+}
+
+fn is_edit_of(edit: &SourceEdit, file: &FileChange) -> bool {
+    let version = |text: &Option<String>| {
+        text.clone().map(|text| Version { kind: SourceKind::File, bytes: text.into() })
+    };
+    let change = PathChange {
+        path: edit.path.clone(),
+        before: version(&file.before),
+        after: version(&file.after),
+    };
+    change.is_result_of(&[edit])
 }
 
 fn windows(old: &[&str], new: &[&str], context: usize) -> Vec<Window> {
@@ -80,7 +117,7 @@ fn windows(old: &[&str], new: &[&str], context: usize) -> Vec<Window> {
         let mut lines = with_context(width);
         while !joins_previous(&lines)
             && lines.len() < old.len()
-            && index.only_place(old.get(lines.clone()).unwrap_or_default()).is_none()
+            && index.only_position(old.get(lines.clone()).unwrap_or_default()).is_none()
         {
             width *= 2;
             lines = with_context(width);
@@ -118,112 +155,77 @@ impl<'t> Side<'t> {
         Self { lines, secret_from }
     }
 
-    fn signed(&self, sign: char, numbers: Range<usize>) -> impl Iterator<Item = SourceLine> {
+    /// These lines, each as its text and as a hunk has it.
+    fn lines_with_sign(
+        &self,
+        sign: char,
+        numbers: Range<usize>,
+    ) -> impl Iterator<Item = (&'t str, SourceLine)> {
         numbers.filter_map(move |number| {
-            let line = self.lines.get(number)?;
-            Some(match self.secret_from.get(&number) {
-                None => SourceLine::Shown(format!("{sign}{line}")),
-                Some(from) => SourceLine::Hidden {
-                    start: format!("{sign}{}", line.get(..*from).unwrap_or_default()),
-                    sha256: Digest::of(line.as_bytes()),
-                },
-            })
+            let text = *self.lines.get(number)?;
+            Some((text, self.signed(sign, number, text)))
         })
     }
-}
 
-/// Finds runs of lines without reading the whole text for each.
-struct LineIndex<'t> {
-    lines: &'t [&'t str],
-    positions: HashMap<&'t str, Vec<usize>>,
-}
-
-impl<'t> LineIndex<'t> {
-    fn new(lines: &'t [&'t str]) -> Self {
-        let mut positions: HashMap<&str, Vec<usize>> = HashMap::new();
-        for (position, line) in lines.iter().enumerate() {
-            positions.entry(line).or_default().push(position);
-        }
-        Self { lines, positions }
-    }
-
-    /// Where `run` begins; `None` unless it occurs exactly once.
-    fn only_place(&self, run: &[&str]) -> Option<usize> {
-        if run.is_empty() {
-            return self.lines.is_empty().then_some(0);
-        }
-        let positions_of = |line: &str| self.positions.get(line).map_or(&[][..], Vec::as_slice);
-        let (offset, rarest) = run
-            .iter()
-            .map(|line| positions_of(line))
-            .enumerate()
-            .min_by_key(|(_, positions)| positions.len())?;
-        let starts = rarest.iter().filter_map(|position| position.checked_sub(offset));
-        let mut places =
-            starts.filter(|start| self.lines.get(*start..start + run.len()) == Some(run));
-        places.next().filter(|_| places.next().is_none())
-    }
-}
-
-/// The real lines that hidden ones may stand for, by their digests.
-#[derive(Debug, Default)]
-pub struct KnownLines<'t>(HashMap<Digest, &'t str>);
-
-impl<'t> KnownLines<'t> {
-    /// The lines of these texts.
-    pub fn of(texts: [&'t str; 2]) -> Self {
-        let lines = texts.into_iter().flat_map(lines);
-        Self(lines.map(|line| (Digest::of(line.as_bytes()), line)).collect())
-    }
-
-    fn resolve(&self, line: &'t SourceLine) -> Option<&'t str> {
-        let visible = line.visible()?;
-        match line {
-            SourceLine::Shown(_) => Some(visible),
-            SourceLine::Hidden { sha256, .. } => {
-                self.0.get(sha256).copied().filter(|real| real.starts_with(visible))
-            }
+    /// `text` is a line, or its beginning.
+    fn signed(&self, sign: char, number: usize, text: &str) -> SourceLine {
+        match self.secret_from.get(&number).filter(|from| **from < text.len()) {
+            None => SourceLine::Shown(format!("{sign}{text}")),
+            Some(from) => SourceLine::Hidden {
+                start: format!("{sign}{}", text.get(..*from).unwrap_or_default()),
+                sha256: Digest::of(text.as_bytes()),
+            },
         }
     }
-}
-
-/// The lines that the hunks turn `text` into; `None` unless each of them fits exactly one place.
-///
-/// Compare the result by lines, not as joined text: a hunk's line that lacks its line ending would
-/// otherwise join the next one.
-pub fn apply<'t>(
-    hunks: &'t [Vec<SourceLine>],
-    text: &[&'t str],
-    known: &KnownLines<'t>,
-) -> Option<Vec<&'t str>> {
-    let index = LineIndex::new(text);
-    let (mut result, mut done) = (Vec::new(), 0);
-    for hunk in hunks {
-        let side = |has: fn(&SourceLine) -> bool| -> Option<Vec<&'t str>> {
-            hunk.iter().filter(|line| has(line)).map(|line| known.resolve(line)).collect()
-        };
-        let old = side(SourceLine::is_old)?;
-        let start = index.only_place(&old)?;
-        // Hunks that overlap or are out of order give no range here.
-        result.extend(text.get(done..start)?);
-        result.extend(side(SourceLine::is_new)?);
-        done = start + old.len();
-    }
-    result.extend(text.get(done..)?);
-    Some(result)
 }
 
 #[cfg(test)]
 mod tests {
+    use countersign_core::document::source_edit::Hunk;
+    use countersign_verify::hunks::KnownLines;
+
     use super::*;
 
-    fn diff(before: &str, after: &str) -> Vec<Vec<SourceLine>> {
+    fn diff(before: &str, after: &str) -> Vec<PlacedHunk> {
         let side = |text| SourceText { text, secrets: &[] };
         hunks(side(before), side(after), 1)
     }
 
-    fn applied(hunks: &[Vec<SourceLine>], text: &str) -> Option<String> {
+    fn apply<'t>(
+        hunks: &'t [PlacedHunk],
+        text: &[&'t str],
+        known: &KnownLines<'t>,
+    ) -> Option<Vec<&'t str>> {
+        let views = hunks.iter().map(|hunk| Hunk { place: Some(&hunk.place), lines: &hunk.lines });
+        countersign_verify::hunks::apply(&Vec::from_iter(views), text, known)
+    }
+
+    fn applied(hunks: &[PlacedHunk], text: &str) -> Option<String> {
         apply(hunks, &lines(text), &KnownLines::default()).map(|lines| lines.concat())
+    }
+
+    #[test]
+    fn a_hunk_fits_only_under_its_section_and_its_parents() {
+        for (staging, prod) in
+            [("[staging]", "[prod]"), ("staging:", "prod:"), ("- name: a", "- name: b")]
+        {
+            let text = |header: &str, wipe| format!("{header}\n  a: 1\n  b: 1\n  wipe: {wipe}\n");
+            let signed = diff(&text(staging, false), &text(staging, true));
+            assert_eq!(applied(&signed, &text(staging, false)), Some(text(staging, true)));
+            assert_eq!(applied(&signed, &text(prod, false)), None, "{prod}");
+        }
+    }
+
+    #[test]
+    fn a_secret_in_a_place_is_hidden() {
+        let text = |size| format!("- token: abc\n  a: 1\n  size: {size}\n");
+        let (before, after) = (text(1), text(2));
+        let secrets = std::slice::from_ref(&(9..12));
+        let side = |text| SourceText { text, secrets };
+        let signed = hunks(side(&before), side(&after), 1);
+        assert!(!serde_json::to_string(&signed).unwrap().contains("abc\""));
+        assert_eq!(applied(&signed, &before), Some(after.clone()));
+        assert_eq!(applied(&signed, &before.replace("abc", "xyz")), None);
     }
 
     #[test]
@@ -272,7 +274,7 @@ mod tests {
         let other = KnownLines::of([before, "a\npassword: three\n"]);
         assert_eq!(apply(&signed, &lines(before), &other), None);
         let sha256 = Digest::of(b"password: two\n");
-        signed[0][2] = SourceLine::Hidden { start: "+# a comment ".to_owned(), sha256 };
+        signed[0].lines[2] = SourceLine::Hidden { start: "+# a comment ".to_owned(), sha256 };
         assert_eq!(apply(&signed, &lines(before), &KnownLines::of([before, after])), None);
     }
 }

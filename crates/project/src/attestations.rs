@@ -2,15 +2,23 @@
 //! them. Line endings are normalized to LF, as stored in the repository.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use countersign_core::collect::CollectMap as _;
+use countersign_core::document::ids::{Digest, Label};
+pub use countersign_verify::approval::ApprovalFile;
+use countersign_verify::approval::Subject;
+use countersign_verify::change::{Change, NAME_SUFFIX};
+use countersign_verify::records::{self, CHANGE_FILE, PLANS};
 use thiserror::Error;
 
 use crate::files::line_endings::crlf_to_lf;
-use crate::files::{FileError, Folder};
+use crate::files::{self, FileError, Folder};
 
 /// Maximum size of a statement, in bytes.
 const MAX_STATEMENT_SIZE: u64 = 1 << 20;
+/// Maximum size of a `change.json`, in bytes.
+pub const MAX_CHANGE_SIZE: u64 = 1 << 30;
 /// Maximum number of files in a folder of approvals.
 const MAX_APPROVALS: usize = 1_000;
 
@@ -25,24 +33,15 @@ pub enum AttestationsError {
     TooMany(String),
 }
 
-/// An unverified approval or rejection file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ApprovalFile {
-    /// Its name, for messages: `approvals/alice-….intoto.json`.
-    pub name: String,
-    /// Its bytes.
-    pub bytes: Vec<u8>,
-    /// The armored SSHSIG from the matching `.sig` file, if any.
-    pub signature: Option<Vec<u8>>,
-}
-
 /// All attestations found for a plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attestations {
     /// `planner.intoto.json`.
     pub planner: Option<Vec<u8>>,
-    /// Approvals and rejections, sorted by name.
+    /// Approvals and rejections, sorted by name. They include those of the change.
     pub approvals: Vec<ApprovalFile>,
+    /// The `change.json` that names the plan, if there is one.
+    pub change: Option<Arc<Change>>,
 }
 
 impl Attestations {
@@ -53,31 +52,57 @@ impl Attestations {
     pub fn read(plan: &Folder) -> Result<Self, AttestationsError> {
         let planner =
             plan.read_if_exists("planner.intoto.json", MAX_STATEMENT_SIZE)?.map(crlf_to_lf);
-        let mut papers = Self { planner, approvals: Vec::new() };
+        let mut papers =
+            Self { planner, approvals: Vec::new(), change: read_change(plan).map(Arc::new) };
         if plan.kind("approvals")?.is_some() {
             papers.add(&plan.folder("approvals")?, "approvals")?;
         }
         Ok(papers)
     }
 
+    /// Reads those too of the change that names the plan, which is in a folder beside it.
+    ///
+    /// # Errors
+    /// [`AttestationsError`].
+    pub fn read_with_change(plan: &Folder) -> Result<Self, AttestationsError> {
+        let mut attestations = Self::read(plan)?;
+        if let Some((folder, change)) = find_change(plan) {
+            if folder.kind("approvals")?.is_some() {
+                let shown = format!("../{}/approvals", change.content().name);
+                attestations.add(&folder.folder("approvals")?, &shown)?;
+            }
+            attestations.change = Some(Arc::new(change));
+        }
+        Ok(attestations)
+    }
+
+    /// Adds what the folder of a plan's change has.
+    pub fn add_change(&mut self, of_change: Self) {
+        self.approvals.extend(of_change.approvals);
+        self.change = of_change.change;
+    }
+
+    /// What the statements about a plan may name. A change counts only for the very plans that it lists.
+    pub fn subject(&self, plan: Digest, environment: &Label) -> Subject {
+        let change = self.change.as_ref().filter(|change| change.has_plan(plan, environment));
+        Subject { digest: plan, change: change.map(|change| change.digest()) }
+    }
+
     /// Takes the attestations from the files of a plan's folder, by their paths in it.
     pub fn from_files(files: &BTreeMap<String, Vec<u8>>) -> Self {
         let read = |name: &str| files.get(name).cloned().map(crlf_to_lf);
-        let is_statement =
-            |name: &&String| name.starts_with("approvals/") && name.ends_with(".json");
-        let approval = |name: &String| ApprovalFile {
-            name: name.clone(),
-            bytes: read(name).unwrap_or_default(),
-            signature: read(&format!("{name}.sig")).filter(|_| !name.ends_with(".intoto.json")),
-        };
-        let approvals = files.keys().filter(is_statement).map(approval).collect();
-        Self { planner: read("planner.intoto.json"), approvals }
+        Self {
+            planner: read("planner.intoto.json"),
+            approvals: records::approval_files(files),
+            change: read(CHANGE_FILE).and_then(|bytes| Change::parse(&bytes).ok()).map(Arc::new),
+        }
     }
 
     /// The files that [`Attestations::from_files`] takes.
     pub fn to_files(&self) -> BTreeMap<String, Vec<u8>> {
         let planner = self.planner.clone().map(|bytes| ("planner.intoto.json".to_owned(), bytes));
         let mut files: BTreeMap<_, _> = planner.into_iter().collect_map();
+        files.extend(self.change.iter().map(|one| (CHANGE_FILE.to_owned(), one.bytes().to_vec())));
         for ApprovalFile { name, bytes, signature } in &self.approvals {
             let name = format!("approvals/{}", name.rsplit('/').next().unwrap_or(name));
             files.extend(signature.clone().map(|bytes| (format!("{name}.sig"), bytes)));
@@ -119,4 +144,28 @@ impl Attestations {
         self.approvals.dedup_by(|a, b| a.bytes == b.bytes && a.signature == b.signature);
         Ok(())
     }
+}
+
+/// The `change.json` of a folder. An invalid one approves nothing, and the check names it.
+pub fn read_change(folder: &Folder) -> Option<Change> {
+    Change::parse(&crlf_to_lf(folder.read(CHANGE_FILE, MAX_CHANGE_SIZE).ok()?)).ok()
+}
+
+/// The valid changes in `plans/`, each with its folder.
+pub fn changes_in(plans: &Folder) -> impl Iterator<Item = (Folder, Change)> {
+    let entries = plans.entries().unwrap_or_default().into_iter();
+    entries.filter(|entry| entry.name.ends_with(NAME_SUFFIX)).filter_map(|entry| {
+        let folder = plans.folder(&entry.name).ok()?;
+        let change =
+            read_change(&folder).filter(|change| change.content().name.as_str() == entry.name)?;
+        Some((folder, change))
+    })
+}
+
+/// The change that has a plan of this folder's name, and its folder.
+pub fn find_change(plan: &Folder) -> Option<(Folder, Change)> {
+    let name: Label = plan.path().file_name()?.to_str()?.parse().ok()?;
+    let plans =
+        files::open_folder(plan.path().parent().filter(|path| path.ends_with(PLANS))?).ok()?;
+    changes_in(&plans).find(|(_, change)| change.content().plans.contains_key(&name))
 }

@@ -4,10 +4,8 @@ use crate::attestations::Attestations;
 use crate::files::Folder;
 use crate::files::line_endings::crlf_to_lf;
 
-/// The project's folder of standing approvals, which has a folder for each.
-pub const FOLDER: &str = "standing-approvals";
-/// The file with the terms, beside the folder `approvals`.
-pub const TERMS_FILE: &str = "standing.json";
+pub use countersign_verify::records::{STANDING_APPROVALS as FOLDER, TERMS_FILE};
+
 const MAX_TERMS_SIZE: u64 = 1 << 20;
 
 /// The unverified files of a standing approval.

@@ -10,6 +10,7 @@ use countersign_core::trust::root::{RootError, TrustRoot};
 use countersign_manifest::diagnostic::Problem;
 use countersign_manifest::text;
 use countersign_policy::bundle::Bundle;
+use countersign_verify::rules::Rules;
 use thiserror::Error;
 
 use super::standing::StandingFolder;
@@ -82,6 +83,12 @@ impl Trusted {
     /// Rules that are stored nowhere, for a review outside a project. They have no standing approvals.
     pub fn in_memory(folder: Folder, config: Config, root: TrustRoot, bundle: Bundle) -> Self {
         Self { folder: Arc::new(folder), config, root, bundle, standing: Vec::new() }
+    }
+
+    /// These rules as the verifier takes them. `prefix` is the project's place in its repository.
+    pub fn for_verifier(&self, prefix: &str) -> Rules {
+        let settings = self.config.verifier_settings();
+        Rules { prefix: prefix.to_owned(), settings, root: self.root.clone() }
     }
 
     /// Maps a login to a person, through the configuration or an identical name in the trust root.

@@ -74,7 +74,7 @@ pub fn json(page: &Page<'_>) -> Value {
         "changes": changes,
         "buildRecords": records,
         "willNotApply": effect.will_not_apply,
-        "sources": proposal.sources,
+        "sources": Vec::from_iter(proposal.sources.iter().map(|edit| edit.written_out())),
         "intent": proposal.intent,
         "planner": proposal.planner,
         "requestedBy": proposal.requested_by,

@@ -1,15 +1,21 @@
 //! Shows the edits of source files that a plan binds beside its objects.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceKind, SourceLine};
+use countersign_core::document::source_edit::{
+    Hunk, SourceContent, SourceEdit, SourceKind, SourceLine,
+};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_plan::check;
+use countersign_plan::{check, source_diff};
 
 use super::Detail;
 use super::masking::PageMasker;
+use super::sanitize::{TextKind, sanitize};
 use super::span::Span;
 use super::text_diff::{self, DiffLine, FileDiff};
+
+/// The most characters that the header of a hunk has.
+const MAX_PLACE_LENGTH: usize = 200;
 
 /// The diffs of all files that people have edited: the sources that a plan binds, and its own files
 /// unless a build has made them.
@@ -18,8 +24,10 @@ pub(super) fn of_plan(
     detail: Detail,
     masker: Option<&PageMasker>,
 ) -> Vec<FileDiff> {
-    let mut diffs: Vec<FileDiff> =
-        plan.proposal.sources.iter().map(|edit| diff(edit, detail, masker)).collect();
+    let mut diffs: Vec<FileDiff> = source_diff::beyond_whole_texts(plan)
+        .into_iter()
+        .map(|edit| diff(edit, detail, masker))
+        .collect();
     let target = &plan.effect.target;
     if !check::of(target).has_built_files(target) {
         for file in plan.effect.files() {
@@ -44,7 +52,7 @@ fn diff(edit: &SourceEdit, detail: Detail, masker: Option<&PageMasker>) -> FileD
     let title = vec![Span::text(word), Span::name(&edit.path)];
     let mut shown = FileDiff { title, lines: Vec::new(), cut: false };
     shown.lines.extend(kind_note(edit).map(note));
-    match &edit.content {
+    match edit.diff() {
         SourceContent::Digests { before, after } => {
             shown.lines.push(note("Binary, large, encrypted or secret: read it in Git."));
             let digest = |side: &str, digest: &Option<Digest>| {
@@ -52,11 +60,15 @@ fn diff(edit: &SourceEdit, detail: Detail, masker: Option<&PageMasker>) -> FileD
             };
             shown.lines.extend(digest("Old", before).into_iter().chain(digest("New", after)));
         }
-        SourceContent::Hunks(hunks) => {
-            for hunk in hunks {
-                add_hunk(edit, hunk, detail, masker, &mut shown);
+        SourceContent::InChange(_) => {
+            shown.lines.push(note("Its diff is in a change.json that is not here."));
+        }
+        SourceContent::Hunks(_) | SourceContent::PlacedHunks(_) => {
+            let hunks = edit.hunks().unwrap_or_default();
+            for hunk in &hunks {
+                add_hunk(edit, *hunk, detail, masker, &mut shown);
             }
-            if hunks.iter().flatten().any(is_hidden_change) {
+            if hunks.iter().flat_map(|hunk| hunk.lines).any(is_hidden_change) {
                 shown.lines.push(note("What looks like a secret is hidden: read it in Git."));
             }
         }
@@ -69,13 +81,13 @@ fn diff(edit: &SourceEdit, detail: Detail, masker: Option<&PageMasker>) -> FileD
 
 fn add_hunk(
     edit: &SourceEdit,
-    hunk: &[SourceLine],
+    hunk: Hunk<'_>,
     detail: Detail,
     masker: Option<&PageMasker>,
     shown: &mut FileDiff,
 ) {
     let side = |has: fn(&SourceLine) -> bool| {
-        Some(hunk.iter().filter(|line| has(line)).map(readable).collect::<String>())
+        Some(hunk.lines.iter().filter(|line| has(line)).map(readable).collect::<String>())
     };
     let mut part = FileChange {
         path: edit.path.clone(),
@@ -87,11 +99,28 @@ fn add_hunk(
     }
     let diff = text_diff::diff_file(&part, Span::name(&edit.path), detail);
     shown.cut |= diff.cut;
+    let mut place = Some(place_line(edit, hunk, masker));
     shown.lines.extend(diff.lines.into_iter().map(|line| match line {
-        DiffLine::Meta(header) if header.starts_with("@@") => DiffLine::Meta("@@".to_owned()),
+        DiffLine::Meta(header) if header.starts_with("@@") => {
+            DiffLine::Meta(place.take().unwrap_or_else(|| "@@".to_owned()))
+        }
         DiffLine::Meta(_) => line,
         DiffLine::Text(side, _, text) => DiffLine::Text(side, 0, text),
     }));
+}
+
+/// The header of a hunk, with its place as Git shows the enclosing function.
+fn place_line(edit: &SourceEdit, hunk: Hunk<'_>, masker: Option<&PageMasker>) -> String {
+    let lines = hunk.place.unwrap_or_default().iter();
+    let text: String = lines.map(|line| format!("{}\n", readable(line).trim_end())).collect();
+    let mut place = FileChange { path: edit.path.clone(), before: None, after: Some(text) };
+    if let Some(masker) = masker {
+        place = masker.file(&place);
+    }
+    let text = place.after.unwrap_or_default();
+    let steps: Vec<&str> = text.lines().map(|line| line.trim().trim_end_matches(':')).collect();
+    let header = format!("@@ {}", steps.join(" > "));
+    sanitize(header.trim_end(), TextKind::Source, MAX_PLACE_LENGTH)
 }
 
 /// A digest of one line would let readers of a comment guess its secret, so none is shown.

@@ -7,7 +7,7 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::MissingApprovals;
 use countersign_gate::Refusal;
 use countersign_gate::request::{ExaminedPlan, Objection, PlanObjection};
-use countersign_gate::standing::StandingError;
+use countersign_gate::standing::{NotInForce, StandingError};
 use countersign_project::config::Requests;
 use countersign_project::trusted::Trusted;
 use countersign_review::escape::code_span;
@@ -74,15 +74,15 @@ fn signers_of_standing(
     error: &StandingError,
     trusted: &Trusted,
 ) -> Vec<Label> {
-    if let StandingError::Requester(author) = error {
+    if let StandingError::NotInForce(NotInForce::Requester(author)) = error {
         return vec![author.clone()];
     }
-    if !matches!(error, StandingError::BelowQuorum(_)) {
+    if !matches!(error, StandingError::NotInForce(NotInForce::BelowQuorum(_))) {
         return Vec::new();
     }
     let proposed = &checked.found.proposed_standing;
     let standing = proposed.iter().find(|standing| standing.terms.name.as_str() == name);
-    let quorum = standing.and_then(|standing| standing.quorum(trusted, &[]).ok());
+    let quorum = standing.and_then(|standing| standing.signed.quorum(&trusted.root, &[]).ok());
     quorum.into_iter().flat_map(|quorum| quorum.missing).flat_map(|place| place.could).collect()
 }
 

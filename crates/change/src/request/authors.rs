@@ -6,9 +6,11 @@ use std::collections::{BTreeSet, HashSet};
 use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::Editors;
 use countersign_manifest::document::effect::TargetIdentity;
+use countersign_plan::in_change::target_of_change;
 use countersign_project::config::Config;
 use countersign_project::git::{AuthoredCommit, GitError, ObjectId, Repository};
 use countersign_project::trusted::Trusted;
+use countersign_verify::change::Change;
 use serde::Deserialize;
 
 use super::pushes::{Graph, Head, PushRecord, PushRecords};
@@ -238,6 +240,9 @@ pub fn target_of_plan(plan: &[u8]) -> Option<TargetName> {
     struct Header {
         proposal: TargetHeader,
     }
+    if Change::is_meant(plan) {
+        return target_of_change(&Change::parse(plan).ok()?);
+    }
     let Header { proposal } = serde_json::from_slice(plan).ok()?;
     Some((proposal.environment, proposal.target))
 }
@@ -246,6 +251,14 @@ impl ChangeSet {
     /// The changed paths that a plan is about. A push can have several requests, whose authors may
     /// approve each other's plans.
     pub fn paths_of_plan(&self, plan: &[u8], config: &Config) -> BTreeSet<String> {
+        if Change::is_meant(plan) {
+            let entries = Change::parse(plan).map(|change| change.content().environments.clone());
+            return entries
+                .into_iter()
+                .flatten()
+                .flat_map(|(_, entry)| entry.other_paths)
+                .collect();
+        }
         let Ok(PlanHeader { proposal, effect }) = serde_json::from_slice(plan) else {
             return BTreeSet::new();
         };

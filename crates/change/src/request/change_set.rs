@@ -14,13 +14,15 @@ use countersign_render::Builds;
 use countersign_render::will_not_apply::{BuildReport, GitFiles, Origin};
 
 use super::built::BuiltChange;
+use countersign_verify::records::PLAN_FILE;
+
 use super::error::RequestError;
 use super::module_change::ModuleChange;
 use super::new_entry_points::NewEntryPoint;
 use super::plain_files::{self, ChangedFile};
-use super::plan_records::split_plan_path;
+use super::source_change::SourceChange;
 use super::sources::ChangedSource;
-use super::{TextChange, WorkTree, is_forge_paperwork};
+use super::{TextChange, WorkTree, is_document, is_host_paperwork, split_plan_path};
 
 /// An environment and one of its targets.
 pub type TargetName = (Label, Label);
@@ -50,11 +52,15 @@ pub struct ChangeSet {
     pub texts: Vec<TextChange>,
     /// With `sign-sources`, the paths whose diffs plans must have.
     pub sources: BTreeMap<String, ChangedSource>,
+    /// With `sign-sources`, both versions of those paths, and of all that the verifier asks about.
+    pub versions: BTreeMap<String, SourceChange>,
+    /// The changed records of the repository's other projects, which have their own checks.
+    pub records_of_others: BTreeSet<String>,
     /// Paths outside plain targets that would need a plan, if the configuration did not exempt them.
     pub exempt: BTreeSet<String>,
     /// Changed files of the trusted side, and changed CI workflows.
     pub rules: Vec<String>,
-    /// Plans whose `plan.json` is new or changed, by the names of their folders.
+    /// Plans whose document is new or changed, by the names of their folders.
     pub plans: BTreeSet<String>,
     /// Plans with new approvals.
     pub signed: BTreeSet<String>,
@@ -107,6 +113,8 @@ impl ChangeSet {
             modules: Vec::new(),
             texts: Vec::new(),
             sources: BTreeMap::new(),
+            versions: BTreeMap::new(),
+            records_of_others: BTreeSet::new(),
             exempt: BTreeSet::new(),
             rules: changed_rules.iter().map(|rule| rule.path.clone()).collect(),
             plans: BTreeSet::new(),
@@ -125,7 +133,7 @@ impl ChangeSet {
         if config.approve_rule_changes {
             changes.texts = tree.rule_changes(&changed_rules, rules)?;
         }
-        changes.find_plans();
+        changes.find_plans(tree)?;
         changes.find_modules(tree, config)?;
         changes.find_sources(tree, rules)?;
         Ok(changes)
@@ -162,7 +170,7 @@ impl ChangeSet {
         is_planned: impl Fn(&TextChange) -> bool,
     ) -> Result<bool, RequestError> {
         let counts =
-            |one: &&Difference| self.rules.contains(&one.path) || is_forge_paperwork(&one.path);
+            |one: &&Difference| self.rules.contains(&one.path) || is_host_paperwork(&one.path);
         let wider: Vec<Difference> = self.differences.iter().filter(counts).cloned().collect();
         if !rules.config.approve_rule_changes || wider.len() == self.rules.len() {
             return Ok(false);
@@ -204,15 +212,25 @@ impl ChangeSet {
         Origin { repository, sources: sources.cloned().collect(), report }
     }
 
-    fn find_plans(&mut self) {
+    fn find_plans(&mut self, tree: &WorkTree) -> Result<(), RequestError> {
         let written = self.differences.iter().filter(|difference| difference.after.is_some());
         let paths = written.filter_map(|difference| difference.path.strip_prefix(&self.prefix));
-        for (plan, file) in paths.filter_map(split_plan_path) {
-            if file == "plan.json" {
-                self.plans.insert(plan.to_owned());
+        let mut with_new_approvals = BTreeSet::new();
+        for (name, file) in paths.filter_map(split_plan_path) {
+            if is_document(name, file) {
+                // A change whose plans show all that it does is no plan itself.
+                if file == PLAN_FILE
+                    || tree.plans_signed_in(&self.after, name)?.iter().any(|plan| plan == name)
+                {
+                    self.plans.insert(name.to_owned());
+                }
             } else if file.starts_with("approvals/") {
-                self.signed.insert(plan.to_owned());
+                with_new_approvals.insert(name);
             }
         }
+        for name in with_new_approvals {
+            self.signed.extend(tree.plans_signed_in(&self.after, name)?);
+        }
+        Ok(())
     }
 }

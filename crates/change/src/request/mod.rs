@@ -37,6 +37,10 @@ pub use authors::{Authors, editors, is_unknown_person, target_of_plan};
 pub use base_files::{export_path, export_trusted_side};
 pub use built::{BuiltChange, changed_files};
 pub use change_set::{ChangeSet, TargetName};
+pub use countersign_verify::records::{
+    is_record as is_plan_record, split_plan_path, split_standing_path,
+};
+pub use countersign_verify::rules::{is_git_or_ci_config, is_host_paperwork};
 pub use error::RequestError;
 pub use merge::{merge_result, rules_only_merge};
 pub use module_change::ModuleChange;
@@ -47,7 +51,7 @@ pub use other_files::OTHER_FILES_TARGET;
 pub use owner::{Owner, owners};
 pub use path_states::ReadState;
 pub use plain_files::{ChangedFile, changes_nothing};
-pub use plan_records::{is_plan_record, split_plan_path, split_standing_path};
+pub use plan_records::{export_change_of, is_document};
 pub use proposal::{ProposalMetadata, edit_proposal};
 pub use protected::{
     USUAL_BRANCHES, config_at, is_protected, merged_plans, protected_config, protected_name,
@@ -61,8 +65,8 @@ pub use pushes::{
 pub use release::{HELM_MANAGER, is_release_of, release_proposal};
 pub use removal_claims::claim_removals;
 pub use removed_plans::{RemovedPlan, removed_plans};
-pub use rules::{RULES_TARGET, is_forge_paperwork, is_git_or_ci_config};
-pub use source_change::{SourceChange, Version};
+pub use rules::RULES_TARGET;
+pub use source_change::SourceChange;
 pub use sources::ChangedSource;
 pub use target_edits::TargetEdits;
 pub use text_change::TextChange;

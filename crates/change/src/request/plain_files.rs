@@ -11,8 +11,8 @@ use countersign_project::git::{Difference, Entry, EntryKind, ObjectId, Repositor
 
 use super::WorkTree;
 use super::error::RequestError;
+use super::is_plan_record;
 use super::owner::owners;
-use super::plan_records::is_plan_record;
 use super::rules::is_only_rule;
 
 /// A changed file of a target.

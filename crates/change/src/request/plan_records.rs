@@ -1,45 +1,79 @@
-//! Tells the files of plans and standing approvals from all others. Only they pass unsigned.
+//! Finds what Git has beside one plan: its change, and the records of other projects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_project::attestations::MAX_CHANGE_SIZE;
 use countersign_project::config::Config;
+use countersign_project::files::Scratch;
 use countersign_project::git::{Difference, ObjectId};
-use countersign_project::standing;
+use countersign_verify::change::{Change, NAME_SUFFIX};
+use countersign_verify::records::{
+    CHANGE_FILE, PLAN_FILE, PLANS, crlf_to_lf, project_of_record, split_plan_path,
+};
 
 use super::plain_files::find_manifests;
-use super::{RequestError, WorkTree};
+use super::{RequestError, WorkTree, export_path};
 
-/// The plan that a project file belongs to, and its path in that folder.
-pub fn split_plan_path(path: &str) -> Option<(&str, &str)> {
-    path.strip_prefix("plans/")?.split_once('/')
+/// Whether a file of the folder `plans/NAME` is the document that people sign there.
+pub fn is_document(name: &str, file: &str) -> bool {
+    file == PLAN_FILE || (file == CHANGE_FILE && name.ends_with(NAME_SUFFIX))
 }
 
-/// The standing approval that a project file belongs to, and its path in that folder.
-pub fn split_standing_path(path: &str) -> Option<(&str, &str)> {
-    path.strip_prefix(standing::FOLDER)?.strip_prefix('/')?.split_once('/')
-}
-
-/// Whether a path, from the repository root, is a plan, a standing approval or one of their statements.
-pub fn is_plan_record(prefix: &str, path: &str) -> bool {
-    let is_record = |file: &str, documents: &[&str]| match file.split_once('/') {
-        None => documents.contains(&file),
-        Some((folder, name)) => {
-            matches!(folder, "approvals" | "receipts")
-                && name.trim_end_matches(".sig").ends_with(".json")
-                && !name.contains('/')
+impl WorkTree {
+    /// The change in `plans/NAME` of a commit; `None` if that has no valid one.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn change_at(&self, commit: &ObjectId, name: &str) -> Result<Option<Change>, RequestError> {
+        if !name.ends_with(NAME_SUFFIX) {
+            return Ok(None);
         }
-    };
-    let Some(path) = path.strip_prefix(prefix) else { return false };
-    split_plan_path(path).is_some_and(|(_, file)| {
-        is_record(file, &["plan.json", "planner.intoto.json", "edits.patch"])
-    }) || split_standing_path(path)
-        .is_some_and(|(_, file)| is_record(file, &[standing::TERMS_FILE]))
-}
+        let path = format!("{}{PLANS}/{name}/{CHANGE_FILE}", self.prefix());
+        let bytes = self.repository().file(commit, &path, MAX_CHANGE_SIZE)?;
+        Ok(bytes.and_then(|bytes| Change::parse(&crlf_to_lf(bytes)).ok()))
+    }
 
-/// The prefix of the project whose record a path would be.
-fn project_of_record(path: &str) -> Option<&str> {
-    let folders = path.match_indices('/').filter_map(|(slash, _)| path.get(..=slash));
-    std::iter::once("").chain(folders).find(|prefix| is_plan_record(prefix, path))
+    /// The folder name of the change in a commit that lists the plan `name`.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn change_listing(
+        &self,
+        commit: &ObjectId,
+        name: &str,
+    ) -> Result<Option<String>, RequestError> {
+        let Ok(plan) = name.parse() else { return Ok(None) };
+        let mut entries =
+            self.repository().tree(commit, Some(&format!("{}{PLANS}", self.prefix())))?;
+        entries.retain(|entry| entry.path.ends_with(&format!("{NAME_SUFFIX}/{CHANGE_FILE}")));
+        if entries.is_empty() {
+            return Ok(None);
+        }
+        let ids: Vec<ObjectId> = entries.iter().map(|entry| entry.id.clone()).collect();
+        for (entry, bytes) in entries.iter().zip(self.repository().blobs(&ids, MAX_CHANGE_SIZE)?) {
+            let change = bytes.and_then(|bytes| Change::parse(&crlf_to_lf(bytes)).ok());
+            if change.is_some_and(|change| change.content().plans.contains_key(&plan)) {
+                let inner = entry.path.strip_prefix(self.prefix()).and_then(split_plan_path);
+                return Ok(inner.map(|(folder, _)| folder.to_owned()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The plans that a signature in `plans/NAME` of a commit is about. For a change, those are the plans
+    /// that it lists, and itself if it signs other paths.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn plans_signed_in(
+        &self,
+        commit: &ObjectId,
+        name: &str,
+    ) -> Result<Vec<String>, RequestError> {
+        let Some(change) = self.change_at(commit, name)? else { return Ok(vec![name.to_owned()]) };
+        let listed = change.content().plans.keys().map(ToString::to_string);
+        Ok(listed.chain(change.has_other_paths().then(|| name.to_owned())).collect())
+    }
 }
 
 /// The files of plans of the repository's other projects, as they exist in `base`. If two projects had
@@ -74,4 +108,21 @@ pub(super) fn records_of_other_projects<'d>(
         }
     }
     Ok(records)
+}
+
+/// Copies the folder of the change that lists a plan in a commit, if there is one, and returns its name.
+///
+/// # Errors
+/// [`RequestError`].
+pub fn export_change_of(
+    plan: &str,
+    commit: &ObjectId,
+    tree: &WorkTree,
+    copy: &Scratch,
+) -> Result<Option<String>, RequestError> {
+    let Some(name) = tree.change_listing(commit, plan)? else { return Ok(None) };
+    if !copy.path().join(PLANS).join(&name).exists() {
+        export_path(tree, commit, &format!("{}{PLANS}/{name}", tree.prefix()), copy)?;
+    }
+    Ok(Some(name))
 }

@@ -117,7 +117,7 @@ fn recorded_name(tree: &WorkTree) -> Result<Option<String>, RequestError> {
     Ok(name.filter(|name| RefName::branch(name).is_ok()))
 }
 
-/// The `plan.json` of each plan of a commit, by the name of its folder.
+/// The document of each plan and change of a commit, by the name of its folder.
 fn plan_blobs(
     tree: &WorkTree,
     commit: &ObjectId,
@@ -125,8 +125,8 @@ fn plan_blobs(
     let folder = format!("{}plans", tree.prefix());
     let entries = tree.repository().tree(commit, Some(&folder))?;
     let plan = |path: &str| -> Option<String> {
-        let name = path.strip_prefix(&folder)?.strip_prefix('/')?.strip_suffix("/plan.json")?;
-        (!name.contains('/')).then(|| name.to_owned())
+        let (name, file) = super::split_plan_path(path.strip_prefix(tree.prefix())?)?;
+        super::is_document(name, file).then(|| name.to_owned())
     };
     Ok(entries.into_iter().filter_map(|entry| Some((plan(&entry.path)?, entry.id))).collect_map())
 }

@@ -1,6 +1,9 @@
 //! Commits plan folders with their signatures and pushes them to their branch. The rest of the work
 //! tree and the index is left untouched.
 
+use std::collections::BTreeSet;
+
+use countersign_project::attestations::changes_in;
 use countersign_project::files;
 use countersign_project::git::{
     COMMIT_ADDRESS, CommitAuthor, CreatedCommit, Edit, NewCommit, ObjectId, RefName, RefPushStatus,
@@ -80,7 +83,7 @@ impl Destination {
     }
 }
 
-/// Commits the `plans/NAME` folders from the work tree and pushes the commit. Returns `None` if
+/// Commits the `plans/NAME` folders and their change from the work tree, and pushes the commit. Returns `None` if
 /// they are already committed.
 ///
 /// # Errors
@@ -94,6 +97,14 @@ pub fn publish(
     let repository = tree.repository();
     let top = files::open_folder(tree.top())?;
     let mut edits = Vec::new();
+    let mut names = BTreeSet::from_iter(names.iter().cloned());
+    let plans = top.folder(&format!("{}plans", tree.prefix()));
+    for (_, change) in plans.iter().flat_map(changes_in) {
+        let content = change.content();
+        if content.plans.keys().any(|plan| names.contains(plan.as_str())) {
+            names.insert(content.name.to_string());
+        }
+    }
     for name in names {
         let folder = format!("{}plans/{name}", tree.prefix());
         for difference in repository.work_tree_changes(&to.parent, Some(&folder))? {

@@ -2,7 +2,7 @@
 
 use countersign_project::git::ObjectId;
 
-use super::{RequestError, WorkTree, split_plan_path};
+use super::{RequestError, WorkTree, is_document, split_plan_path};
 
 /// A plan whose folder was deleted.
 #[derive(Clone, Debug)]
@@ -25,7 +25,7 @@ pub fn removed_plans(tree: &WorkTree, tip: &ObjectId) -> Result<Vec<RemovedPlan>
     let plans = deleted.into_iter().filter_map(|file| {
         let (name, inner) = split_plan_path(file.path.strip_prefix(tree.prefix())?)?;
         let (name, blob, last_commit) = (name.to_owned(), file.blob, file.last_commit);
-        (inner == "plan.json").then_some(RemovedPlan { name, blob, last_commit })
+        is_document(&name, inner).then_some(RemovedPlan { name, blob, last_commit })
     });
     Ok(plans.collect())
 }

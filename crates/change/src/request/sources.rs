@@ -10,15 +10,22 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::{SourceEdit, SourceKind};
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_project::config::Config;
+use countersign_project::config::{Config, Target};
 use countersign_project::git::{Difference, Entry, EntryKind};
 use countersign_project::trusted::Trusted;
+use countersign_verify::path_change::{PathChange, Version};
+use countersign_verify::records::PLAN_FILE;
+use countersign_verify::rules::{Need, Rules};
 
 use super::plan_records::records_of_other_projects;
-use super::source_change::{SourceChange, Version};
+use super::source_change::{EditStyle, SourceChange};
+use super::source_secrets::Secrecy;
 use super::target_edits::is_plain_cluster;
 use super::text_change::read_contents;
-use super::{ChangeSet, ChangedFile, RequestError, TargetName, WorkTree, owners};
+use super::{
+    ChangeSet, ChangedFile, RequestError, TargetEdits, TargetName, WorkTree, owners,
+    split_plan_path,
+};
 
 /// The unchanged lines around a hunk. With one, any edit that Git can merge with it leaves it as it is.
 const CONTEXT: usize = 1;
@@ -54,21 +61,39 @@ impl ChangeSet {
         self.sources_of(target).map(ChangedSource::edit).collect()
     }
 
+    /// The diff of any changed path that needs a signature.
+    pub fn edit_of(&self, path: &str) -> Option<SourceEdit> {
+        match self.sources.get(path) {
+            Some(source) => Some(source.edit()),
+            None => self.versions.get(path).map(|change| change.edit(CONTEXT)),
+        }
+    }
+
+    /// The versions of the edited files of a plain directory; none for any other target.
+    pub fn plain_versions_of(&self, edits: &TargetEdits, config: &Config) -> Vec<&SourceChange> {
+        let target = config.target(&edits.environment, &edits.target).ok();
+        let directory = target.and_then(Target::as_directory).filter(|one| one.render.is_none());
+        let Some(directory) = directory else { return Vec::new() };
+        let prefix = format!("{}{}", self.prefix, directory.path.prefix());
+        let paths = edits.files.iter().map(|file| format!("{prefix}{}", file.path));
+        paths.filter_map(|path| self.versions.get(&path)).collect()
+    }
+
     /// The changed paths that a target reads.
     pub fn sources_of(&self, target: &TargetName) -> impl Iterator<Item = &ChangedSource> {
         self.sources.values().filter(|source| source.readers.contains(target))
     }
 
-    /// Whether `plans` together have the diffs of the paths of `wanted`, and no others. Their hunks
-    /// may differ from those, if they were planned on another base.
+    /// Whether `plans` together have the diffs of the paths of `wanted`, and only diffs that fit. Their
+    /// hunks may differ from those, if they were planned on another base.
     pub fn have_same_sources(&self, plans: &[&PlanDocument], wanted: &[SourceEdit]) -> bool {
         let mut planned: BTreeMap<&String, Vec<&SourceEdit>> = BTreeMap::new();
         for edit in plans.iter().flat_map(|plan| &plan.proposal.sources) {
             planned.entry(&edit.path).or_default().push(edit);
         }
-        planned.keys().copied().eq(wanted.iter().map(|edit| &edit.path))
+        wanted.iter().all(|edit| planned.contains_key(&edit.path))
             && planned.iter().all(|(path, edits)| {
-                self.sources.get(*path).is_some_and(|source| source.change.is_result_of(edits))
+                self.versions.get(*path).is_some_and(|change| change.is_result_of(edits))
             })
     }
 
@@ -98,23 +123,27 @@ impl ChangeSet {
             of_new_entry_points.contains(path)
                 || readers.get(path).is_some_and(|targets| !targets.is_empty())
         };
+        let verifier = rules.for_verifier(&self.prefix);
+        // The plan of a plain directory has the whole text, but speaks only for its own environment.
+        let needs_only_plain_plans = |path: &str| {
+            let folders = self.folders_of(path, config);
+            !folders.is_empty()
+                && !matches!(verifier.need(path), Need::Quorums(wanted) if !wanted.is_subset(&folders))
+        };
         candidates.retain(|Difference { path, .. }| {
             is_read(path)
-                || (!config.not_deployed.matches(path, false)
-                    && self.folders_of(path, config).is_empty())
+                || !(config.not_deployed.matches(path, false) || needs_only_plain_plans(path))
         });
-        let unread = candidates.iter().filter(|difference| !is_read(&difference.path));
-        let of_other_projects = records_of_other_projects(unread, tree, &self.before, config)?;
-        candidates.retain(|difference| !of_other_projects.contains(&difference.path));
+        let unlisted = self.differences.iter().filter(|difference| !is_read(&difference.path));
+        let unlisted = unlisted.filter(|difference| tree.is_source(&difference.path, config));
+        self.records_of_others = records_of_other_projects(unlisted, tree, &self.before, config)?;
+        candidates.retain(|difference| !self.records_of_others.contains(&difference.path));
 
-        let declared = self.declared_secrets(tree, config)?;
-        let secrecy = Arc::new(super::source_secrets::Secrecy::new(declared, config));
+        self.read_versions(&candidates, &verifier, tree, config)?;
         let unknown_inputs = self.inputs_of_unknown_effects();
-        let contents = read_contents(tree, &candidates, config)?;
-        for (difference, [before, after]) in candidates.into_iter().zip(contents) {
-            let Difference { path, before: old_entry, after: new_entry } = difference;
-            let (before, after) = (version(old_entry, before), version(new_entry, after));
-            if is_exempt_by_class(&path, before.as_ref(), after.as_ref(), config) {
+        for Difference { path, .. } in candidates {
+            let Some(change) = self.versions.get(&path).cloned() else { continue };
+            if is_exempt_by_class(&path, change.before.as_ref(), change.after.as_ref(), config) {
                 self.exempt.insert(path);
                 continue;
             }
@@ -124,13 +153,60 @@ impl ChangeSet {
                 readers.iter().map(|(environment, _)| environment.clone()).collect();
             let is_unread = readers.is_empty() && self.not_built.is_empty();
             if is_unread || of_new_entry_points.contains(&path) {
-                environments = all_environments(rules);
+                environments = verifier.all_environments();
+            }
+            if let Need::Quorums(by_paths) = verifier.need(&path) {
+                // What `paths` says is no guess, so it takes the place of "all".
+                if is_unread && !of_new_entry_points.contains(&path) {
+                    environments.clear();
+                }
+                environments.extend(by_paths);
             }
             let has_unknown_effect = unknown_inputs.reads(&path);
-            let change = SourceChange::new(path.clone(), before, after, Arc::clone(&secrecy));
             let source =
                 ChangedSource { change, readers, environments, folders, has_unknown_effect };
             self.sources.insert(path, source);
+        }
+        Ok(())
+    }
+
+    /// Reads both versions of the `sources`, and of what the verifier asks about. Each is read once,
+    /// but a build may have found more secrets since.
+    fn read_versions(
+        &mut self,
+        sources: &[Difference],
+        verifier: &Rules,
+        tree: &WorkTree,
+        config: &Config,
+    ) -> Result<(), RequestError> {
+        let sources: BTreeSet<&String> = sources.iter().map(|source| &source.path).collect();
+        let is_wanted = |path: &String| match verifier.need(path) {
+            Need::Nothing => sources.contains(path),
+            // Plans are large, and the gate opens them anyway.
+            Need::HarmlessContent => {
+                let in_plans = path.strip_prefix(&self.prefix).and_then(split_plan_path);
+                config.signs_changes() && in_plans.is_none_or(|(_, file)| file != PLAN_FILE)
+            }
+            Need::HighestQuorums | Need::Quorums(_) | Need::AnyQuorum => {
+                !self.records_of_others.contains(path)
+            }
+        };
+        let mut unread = self.differences.clone();
+        unread.retain(|one| !self.versions.contains_key(&one.path) && is_wanted(&one.path));
+        let secrecy = Secrecy::new(self.declared_secrets(tree, config)?, config);
+        let style = Arc::new(EditStyle { secrecy, has_places: config.signs_changes() });
+        for change in self.versions.values_mut() {
+            change.style = Arc::clone(&style);
+        }
+        let contents = read_contents(tree, &unread, config)?;
+        for (Difference { path, before, after }, [old, new]) in unread.into_iter().zip(contents) {
+            let versions = PathChange {
+                path: path.clone(),
+                before: version(before, old),
+                after: version(after, new),
+            };
+            let change = SourceChange { versions: Arc::new(versions), style: Arc::clone(&style) };
+            self.versions.insert(path, change);
         }
         Ok(())
     }
@@ -170,15 +246,6 @@ impl ChangeSet {
         }
         inputs
     }
-}
-
-/// The environments that have a target and a quorum. Before there is any target, all quorums count,
-/// so that no change passes for lack of one.
-fn all_environments(rules: &Trusted) -> BTreeSet<Label> {
-    let with_quorum: BTreeSet<Label> = rules.root.environments().cloned().collect();
-    let mut with_target = with_quorum.clone();
-    with_target.retain(|name| rules.config.environments.contains_key(name));
-    if with_target.is_empty() { with_quorum } else { with_target }
 }
 
 fn version(entry: Option<Entry>, bytes: Option<Vec<u8>>) -> Option<Version> {

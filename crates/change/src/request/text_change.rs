@@ -21,12 +21,11 @@ use countersign_project::config::Config;
 use countersign_project::git::{Difference, Entry, EntryKind};
 use countersign_render::will_not_apply::Origin;
 use countersign_risk::objects::observed::{ObservedChange, RelatedObjects};
+use countersign_verify::path_change::MAX_TEXT_BYTES;
+use countersign_verify::rules::is_host_paperwork;
 use serde_json::{Value, json};
 
 use super::{RequestError, WorkTree};
-
-/// Larger files are bound by their digest, without their text.
-pub(super) const MAX_TEXT_BYTES: usize = 4 << 20;
 
 /// What a plan of source text must contain.
 #[derive(Clone, Debug)]
@@ -150,6 +149,11 @@ impl TextChange {
         self.changes.insert(resource.id(), (resource, json!({}), Value::Null));
     }
 
+    /// Whether it has anything that policies could judge.
+    pub fn has_objects(&self) -> bool {
+        !self.changes.is_empty()
+    }
+
     /// Whether a plan is of source text, for the same target.
     pub fn is_subject_of(&self, plan: &PlanDocument) -> bool {
         plan.effect.target.source_scope() == Some(self.scope)
@@ -201,7 +205,7 @@ impl TextChange {
     pub fn matches(&self, plan: &PlanDocument) -> bool {
         let is_extra = |path: &str| {
             self.scope == SourceScope::Rules
-                && super::is_forge_paperwork(path)
+                && is_host_paperwork(path)
                 && self.paths.iter().all(|own| own != path)
         };
         let changes = plan.effect.changes.iter();

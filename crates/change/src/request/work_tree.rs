@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use countersign_project::config::Config;
 use countersign_project::git::{GitEnvironment, ObjectId, Repository, WorkTreeLocation};
+use countersign_verify::records::{CHANGE_FILE, PLAN_FILE};
 
 use super::error::RequestError;
 
@@ -64,7 +65,12 @@ impl WorkTree {
 
     /// The path of a plan's `plan.json` relative to the root of the checkout.
     pub fn plan_path(&self, name: &str) -> String {
-        format!("{}plans/{name}/plan.json", self.prefix)
+        format!("{}plans/{name}/{PLAN_FILE}", self.prefix)
+    }
+
+    /// Where the document of `plans/NAME` may be, relative to the root of the checkout.
+    pub fn document_paths(&self, name: &str) -> [String; 2] {
+        [PLAN_FILE, CHANGE_FILE].map(|file| format!("{}plans/{name}/{file}", self.prefix))
     }
 
     /// Whether a path, from the repository root, is neither a rule nor a plan or one of its statements.

@@ -8,11 +8,14 @@ use countersign_project::files;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
+use super::change::{Batch, Signing};
+use super::sign::sign;
 use super::{
     ApproveRequest, PlanUnderReview, SignedDecision, Unsigned, build_approval, confirm,
-    drift_error, ensure_approvable, ensure_approval_counts, load_for_review, sign,
+    drift_error, ensure_approvable, ensure_approval_counts, load_for_review,
 };
 use crate::Session;
+use crate::plan_files::folder::read_document;
 use crate::plan_files::receipts::was_applied;
 use crate::session::checkout;
 use crate::session::keys::{self, Person};
@@ -30,7 +33,7 @@ pub(crate) fn approve_pending(
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<(Vec<PathBuf>, Vec<SignedDecision>), WorkflowError> {
-    let (mut waiting, mut folders) = (Vec::new(), Vec::new());
+    let (mut batch, mut folders) = (Batch::default(), Vec::new());
     let mut person = None;
     let tree = checkout::open(checkout::LOCAL_TIMEOUT, session).ok();
     let merged = tree.and_then(|tree| merged_plans(&tree).ok()).unwrap_or_default();
@@ -43,7 +46,9 @@ pub(crate) fn approve_pending(
         let path = session.path(&typed);
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         if let Some(there) = merged.get(&name)
-            && std::fs::read(path.join("plan.json")).is_ok_and(|plan| &plan == there)
+            && files::open_folder(&path)
+                .and_then(|folder| read_document(&folder, u64::MAX))
+                .is_ok_and(|plan| &plan == there)
         {
             session
                 .note(&format!("{shown} is merged already, and left out: name it to approve it."));
@@ -75,27 +80,33 @@ pub(crate) fn approve_pending(
         if has_signed && args.push {
             folders.push(path);
         }
-        if !has_signed {
+        if has_signed {
+            batch.beside.push(desk);
+        } else {
             let approval = build_approval(args, &desk, &signer, session)?;
             match ensure_approval_counts(&desk, &approval) {
-                Ok(()) => waiting.push(PendingApproval { desk, approval }),
-                Err(fault) => session.note(&format!("{shown} is left out: {}", fault.message())),
+                Ok(()) => batch.waiting.push(PendingApproval { desk, approval }),
+                Err(fault) => {
+                    session.note(&format!("{shown} is left out: {}", fault.message()));
+                    batch.beside.push(desk);
+                }
             }
         }
         person = Some(signer);
     }
-    if waiting.is_empty() && !folders.is_empty() {
+    if batch.waiting.is_empty() && !folders.is_empty() {
         session.note("You have already signed these plans.");
         return Ok((folders, Vec::new()));
     }
-    let (Some(person), false) = (person, waiting.is_empty()) else {
+    let (Some(person), false) = (person, batch.waiting.is_empty()) else {
         return Err(WorkflowError::new(Code::Error, "no plan here is waiting for your approval")
             .hint(
                 "run `countersign status` to list plans, or `countersign plan` to plan your edits",
             ));
     };
-    folders.extend(waiting.iter().map(|one| session.path(Path::new(&one.desk.folder.raw_path))));
-    Ok((folders, confirm_and_sign(args, waiting, &person, session)?))
+    folders
+        .extend(batch.waiting.iter().map(|one| session.path(Path::new(&one.desk.folder.raw_path))));
+    Ok((folders, confirm_and_sign(args, batch, &person, session)?))
 }
 
 /// Whether this person's approval is there, and another would change nothing.
@@ -111,12 +122,25 @@ pub(super) fn has_signed(desk: &PlanUnderReview<'_>, signer: &Person) -> bool {
 /// Shows all plans, asks for confirmation, and only then signs them.
 pub(super) fn confirm_and_sign(
     args: &ApproveRequest,
-    waiting: Vec<PendingApproval<'_>>,
+    batch: Batch<'_>,
     person: &Person,
     session: &mut Session<'_>,
 ) -> Result<Vec<SignedDecision>, WorkflowError> {
-    let plans: Vec<&PlanUnderReview<'_>> = waiting.iter().map(|pending| &pending.desk).collect();
+    let signings = batch.into_signings(args, session)?;
+    let plans: Vec<&PlanUnderReview<'_>> =
+        signings.iter().flat_map(|signing| &signing.plans).collect();
     confirm::confirm(args, &plans, person, session)?;
-    let options = (args.prepare, args.push);
-    waiting.into_iter().map(|one| sign(&one.desk, person, one.approval, options, session)).collect()
+    let mut signed = Vec::new();
+    for Signing { change, plans, unsigned } in signings {
+        let Some(desk) = plans.first() else { continue };
+        signed.push(sign(
+            desk,
+            change.as_deref(),
+            person,
+            unsigned,
+            (args.prepare, args.push),
+            session,
+        )?);
+    }
+    Ok(signed)
 }

@@ -3,6 +3,7 @@
 use countersign_core::document::basis::Emergency;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Approval, Purpose};
+use countersign_gate::approval::EMERGENCY_SECONDS;
 use countersign_gate::{OfflineChecks, Refusal, emergency};
 use countersign_ledger::{ApplyAttempt, Ledger};
 use countersign_project::workflow_error::WorkflowError;
@@ -38,7 +39,7 @@ pub(super) fn choose_purpose(
             if let Some(denied) = refusals.find(|one| matches!(one, Refusal::Denied(_))) {
                 return Err(refused(denied).because("an emergency accepts no denial"));
             }
-            let latest = approval.approved_at.plus_seconds(emergency::MAX_SECONDS);
+            let latest = approval.approved_at.plus_seconds(EMERGENCY_SECONDS);
             approval.expires_at = approval.expires_at.min(latest);
             emergency::check(&approval, plan, root).map_err(|error| {
                 WorkflowError::new(Code::ApprovalInvalid, "nothing was signed")

@@ -2,11 +2,13 @@
 
 mod accept;
 mod branch;
+mod change;
 mod confirm;
 mod emergency;
 mod push;
 mod question;
 pub mod request;
+mod sign;
 mod signature;
 
 use std::borrow::Cow;
@@ -17,29 +19,28 @@ use countersign_core::document::basis::Emergency;
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purpose, Statement};
+use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purpose};
 use countersign_core::instant::Instant;
-use countersign_core::trust::sshsig;
 use countersign_gate::approval::ApprovalError;
 use countersign_gate::{OfflineChecks, Refusal, Submission};
 use countersign_manifest::document::effect::Class;
-use countersign_project::attestations::Attestations;
-use countersign_project::files;
+use countersign_project::attestations::{Attestations, read_change};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::change::Change;
 
+use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::plan_files::changed_files;
 use crate::plan_files::folder::{self, PlanFolder};
 use crate::rules::rule_history::rules_before;
 use crate::rules::{protected_rules, validity};
 use crate::session::keys::{self, Person};
-use crate::{Event, Session};
 
 pub(crate) use confirm::show_signing_key;
 pub use push::{PushedBranch, signature_branch};
 pub use question::Question;
-use signature::file_name;
+use sign::sign;
 pub(super) use signature::signature_files;
 
 /// The options of an approval.
@@ -138,9 +139,10 @@ pub fn approve(
     }
     let trusted = session.trusted(false)?;
     session.warn_of_expiry(&trusted.root);
-    let mut named: Vec<(&Path, Option<Digest>)> =
-        args.shown.iter().map(|(plan, digest)| (plan.as_path(), Some(*digest))).collect();
-    named.extend(args.plan.as_deref().map(|plan| (plan, None)));
+    let mut named: Vec<NamedPlan> =
+        args.shown.iter().map(|(plan, digest)| (plan.clone(), Some(*digest))).collect();
+    named.extend(args.plan.iter().map(|plan| (plan.clone(), None)));
+    let named = with_plans_of_changes(named, &trusted, session)?;
     let (folders, signed) = if named.is_empty() {
         branch::approve_pending(args, &trusted, session)?
     } else {
@@ -150,9 +152,38 @@ pub fn approve(
     Ok(ApproveOutcome { signed, pushed })
 }
 
+/// A plan's folder, and the digest that the person has reviewed elsewhere.
+type NamedPlan = (PathBuf, Option<Digest>);
+
+/// A change that is named stands for all of its plans, and for itself if it signs other paths.
+fn with_plans_of_changes(
+    named: Vec<NamedPlan>,
+    trusted: &Trusted,
+    session: &Session<'_>,
+) -> Result<Vec<NamedPlan>, WorkflowError> {
+    let limit = trusted.config.limits.max_plan_bytes;
+    let mut plans = Vec::new();
+    for (path, shown) in named {
+        // What was reviewed elsewhere is signed just as it is named.
+        let folder = shown.is_none().then(|| folder::open(&path, limit, session)).transpose()?;
+        let change =
+            folder.as_ref().and_then(|folder| Some((folder, read_change(&folder.folder)?)));
+        let Some((folder, change)) = change.filter(|(folder, _)| Change::is_meant(&folder.bytes))
+        else {
+            plans.push((path, shown));
+            continue;
+        };
+        for name in change.content().plans.keys() {
+            plans.push((folder.sibling(name.as_str(), limit, session)?.raw_path.into(), None));
+        }
+        plans.extend(change.has_other_paths().then_some((path, None)));
+    }
+    Ok(plans)
+}
+
 /// Signs all of these plans or none. Returns their folders and the new signatures.
 fn approve_named(
-    plans: &[(&Path, Option<Digest>)],
+    plans: &[NamedPlan],
     args: &ApproveRequest,
     trusted: &Trusted,
     session: &mut Session<'_>,
@@ -170,13 +201,13 @@ fn approve_named(
     let rules = desks.first().map_or(trusted, |desk| &desk.trusted);
     let person = keys::load_person(args.key.as_deref(), args.prepare, rules, session)?;
     let folders = desks.iter().map(|desk| session.path(Path::new(&desk.folder.raw_path))).collect();
-    let mut waiting = Vec::new();
+    let mut batch = change::Batch::default();
     for desk in desks {
         let approval = build_approval(args, &desk, &person, session)?;
         ensure_approval_counts(&desk, &approval)?;
-        waiting.push(branch::PendingApproval { desk, approval });
+        batch.waiting.push(branch::PendingApproval { desk, approval });
     }
-    Ok((folders, branch::confirm_and_sign(args, waiting, &person, session)?))
+    Ok((folders, branch::confirm_and_sign(args, batch, &person, session)?))
 }
 
 /// A plan to approve or reject, with the results of the offline checks.
@@ -321,7 +352,7 @@ pub fn reject(
     let person = keys::load_person(args.key.as_deref(), false, &desk.trusted, session)?;
     let rejection = build_rejection(&args.reason, &desk, &person, session)?;
     confirm::show_signing_key(&person, session);
-    let signed = sign(&desk, &person, rejection, (false, args.push), session)?;
+    let signed = sign(&desk, None, &person, rejection, (false, args.push), session)?;
     if args.push {
         push::push("Reject", &[session.path(Path::new(&desk.folder.raw_path))], session)?;
     }
@@ -432,63 +463,4 @@ fn ensure_approval_counts(
     .because(format!("it needs {}; eligible approvers: {could}", wanted.join(" and ")))
     .because("you cannot approve your own change, or a plan made with your planner key, unless trust.json allows self-approval")
     .hint("ask one of the eligible approvers"))
-}
-
-/// Signs a decision or prepares it for signing. Suggests a next step unless it will be `pushed`.
-fn sign(
-    reviewed: &PlanUnderReview<'_>,
-    person: &Person,
-    unsigned: impl Into<Unsigned>,
-    (prepare, pushed): (bool, bool),
-    session: &mut Session<'_>,
-) -> Result<SignedDecision, WorkflowError> {
-    let Unsigned { purpose, approval } = unsigned.into();
-    let (decision, id, expires) =
-        (approval.decision, approval.approval_id.clone(), approval.expires_at);
-    let plan = reviewed.examined.plan().digest();
-    let statement = Statement { plan, predicate: approval };
-    let bytes = statement.to_bytes_for(purpose).map_err(WorkflowError::general)?;
-    let (file, sign, next) = if prepare {
-        let name = format!("{}.json", file_name(person, &id));
-        let written = reviewed.folder.add_file("approvals", &name, &bytes)?;
-        let shown = countersign_review::shell_quote(&written);
-        let command = format!("ssh-keygen -Y sign -n {} -f KEY {shown}", sshsig::NAMESPACE);
-        (written, Some(command), String::new())
-    } else {
-        let mut first = None;
-        for (name, bytes) in signature_files(bytes, person, &id, session)? {
-            first.get_or_insert(reviewed.folder.add_file("approvals", &name, &bytes)?);
-        }
-        let next = if pushed { String::new() } else { next_step(reviewed, person, decision) };
-        (first.unwrap_or_default(), None, next)
-    };
-    let principal = person.principal.clone();
-    let signed =
-        SignedDecision { decision, purpose, id, principal, plan, expires, file, sign, next };
-    session.notify(Event::Signed(&signed));
-    Ok(signed)
-}
-
-/// Describes the next step. Others see a decision only after it is committed.
-fn next_step(reviewed: &PlanUnderReview<'_>, person: &Person, decision: Decision) -> String {
-    let PlanFolder { display_path: shown, folder, .. } = &reviewed.folder;
-    let (word, back) = match decision {
-        Decision::Approve => ("Approve", String::new()),
-        Decision::Reject => {
-            let who = &person.principal;
-            ("Reject", format!("{who} can withdraw it with: countersign approve {shown}\n"))
-        }
-    };
-    let next = match files::git_work_tree_above(folder.path()) {
-        Ok(Some(_)) => {
-            let name = &reviewed.examined.plan().document().proposal.name;
-            format!(
-                "Next: commit your signature, so that it counts for others too:\n  \
-                 git add {shown} && git commit -m \"{word} {name}\"\n"
-            )
-        }
-        Ok(None) | Err(_) if decision == Decision::Reject => String::new(),
-        Ok(None) | Err(_) => format!("Next: countersign status {shown}\n"),
-    };
-    format!("{back}{next}")
 }

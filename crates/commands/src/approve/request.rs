@@ -13,6 +13,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 
 use super::branch::{PendingApproval, confirm_and_sign, has_signed};
+use super::change::Batch;
 use super::{
     ApproveOutcome, ApproveRequest, PlanUnderReview, PushedBranch, SignedDecision, build_approval,
     build_rejection, confirm, ensure_approvable, ensure_approval_counts, examine_for_review, sign,
@@ -53,15 +54,14 @@ fn approve_plans(
     person: &Person,
     session: &mut Session<'_>,
 ) -> Result<Vec<SignedDecision>, WorkflowError> {
-    let (mut waiting, mut refusals) = (Vec::new(), Vec::new());
+    let (mut batch, mut refusals) = (Batch::default(), Vec::new());
     for plan in plans {
         let shown = plan.folder.display_path.clone();
-        match prepare(plan, args, person, session) {
-            Ok(pending) => waiting.extend(pending),
-            Err(refusal) => refusals.push((shown, refusal)),
+        if let Err(refusal) = add_to_batch(plan, &mut batch, args, person, session) {
+            refusals.push((shown, refusal));
         }
     }
-    if waiting.is_empty() {
+    if batch.waiting.is_empty() {
         session.note(if refusals.is_empty() {
             "You have already signed these plans."
         } else {
@@ -72,27 +72,33 @@ fn approve_plans(
     for (shown, refusal) in refusals {
         session.warn(&format!("{shown} is left out: {}", refusal.message()));
     }
-    confirm_and_sign(args, waiting, person, session)
+    confirm_and_sign(args, batch, person, session)
 }
 
-/// The approval of one plan; `None` if this person has given it.
-fn prepare(
+/// Fails if this person's approval of the plan is not there, and would not count.
+fn add_to_batch(
     plan: RequestPlan,
+    batch: &mut Batch<'static>,
     args: &ApproveRequest,
     person: &Person,
     session: &mut Session<'_>,
-) -> Result<Option<PendingApproval<'static>>, WorkflowError> {
+) -> Result<(), WorkflowError> {
     if let Some(stale) = plan.stale {
         return Err(stale);
     }
     let desk = examine(plan, session)?;
     ensure_approvable(&desk)?;
     if !args.emergency && has_signed(&desk, person) {
-        return Ok(None);
+        batch.beside.push(desk);
+        return Ok(());
     }
     let approval = build_approval(args, &desk, person, session)?;
-    ensure_approval_counts(&desk, &approval)?;
-    Ok(Some(PendingApproval { desk, approval }))
+    let counts = ensure_approval_counts(&desk, &approval);
+    match counts {
+        Ok(()) => batch.waiting.push(PendingApproval { desk, approval }),
+        Err(_) => batch.beside.push(desk),
+    }
+    counts
 }
 
 fn examine(
@@ -125,7 +131,7 @@ pub fn reject(
         let reject = |plan| {
             let desk = examine(plan, session)?;
             let rejection = build_rejection(reason, &desk, person, session)?;
-            sign(&desk, person, rejection, (false, true), session)
+            sign(&desk, None, person, rejection, (false, true), session)
         };
         plans.into_iter().map(reject).collect()
     })

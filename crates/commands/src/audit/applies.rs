@@ -175,7 +175,7 @@ impl Walk<'_> {
                 continue;
             };
             let signed = Attestations::from_files(&plans::read(self.tree, &snapshot.listing)?);
-            let reviews = emergency::reviews(found, plan, &signed, &rules.root);
+            let reviews = emergency::reviews(found, plan, environment, &signed, &rules.root);
             if let Some(status) =
                 emergency::count_reviews(found, environment, &reviews, &rules.root)
                     .ok()

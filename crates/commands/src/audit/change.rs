@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use countersign_change::request::{
-    Authors, ChangeSet, TextChange, editors, is_plan_record, split_plan_path, split_standing_path,
+    Authors, ChangeSet, TextChange, editors, is_plan_record, split_standing_path,
 };
 use countersign_core::document::ids::Label;
 use countersign_gate::Submission;
@@ -223,12 +223,7 @@ impl Walk<'_> {
         rules: &Trusted,
         session: &Session<'_>,
     ) -> Result<Vec<Examined>, WorkflowError> {
-        let mut folders = plans::changed_folders(
-            &self.plans,
-            &request.differences,
-            self.tree.prefix(),
-            split_plan_path,
-        );
+        let mut folders = plans::changed_plans(self.tree, &self.plans, &request.differences)?;
         for (name, paths) in &self.pending {
             if request.differences.iter().any(|one| paths.contains(&one.path))
                 && !folders.contains_key(name)
@@ -243,9 +238,7 @@ impl Walk<'_> {
             used: &self.used,
             merged_at: Some(last.date),
         };
-        for (name, listing) in
-            folders.iter().filter(|(_, listing)| listing.contains_key("plan.json"))
-        {
+        for (name, listing) in &folders {
             let files = plans::read(self.tree, listing)?;
             let Some(plan) = plans::open(&files) else { continue };
             let paths = request.paths_of_plan(plan.bytes(), &rules.config);

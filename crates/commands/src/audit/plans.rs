@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::{RequestError, WorkTree, is_plan_record};
-use countersign_core::document::ids::Digest;
+use countersign_change::request::{RequestError, WorkTree, is_plan_record, split_plan_path};
+use countersign_core::collect::CollectMap as _;
+use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
 use countersign_gate::{OfflineChecks, PastInputs, Submission, approval};
@@ -14,11 +15,15 @@ use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::change::Change;
+use countersign_verify::records::{CHANGE_FILE, PLAN_FILE};
 
 use super::receipts::{Entry, Receipts};
 use crate::Session;
 
 const MAX_FOLDER_SIZE: u64 = 2 << 30;
+/// Where the listing of a plan has the approvals of its change. No record has such a path.
+const APPROVALS_OF_CHANGE: &str = "approvals/of-change/";
 
 /// The blobs of a folder, by their paths in it.
 pub(super) type Listing = BTreeMap<String, ObjectId>;
@@ -54,6 +59,53 @@ pub(super) fn changed_folders(
         };
     }
     found
+}
+
+/// The folders of plans that `differences` touch. A plan's listing also has the document and the
+/// approvals of its change, so a signature of a change touches all of its plans.
+pub(super) fn changed_plans(
+    tree: &WorkTree,
+    before: &BTreeMap<String, Listing>,
+    differences: &[Difference],
+) -> Result<BTreeMap<String, Listing>, WorkflowError> {
+    let mut found = changed_folders(before, differences, tree.prefix(), split_plan_path);
+    let mut changes = Vec::new();
+    for (name, listing) in &mut found {
+        if listing.contains_key(PLAN_FILE) {
+            continue;
+        }
+        if before.get(name).is_some_and(|earlier| earlier.contains_key(PLAN_FILE)) {
+            listing.clear();
+        }
+        if let Some(bytes) = read_document(tree, listing)? {
+            changes.extend(Change::parse(&bytes).ok().map(|change| (change, listing.clone())));
+        }
+    }
+    for (change, of_change) in changes {
+        for name in change.content().plans.keys().map(Label::as_str) {
+            let listing = found.get(name).or(before.get(name));
+            let Some(mut listing) = listing.filter(|files| files.contains_key(PLAN_FILE)).cloned()
+            else {
+                continue;
+            };
+            listing.retain(|file, _| !file.starts_with(APPROVALS_OF_CHANGE));
+            for (file, id) in &of_change {
+                listing.insert(file.replacen("approvals/", APPROVALS_OF_CHANGE, 1), id.clone());
+            }
+            found.insert(name.to_owned(), listing);
+        }
+    }
+    Ok(found)
+}
+
+/// The `plan.json` of a folder, or else its `change.json`.
+pub(super) fn read_document(
+    tree: &WorkTree,
+    listing: &Listing,
+) -> Result<Option<Vec<u8>>, WorkflowError> {
+    let document = listing.get_key_value(PLAN_FILE).or(listing.get_key_value(CHANGE_FILE));
+    let alone = document.into_iter().map(|(file, id)| (file.clone(), id.clone())).collect_map();
+    Ok(read(tree, &alone)?.into_values().next())
 }
 
 /// Reads a folder.
@@ -169,5 +221,6 @@ impl Examiner<'_> {
 
 /// Opens the plan of a folder; `None` if it has no valid one.
 pub(super) fn open(files: &Files) -> Option<Plan> {
-    Plan::open(files.get("plan.json")?.clone()).ok()
+    let bytes = files.get(PLAN_FILE).or(files.get(CHANGE_FILE))?;
+    Plan::open(bytes.clone()).ok().filter(|plan| !plan.only_lists_plans())
 }

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use countersign_change::request::{
-    PushRecords, WorkTree, is_plan_record, owners, split_plan_path, split_standing_path,
+    PushRecords, WorkTree, is_plan_record, owners, split_standing_path,
 };
-use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
@@ -215,20 +214,13 @@ impl<'w> Walk<'w> {
         } else if rules_approved == Some(false) {
             self.bypassed_by.get_or_insert_default().extend(rule_editors);
         }
-        for (name, listing) in
-            plans::changed_folders(&self.plans, &differences, prefix, split_plan_path)
-        {
+        for (name, listing) in plans::changed_plans(self.tree, &self.plans, &differences)? {
             self.pending.remove(&name);
-            let plan: Listing = listing
-                .iter()
-                .filter(|(file, _)| *file == "plan.json")
-                .map(|(file, id)| (file.clone(), id.clone()))
-                .collect_map();
-            if let Some(bytes) = plans::read(self.tree, &plan)?.get("plan.json") {
+            if let Some(bytes) = plans::read_document(self.tree, &listing)? {
                 let rules = self.rules.len().saturating_sub(1);
                 let snapshot =
                     Snapshot { name: name.clone(), listing: listing.clone(), step, rules };
-                self.snapshots.entry(Digest::of(bytes)).or_default().push(snapshot);
+                self.snapshots.entry(Digest::of(&bytes)).or_default().push(snapshot);
             }
             self.plans.insert(name, listing);
         }

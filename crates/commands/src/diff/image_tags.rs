@@ -37,6 +37,7 @@ pub(super) fn terms(rules: &Rules, context: &Context) -> Result<Terms, WorkflowE
         reason: String::new(),
         objects: vec!["*/*/*/*".parse().map_err(WorkflowError::general)?],
         fields,
+        sources: None,
         charts: Vec::new(),
         class: Class::Disruptive,
         flags: BTreeSet::from([Flag::UnpinnedImage]),

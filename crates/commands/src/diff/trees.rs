@@ -92,7 +92,8 @@ impl<'c> TreeComparer<'c> {
         let texts: Vec<TextChange> = texts.filter(|text| is_wanted(&text.name())).collect();
 
         let surroundings = Surroundings::Git { tree: self.tree, builds: &self.builds };
-        let planner = Planner { rules: trusted, after: &changes.after, surroundings };
+        let planner =
+            Planner { in_change: None, rules: trusted, after: &changes.after, surroundings };
         let mut drafter = Drafter {
             rules: self.rules,
             rewritten: set_aside.rewritten,

@@ -9,7 +9,10 @@ use countersign_ledger::{Ledger, MAX_STORED_BYTES, StoredPlan};
 use countersign_project::attestations::Attestations;
 use countersign_project::files::{self, Mode};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::change::Change;
+use countersign_verify::records::PLAN_FILE;
 
+use crate::plan_files::folder::read_document;
 use crate::{Session, log};
 
 /// Stores a plan before its apply, unless the usual quorum signed it.
@@ -55,14 +58,16 @@ pub fn restore(plan: Digest, session: &mut Session<'_>) -> Result<String, Workfl
     }
     let found =
         stored.map(|one| (one.file_bytes(), one.name)).filter(|(files, _)| !files.is_empty());
-    let Some((files, name)) = found else {
+    let Some((mut files, name)) = found else {
         return Err(WorkflowError::new(Code::Error, format!("no ledger has plan {plan}"))
             .because("a ledger keeps only the plans of standing and emergency approvals")
             .hint("`countersign audit` names the commit that has any other"));
     };
     let place = format!("plans/{name}");
     let project = files::open_folder(&session.project()?)?;
-    let there = project.ensure_folder(&place)?.read_if_exists("plan.json", u64::MAX)?;
+    let there = read_document(&project.ensure_folder(&place)?, u64::MAX).ok();
+    // The ledger keeps every document as plan.json, and a change under its own name too.
+    files.retain(|file, bytes| file != PLAN_FILE || !Change::is_meant(bytes));
     if there.is_some_and(|bytes| Digest::of(&bytes) != plan) {
         return Err(WorkflowError::new(Code::Error, format!("{place} has another plan"))
             .hint("move that folder away first"));

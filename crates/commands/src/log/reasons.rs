@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{ApprovalId, Decision, Receipt};
-use countersign_gate::approval::read_for_audit;
+use countersign_core::document::statement::{Approval, ApprovalId, Decision, Receipt};
+use countersign_gate::approval::{Subject, read_for_audit};
 use countersign_project::attestations::Attestations;
 use countersign_project::files;
 use countersign_review::approvals::DecisionReason;
@@ -55,7 +55,7 @@ impl Reasons {
                     .any(|id| !reasons.approvals.contains_key(&(plan, id.clone())))
         };
         if receipts.clone().any(lacks_statement) {
-            for (name, signed) in past.attestations(&["plans".to_owned()]) {
+            for (name, signed) in past.attestations() {
                 reasons.add(&name, &signed, past, &versions);
             }
         }
@@ -71,31 +71,47 @@ impl Reasons {
         past: &Past,
         versions: &BTreeMap<Digest, u64>,
     ) {
+        let change = signed.change.as_deref();
+        let listed = change.iter().flat_map(|change| &change.content().plans);
+        let listed: Vec<_> = listed.map(|(name, entry)| (name.as_str(), entry.digest)).collect();
         for paper in &signed.approvals {
-            let found = past.roots_since(0).enumerate().find_map(|(at, root)| {
-                let statement = read_for_audit(paper, root).ok()?;
-                (at == 0 || root.version() >= *versions.get(&statement.plan)?).then_some(statement)
-            });
-            let Some(statement) = found else { continue };
-            self.names.entry(statement.plan).or_insert_with(|| name.to_owned());
-            let said = statement.predicate;
-            match said.decision {
-                Decision::Approve => {
-                    let of = (statement.plan, said.approval_id);
-                    self.approvals.entry(of).or_default().insert(said.principal, said.reason);
+            for (at, root) in past.roots_since(0).enumerate() {
+                let Ok(statement) = read_for_audit(paper, root) else { continue };
+                let mut plans = vec![(name, Subject::from(statement.plan))];
+                if let Some(change) = change.filter(|change| change.digest() == statement.plan) {
+                    plans = vec![(change.content().name.as_str(), Subject::from(statement.plan))];
+                    let change = Some(statement.plan);
+                    plans.extend(
+                        listed.iter().map(|&(name, digest)| (name, Subject { digest, change })),
+                    );
                 }
-                Decision::Reject => {
-                    let known = self.rejections.entry(statement.plan).or_default();
-                    if !known
-                        .iter()
-                        .any(|one| (&one.principal, &one.reason) == (&said.principal, &said.reason))
-                    {
-                        known.push(DecisionReason {
-                            principal: said.principal,
-                            decision: said.decision,
-                            reason: said.reason,
-                        });
-                    }
+                plans.retain(|(_, plan)| {
+                    at == 0
+                        || versions
+                            .get(&plan.digest)
+                            .is_some_and(|version| root.version() >= *version)
+                });
+                for (name, plan) in &plans {
+                    self.add_decision(name, plan.digest, plan.decision_of(statement.clone()));
+                }
+                if !plans.is_empty() {
+                    break;
+                }
+            }
+        }
+    }
+
+    fn add_decision(&mut self, name: &str, plan: Digest, said: Option<Approval>) {
+        let Some(Approval { decision, approval_id, principal, reason, .. }) = said else { return };
+        self.names.entry(plan).or_insert_with(|| name.to_owned());
+        match decision {
+            Decision::Approve => {
+                self.approvals.entry((plan, approval_id)).or_default().insert(principal, reason);
+            }
+            Decision::Reject => {
+                let known = self.rejections.entry(plan).or_default();
+                if !known.iter().any(|one| (&one.principal, &one.reason) == (&principal, &reason)) {
+                    known.push(DecisionReason { principal, decision, reason });
                 }
             }
         }

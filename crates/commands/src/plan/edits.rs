@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use countersign_change::request::{
     ChangeSet, OTHER_FILES_TARGET, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree,
-    edit_proposal, object_proposal, protected_tip, removed_plans, taken_names,
+    config_at, edit_proposal, object_proposal, protected_tip, removed_plans, taken_names,
 };
 use countersign_core::document::ids::{Digest, Label};
 use countersign_gate::observe::{self, PlanError, Preview};
@@ -46,6 +46,8 @@ pub struct EditsToPlan {
     pub other_files: Vec<TextChange>,
     /// Whether those were asked for, so that there are no others.
     pub(super) has_all_other_files: bool,
+    /// Whether all plans go into a `change.json`.
+    pub(super) makes_change: bool,
     /// The branch name as a label; `None` with a detached HEAD.
     pub(super) name: Option<Label>,
     /// Names of merged plans.
@@ -93,11 +95,17 @@ pub fn find(
     let mut other_files =
         if has_all_other_files { changes.other_files(config) } else { Vec::new() };
     other_files.retain(|text| args.env.as_ref().is_none_or(|wanted| *wanted == text.environment));
+    // The check goes by the rules of the base, and may run a release that knows no later ones.
+    let makes_change = config.signs_changes()
+        && is_whole_change
+        && (args.base.is_some() && args.env.is_none() && args.target.is_none())
+        && config_at(&tree, &base)?.is_some_and(|earlier| earlier.signs_changes());
     let mut found = EditsToPlan {
         targets: changes.edits(config, &wanted)?,
         unbuilt,
         other_files,
         has_all_other_files,
+        makes_change,
         name: tree.branch()?.and_then(|branch| distinct_label(&branch, &tree)),
         taken: taken_names(&tree, args.base.as_deref())?,
         changes,
@@ -239,7 +247,8 @@ impl EditsToPlan {
     /// The planner of these edits.
     pub fn planner<'p>(&'p self, context: &'p PlanningContext<'p>) -> Planner<'p> {
         let surroundings = Surroundings::Project(context);
-        Planner { rules: &context.trusted, after: &self.changes.after, surroundings }
+        let in_change = self.makes_change.then_some(&self.changes);
+        Planner { rules: &context.trusted, after: &self.changes.after, in_change, surroundings }
     }
 }
 

@@ -49,7 +49,10 @@ pub(super) fn valid_plans(
             session,
         )
         .ok()?;
-        let plan = folder.plan().ok().filter(|plan| plan.understated().is_empty())?;
+        let plan = folder
+            .plan()
+            .ok()
+            .filter(|plan| plan.understated().is_empty() && plan.as_change().is_none())?;
         let proposal = &plan.document().proposal;
         if !plan.document().effect.target.is_rules()
             && trusted.bundle.with_risk_rules(proposal.clone()) != *proposal

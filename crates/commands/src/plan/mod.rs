@@ -1,5 +1,6 @@
 //! Creates plans from a proposal or from edited files, then writes, evaluates and shows them.
 
+mod change;
 mod cluster;
 mod deployment;
 mod messages;
@@ -290,8 +291,11 @@ impl<'a> PlanningContext<'a> {
             let texts = self.rule_texts(&found, session)?;
             self.save_parts(&[], &texts, &found, done, session)?;
         }
-        let current = self.save_parts(&[], &found.other_files, &found, done, session)?;
+        let (of_change, of_plans) = found.split_other_files(|_| false);
+        let current = self.save_parts(&[], &of_plans, &found, done, session)?;
         self.delete_superseded(&found, &current, session)?;
+        let written = done.plans.iter().map(|one| one.plan.document().proposal.name.to_string());
+        self.update_change(&found, &Vec::from_iter(written), &of_change, done, session)?;
         // A release is compared as a whole, so it needs no edit.
         if done.plans.is_empty()
             && done.unchanged.is_empty()

@@ -1,15 +1,16 @@
 //! The one way from a change in Git to its plans. `diff`, `plan`, `ci request` and MCP all call
 //! [`Planner::plan`]. They differ only in how they name a plan and what they do with it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_change::request::{
-    ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree, edit_proposal,
+    ChangeSet, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree, edit_proposal,
 };
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_core::document::source_edit::SourceEdit;
 use countersign_directory::preview::{RenderedDirectory, is_input_file};
 use countersign_gate::observe::Preview;
 use countersign_manifest::document::effect::{FileChange, SourceScope};
@@ -93,6 +94,8 @@ pub struct Planner<'p> {
     pub(crate) rules: &'p Trusted,
     /// The commit or tree with the edits.
     pub(crate) after: &'p ObjectId,
+    /// Present if a `change.json` will have the diffs, so that the plans only refer to them.
+    pub(crate) in_change: Option<&'p ChangeSet>,
     pub(crate) surroundings: Surroundings<'p>,
 }
 
@@ -146,11 +149,37 @@ impl Planner<'_> {
             let Some(names) = recipient.name(part, session)? else { continue };
             let planned = match part {
                 Part::Edits(edits) => self.plan_target(names, edits, session),
-                Part::Text(text) => plan_text(names, text, self.intent(), self.rules).map(Some),
+                Part::Text(text) => {
+                    let mut text = text.clone();
+                    text.sources = self.sources_of(part);
+                    plan_text(names, &text, self.intent(), self.rules).map(Some)
+                }
             };
             recipient.receive(part, planned, session)?;
         }
         Ok(())
+    }
+
+    /// The diffs that the plan of a part binds. In a change, it also binds those of its whole texts.
+    fn sources_of(&self, part: Part<'_>) -> Vec<SourceEdit> {
+        let mut sources = match part {
+            Part::Edits(edits) => edits.sources.clone(),
+            Part::Text(text) => text.sources.clone(),
+        };
+        let Some(changes) = self.in_change else { return sources };
+        let mut others: BTreeSet<&String> = match part {
+            Part::Edits(edits) => {
+                let versions = changes.plain_versions_of(edits, &self.rules.config);
+                versions.into_iter().map(|change| &change.path).collect()
+            }
+            Part::Text(text) => text.paths.iter().collect(),
+        };
+        for edit in &sources {
+            others.remove(&edit.path);
+        }
+        sources.extend(others.into_iter().filter_map(|path| changes.edit_of(path)));
+        sources.sort_by(|a, b| a.path.cmp(&b.path));
+        sources.into_iter().map(SourceEdit::into_reference).collect()
     }
 
     fn intent(&self) -> Intent {
@@ -166,8 +195,8 @@ impl Planner<'_> {
         edits: &TargetEdits,
         session: &mut Session<'_>,
     ) -> Result<Option<Planned>, WorkflowError> {
-        let TargetEdits { environment, target, files, sources, origin } = edits;
-        let names = ProposalMetadata { sources: sources.clone(), ..names };
+        let TargetEdits { environment, target, files, origin, .. } = edits;
+        let names = ProposalMetadata { sources: self.sources_of(Part::Edits(edits)), ..names };
         let declared = self.rules.config.target(environment, target).ok();
         match (declared.and_then(|declared| declared.as_directory()), self.surroundings) {
             (Some(folder), Surroundings::Project(context)) => {

@@ -6,9 +6,9 @@ use countersign_change::request::{ProposalMetadata, TargetEdits, TargetName, cha
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_gate::{Author, observe};
-use countersign_manifest::document::effect::SourceScope;
+use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_plan::{Plan, live_text};
+use countersign_plan::{Plan, live_text, rebase};
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
@@ -95,9 +95,11 @@ pub fn plan_pull_request(
     if updater.names.is_empty() && asked.plans_rules {
         texts = planning.rule_texts(&found, session)?;
     }
-    texts.extend(found.other_files.iter().cloned());
+    let (of_change, of_plans) =
+        found.split_other_files(|text| found.plans_of_other_files(text, &valid).is_some());
+    texts.extend(of_plans);
     planner.plan(&[], &texts, &mut updater, session)?;
-    let withdrawn =
+    let mut withdrawn =
         planning.delete_superseded(&found, &updater.names.iter().cloned().collect(), session)?;
     let mut fault = None;
     if asked.may_run {
@@ -112,6 +114,15 @@ pub fn plan_pull_request(
             fault = fault.or(made.err());
         }
     }
+    let change = planning.update_change(
+        &found,
+        &updater.names,
+        &of_change,
+        &mut updater.written,
+        session,
+    )?;
+    updater.names.extend(change.name);
+    withdrawn.extend(change.deleted);
     updater.written.show(session);
     Ok(PullRequestOutcome { names: updater.names, withdrawn, error: fault })
 }
@@ -144,8 +155,10 @@ impl Updater<'_> {
                 self.found.plans_of_other_files(text, self.valid)
             }
             Part::Text(text) => {
-                let (name, _) =
-                    self.valid.iter().find(|(_, plan)| text.matches(plan.document()))?;
+                let fits = |plan: &PlanDocument| {
+                    text.matches(plan) && self.found.changes.have_same_sources(&[plan], &[])
+                };
+                let (name, _) = self.valid.iter().find(|(_, plan)| fits(plan.document()))?;
                 Some(vec![name.clone()])
             }
         }
@@ -227,9 +240,16 @@ impl PlanningContext<'_> {
         let (mut names, mut kept) = (Vec::new(), Vec::new());
         for (name, plan) in valid {
             let PlanDocument { proposal, effect, .. } = plan.document();
+            let is_open = |file: &FileChange| {
+                open.get(&file.path).is_some_and(|now| {
+                    *now == file
+                        || (rebase::may_be_carried_over(plan.document())
+                            && rebase::is_same_edit(file, now))
+                })
+            };
             if (&proposal.environment, &proposal.target) != (&edits.environment, &edits.target)
                 || effect.target.folder().is_none()
-                || !effect.files().iter().all(|file| open.get(&file.path) == Some(&file))
+                || !effect.files().iter().all(is_open)
             {
                 continue;
             }

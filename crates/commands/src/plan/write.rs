@@ -12,6 +12,7 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::kustomization::split;
 use countersign_plan::Plan;
+use countersign_project::attestations::find_change;
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::files::{self, Folder, Mode};
 use countersign_project::workflow_error::WorkflowError;
@@ -119,7 +120,7 @@ pub(crate) fn has_decisions(root: &Folder, plan: &Plan) -> bool {
 
 /// Removes statements about other plans from the subfolder `inner` and returns their number. Files
 /// without a readable subject are removed too, unless the plan is the `same` as before.
-fn remove_stale_statements(
+pub(super) fn remove_stale_statements(
     folder: &Folder,
     inner: &str,
     (plan, same): (Digest, bool),
@@ -197,8 +198,11 @@ pub(super) fn delete_unless_applied(root: &Folder, name: &str) -> Result<bool, W
 }
 
 fn is_decided(root: &Folder, name: &str) -> bool {
-    root.folder(&format!("plans/{name}"))
-        .is_ok_and(|folder| has_entries(&folder, "approvals").unwrap_or(true))
+    let has_approvals = |folder: &Folder| has_entries(folder, "approvals").unwrap_or(true);
+    root.folder(&format!("plans/{name}")).is_ok_and(|folder| {
+        has_approvals(&folder)
+            || find_change(&folder).is_some_and(|(change, _)| has_approvals(&change))
+    })
 }
 
 /// Whether a model has chosen the name of a plan that somebody has approved or rejected.

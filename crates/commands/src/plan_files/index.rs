@@ -4,15 +4,19 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use countersign_change::request::{RemovedPlan, WorkTree, export_path, removed_plans};
+use countersign_change::request::{
+    RemovedPlan, WorkTree, export_change_of, export_path, removed_plans,
+};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::files::{self, Scratch};
 use countersign_project::git::GitEnvironment;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::change::Change;
 
 use crate::Session;
 use crate::ledger::open::git_environment;
@@ -55,13 +59,16 @@ impl<'p> PlanIndex<'p> {
         if Digest::of(&bytes) != plan {
             return None;
         }
+        if Change::is_meant(&bytes) {
+            return Some(Plan::open(bytes).ok()?.document().clone());
+        }
         serde_json::from_value(countersign_plan::read_unverified(&bytes).ok()?).ok()
     }
 
     pub(crate) fn read(&self, name: &str) -> Option<Vec<u8>> {
         let folder =
             files::open_folder(self.project).ok()?.folder(&format!("plans/{name}")).ok()?;
-        folder.read("plan.json", self.limit).ok().map(crlf_to_lf)
+        super::folder::read_document(&folder, self.limit).ok().map(crlf_to_lf)
     }
 
     pub(crate) fn name_in_work_tree(&self, plan: Digest) -> Option<&String> {
@@ -121,5 +128,6 @@ pub(crate) fn restore_if_removed(
     };
     let (files, place) = (checkout::temp_folder("base", session)?, format!("plans/{}", plan.name));
     export_path(&tree, &plan.last_commit, &format!("{}{place}", tree.prefix()), &files)?;
+    export_change_of(&plan.name, &plan.last_commit, &tree, &files)?;
     Ok(Some(RestoredPlan { path: files.path().join(place), _files: files }))
 }

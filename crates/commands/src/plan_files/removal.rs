@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_change::request::{
     ChangeSet, Destination, RULES_TARGET, TargetName, WorkTree, claim_removals, target_of_plan,
 };
-use countersign_core::document::ids::Digest;
+use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::Outcome;
 use countersign_core::error_chain;
 use countersign_ledger::AttemptState;
+use countersign_project::attestations::changes_in;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_project::{config, files};
@@ -137,7 +138,27 @@ fn applied_plans(
             plans.into_iter().filter(|(_, plan)| done.contains(plan)).map(|(name, _)| name),
         );
     }
+    settle_changes(&mut names, session)?;
     Ok(names)
+}
+
+/// A change has the diffs and the approvals of its plans, so it goes with the last of them.
+fn settle_changes(
+    applied: &mut BTreeSet<String>,
+    session: &Session<'_>,
+) -> Result<(), WorkflowError> {
+    let Ok(plans) = files::open_folder(&session.project()?)?.folder("plans") else { return Ok(()) };
+    for (_, change) in changes_in(&plans) {
+        let name = change.content().name.to_string();
+        let is_done =
+            |plan: &Label| applied.contains(plan.as_str()) || plans.folder(plan.as_str()).is_err();
+        if !change.content().plans.keys().all(is_done) {
+            applied.remove(&name);
+        } else if !change.has_other_paths() {
+            applied.insert(name);
+        }
+    }
+    Ok(())
 }
 
 /// The plans whose last apply succeeded; `None` if this job cannot read the ledger. Those of emergencies

@@ -40,8 +40,12 @@ impl<'a> Step<'a> {
         let own = repository.differences(previous, commit)?;
         let mut paths: BTreeSet<String> = own.into_iter().map(|one| one.path).collect();
         let inner = paths.iter().filter_map(|path| path.strip_prefix(tree.prefix()));
-        let plans: BTreeSet<String> =
-            inner.filter_map(split_plan_path).map(|(name, _)| name.to_owned()).collect();
+        let folders: BTreeSet<&str> =
+            inner.filter_map(split_plan_path).map(|(name, _)| name).collect();
+        let mut plans = BTreeSet::new();
+        for name in folders {
+            plans.extend(tree.plans_signed_in(commit, name)?);
+        }
         if differences.iter().any(|difference| !paths.contains(&difference.path)) {
             for name in &plans {
                 paths.extend(planned_paths(name, commit, rules, tree));

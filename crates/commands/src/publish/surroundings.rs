@@ -26,6 +26,7 @@ use countersign_project::git::{ObjectId, TreeEntry};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::Builds;
+use countersign_verify::records::{CHANGE_FILE, PLAN_FILE, RecordFiles};
 
 use super::repositories::Repositories;
 use crate::targets::release;
@@ -54,6 +55,22 @@ pub(super) fn read_plan(
     name: &str,
     rules: &Trusted,
 ) -> Result<PlanFiles, WorkflowError> {
+    let mut files = read_folder(tree, commit, name, rules)?;
+    let bytes = files.remove(PLAN_FILE).or_else(|| files.get(CHANGE_FILE).cloned());
+    let mut attestations = Attestations::from_files(&files);
+    if let Some(change) = tree.change_listing(commit, name)? {
+        attestations
+            .add_change(Attestations::from_files(&read_folder(tree, commit, &change, rules)?));
+    }
+    Ok(PlanFiles { bytes: crlf_to_lf(bytes.unwrap_or_default()), attestations })
+}
+
+fn read_folder(
+    tree: &WorkTree,
+    commit: &ObjectId,
+    name: &str,
+    rules: &Trusted,
+) -> Result<RecordFiles, WorkflowError> {
     let folder = format!("{}plans/{name}", tree.prefix());
     let mut entries = tree.repository().tree(commit, Some(&folder))?;
     entries.retain(|entry| entry.kind.is_file() && is_plan_record(tree.prefix(), &entry.path));
@@ -62,8 +79,7 @@ pub(super) fn read_plan(
     for (path, bytes) in read_files(tree, entries, limit.saturating_add(MAX_STATEMENT_BYTES))? {
         files.insert(path.get(folder.len() + 1..).unwrap_or_default().to_owned(), bytes);
     }
-    let bytes = crlf_to_lf(files.remove("plan.json").unwrap_or_default());
-    Ok(PlanFiles { bytes, attestations: Attestations::from_files(&files) })
+    Ok(files)
 }
 
 fn read_files(

@@ -17,6 +17,7 @@ use countersign_project::git::{CommitAuthor, Edit, NewCommit, RefName, RefPushSt
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_verify::records::{CHANGE_FILE, PLAN_FILE};
 
 /// Below this, each request has a ref for each person. Its commit has their files and no parent.
 const REFS: &str = "refs/countersign-rejections";
@@ -101,7 +102,9 @@ impl<'t> RejectionCopies<'t> {
                 file.and_then(|file| approval::read_for_audit(&file, &trusted.root).ok());
             let Some(statement) = statement else { continue };
             let is_plan = path.strip_prefix(self.tree.prefix()).and_then(split_plan_path).is_some();
-            let plan = read(&format!("{folder}/plan.json")).map(|one| Digest::of(&crlf_to_lf(one)));
+            let document =
+                [PLAN_FILE, CHANGE_FILE].iter().find_map(|file| read(&format!("{folder}/{file}")));
+            let plan = document.map(|bytes| Digest::of(&crlf_to_lf(bytes)));
             if statement.predicate.decision == Decision::Reject
                 && (!is_plan || plan == Some(statement.plan))
             {

@@ -19,6 +19,7 @@ use countersign_project::files;
 use countersign_project::git::{Commit, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::records::CHANGE_FILE;
 
 use crate::session::checkout;
 use crate::{Context, Session};
@@ -89,19 +90,25 @@ impl Past {
         committed.chain(kept).filter_map(|bytes| TrustRoot::parse(&bytes).ok()).collect()
     }
 
-    /// The signatures that plans ever had below the project's `folders`, by the name of the plan.
-    pub(crate) fn attestations(&self, folders: &[String]) -> BTreeMap<String, Attestations> {
+    /// The signatures that plans and their changes ever had, by the name of the plan.
+    pub(crate) fn attestations(&self) -> BTreeMap<String, Attestations> {
         let mut found: BTreeMap<String, BTreeMap<String, Vec<u8>>> = BTreeMap::new();
-        for (path, bytes) in self.versions(folders) {
+        for (path, bytes) in self.versions(&["plans".to_owned()]) {
             if let Some((name, file)) = split_plan_path(&path) {
                 // The first version counts: a later commit cannot overwrite a signature.
                 found.entry(name.to_owned()).or_default().entry(file.to_owned()).or_insert(bytes);
             }
         }
-        found
+        let mut all: BTreeMap<String, Attestations> = found
             .into_iter()
             .map(|(name, files)| (name, Attestations::from_files(&files)))
-            .collect_map()
+            .collect_map();
+        for of_change in Vec::from_iter(all.values().filter(|one| one.change.is_some()).cloned()) {
+            for name in of_change.change.iter().flat_map(|change| change.content().plans.keys()) {
+                all.entry(name.to_string()).or_default().add_change(of_change.clone());
+            }
+        }
+        all
     }
 
     /// Each version of trust.json and of the signatures at these paths of the project, oldest first.
@@ -122,7 +129,9 @@ impl Past {
                         |one| {
                             let path = one.path.strip_prefix(tree.prefix())?;
                             let is_wanted = path == "trust.json"
-                                || (is_plan_record("", path) && path.contains("/approvals/"));
+                                || (is_plan_record("", path)
+                                    && (path.contains("/approvals/")
+                                        || path.ends_with(CHANGE_FILE)));
                             Some((path.to_owned(), one.after.filter(|_| is_wanted)?.id?))
                         },
                     ),

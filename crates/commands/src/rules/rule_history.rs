@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    Authors, RULES_TARGET, TextChange, WorkTree, config_at, editors, export_path,
+    Authors, RULES_TARGET, TextChange, WorkTree, config_at, editors, export_change_of, export_path,
     is_git_or_ci_config,
 };
 use countersign_core::document::exit_code::Code;
@@ -176,16 +176,24 @@ impl Walk<'_> {
         // Plans are usually merged in the order in which they are needed.
         for file in self.plans.iter().cycle().skip(self.used.len()).take(self.plans.len()) {
             let Some(path) = file.strip_suffix("/plan.json") else { continue };
-            for commit in repository.commits_changing(&head, &[path.to_owned()])? {
+            let name = path.rsplit('/').next().unwrap_or(path);
+            let mut folders = vec![path.to_owned()];
+            for commit in repository.commits_changing(&head, &folders.clone())? {
+                let change = tree.change_listing(&commit, name)?;
+                folders.extend(change.map(|change| format!("{}plans/{change}", tree.prefix())));
+            }
+            for commit in repository.commits_changing(&head, &folders)? {
                 let copy = checkout::temp_folder("base", session)?;
                 export_path(tree, &commit, path, &copy)?;
+                export_change_of(name, &commit, tree, &copy)?;
                 let place = copy.path().join(path.strip_prefix(tree.prefix()).unwrap_or(path));
                 let Ok(folder) =
                     folder::open(&place, previous.config.limits.max_plan_bytes, session)
                 else {
                     continue;
                 };
-                let attestations = &Attestations::read(&folder.folder).unwrap_or_default();
+                let attestations =
+                    &Attestations::read_with_change(&folder.folder).unwrap_or_default();
                 // Commit dates prove nothing. The quorum must have been met when one of its members signed.
                 let statements = attestations
                     .approvals

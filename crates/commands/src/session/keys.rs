@@ -49,8 +49,16 @@ pub struct Person {
 pub(crate) enum PersonSigner {
     /// A key that needs no interaction once it is unlocked.
     Key(Signer),
-    /// A hardware security key and its key handle file. Signing requires a touch.
-    SecurityKey(PublicKey, PathBuf),
+    /// A security key or an ECDSA key, with which `ssh-keygen` signs.
+    SshKeygen(PublicKey, KeyHolder),
+}
+
+/// Where `ssh-keygen` finds a key.
+pub(crate) enum KeyHolder {
+    /// The private key, or the handle of a security key.
+    File(PathBuf),
+    /// The socket of the agent that has it.
+    Agent(PathBuf),
 }
 
 /// A random id.
@@ -89,7 +97,7 @@ pub fn find_exposed(trusted: &Trusted, session: &Session<'_>) -> BTreeMap<Label,
     home.iter().flat_map(|ssh| signer::find_unencrypted_keys(ssh)).filter_map(person).collect_map()
 }
 
-/// All Ed25519 keys of this person.
+/// All keys of this person.
 pub fn candidates(session: &mut Session<'_>) -> Result<signer::KeySearch, WorkflowError> {
     let (ssh, agent) = key_locations(session);
     let places = KeySearchPaths { ssh: ssh.as_deref(), agent: agent.as_deref() };
@@ -99,7 +107,7 @@ pub fn candidates(session: &mut Session<'_>) -> Result<signer::KeySearch, Workfl
 fn signer_error(error: &SignerError) -> WorkflowError {
     let hint = match error {
         SignerError::None { .. } => {
-            "run `countersign init`, which prints the command that adds your key to trust.json, or name another key with `--key`; only Ed25519 keys sign (`ssh-keygen -t ed25519`)"
+            "run `countersign init`, which prints the command that adds your key to trust.json, or name another key with `--key`; Ed25519 and ECDSA P-256 keys sign (`ssh-keygen -t ed25519`)"
         }
         SignerError::Several { .. } => "choose one with `--key FILE` or `--key agent:SHA256:…`",
         SignerError::NoAgent(_) => "start ssh-agent, or name a key file with `--key`",
@@ -236,7 +244,7 @@ pub fn load_person(
     let named = named.map(|named| parse_key_option(named, session)).transpose()?;
     let device = find_public_key(named.as_ref(), places, &is_person)
         .ok()
-        .filter(|(public, _)| !public_only && public.is_security_key());
+        .filter(|(public, _)| !public_only && !public.signs_envelopes());
     if let (Some(KeySpec::File(path)), false) = (&named, public_only)
         && device.is_none()
         && path.extension().is_some_and(|end| end == "pub")
@@ -250,7 +258,11 @@ pub fn load_person(
         let (public, place) = find_public_key(named.as_ref(), places, &is_person)?;
         (public, place, None)
     } else if let Some((public, place)) = device {
-        let signer = PersonSigner::SecurityKey(public.clone(), PathBuf::from(&place));
+        let holder = match places.agent_with(&public).filter(|_| place.starts_with("agent:")) {
+            Some(socket) => KeyHolder::Agent(socket),
+            None => KeyHolder::File(PathBuf::from(&place)),
+        };
+        let signer = PersonSigner::SshKeygen(public.clone(), holder);
         (public, place, Some(signer))
     } else {
         let signer =
@@ -305,7 +317,7 @@ pub fn read_public_key(
     }
     let bytes = files::read_path(&session.path(named), 16 << 10).map_err(|error| {
         WorkflowError::from(error)
-            .hint("--key names the `.pub` file of an Ed25519 key, or holds the text of one")
+            .hint("--key names the `.pub` file of a key, or holds the text of one")
     })?;
     parse_public_key(named, &bytes)
 }
@@ -315,7 +327,7 @@ fn parse_public_key(path: &Path, bytes: &[u8]) -> Result<PublicKey, WorkflowErro
     PublicKey::from_openssh(&String::from_utf8_lossy(bytes)).map_err(|error| {
         WorkflowError::new(Code::Error, format!("{} holds no key that can be used", path.display()))
             .because(error.to_string())
-            .hint("give the `.pub` file of an Ed25519 key; `ssh-keygen -t ed25519` makes one")
+            .hint("give the `.pub` file of an Ed25519 or ECDSA P-256 key; `ssh-keygen -t ed25519` makes one")
     })
 }
 

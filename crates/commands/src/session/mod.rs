@@ -190,6 +190,12 @@ impl<'u> Session<'u> {
         self.user.ask(question, flag)
     }
 
+    /// Whether the user answers a question with yes. Without a terminal, they do not.
+    pub fn confirms(&mut self, question: &str) -> bool {
+        let answer = self.ask(question, "").unwrap_or_default();
+        matches!(answer.to_lowercase().as_str(), "y" | "yes")
+    }
+
     pub(super) fn review(&mut self, pages: &[Page<'_>]) -> bool {
         self.user.review(pages)
     }

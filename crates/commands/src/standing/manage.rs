@@ -7,13 +7,14 @@ use countersign_core::document::statement::{Approval, Decision, Purpose, Stateme
 use countersign_core::instant::Instant;
 use countersign_core::trust::root::Revocation;
 use countersign_gate::standing::{
-    FOLDER, Field, FieldChange, MAX_DAYS, Standing, StandingError, StandingFolder, TERMS_FILE,
-    Terms,
+    FOLDER, Field, FieldChange, MAX_DAYS, NotInForce, Standing, StandingError, StandingFolder,
+    TERMS_FILE, Terms,
 };
 use countersign_project::files::{self, Folder, Mode};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
+use countersign_verify::standing::{SourceTerms, ValueForm};
 
 use crate::Session;
 use crate::approve::{show_signing_key, signature_files};
@@ -25,18 +26,21 @@ const WARNING_DAYS: i64 = 14;
 /// What to do about a standing approval that is not in force.
 pub fn hint(error: &StandingError, name: &str) -> String {
     match error {
-        StandingError::BelowQuorum(_) => {
+        StandingError::NotInForce(NotInForce::BelowQuorum(_)) => {
             format!(
                 "colleagues run `countersign standing sign {name}`, and commit that; for a pull request, `countersign approve --request BRANCH`"
             )
         }
-        StandingError::Expired(_)
-        | StandingError::OtherPolicy
-        | StandingError::Revoked(_)
-        | StandingError::Requester(_) => {
+        StandingError::OtherPolicy
+        | StandingError::NotInForce(
+            NotInForce::Expired(_) | NotInForce::Revoked(_) | NotInForce::Requester(_),
+        ) => {
             format!("propose it again: `countersign standing renew {name} --until DATE`")
         }
-        StandingError::Terms(_) | StandingError::Misplaced { .. } | StandingError::Quorum(_) => {
+        StandingError::Terms(_)
+        | StandingError::NotInForce(
+            NotInForce::Read(_) | NotInForce::Misplaced { .. } | NotInForce::Quorum(_),
+        ) => {
             format!("delete {FOLDER}/{name}, and make it with `countersign standing create`")
         }
     }
@@ -72,7 +76,8 @@ pub fn endings(trusted: &Trusted, now: Instant) -> Vec<Ending> {
 }
 
 /// The terms in words, for those who sign them.
-pub fn describe(Standing { terms, digest, .. }: &Standing) -> String {
+pub fn describe(Standing { terms, signed }: &Standing) -> String {
+    let digest = signed.digest;
     let Terms { name, environment, expires_at, class, requested_by, id, policy_digest, .. } = terms;
     let mut text = format!("Standing approval {name}, proposed by {requested_by}\n");
     text.push_str(&format!(
@@ -91,6 +96,15 @@ pub fn describe(Standing { terms, digest, .. }: &Standing) -> String {
     }
     for chart in &terms.charts {
         text.push_str(&format!("  chart     {}: another version\n", Untrusted::prose(chart)));
+    }
+    if let Some(SourceTerms { paths, keys, values }) = &terms.sources {
+        let values = match values {
+            ValueForm::Version => "another version",
+            ValueForm::Word => "ANY other word",
+        };
+        let [paths, keys] = [paths, keys]
+            .map(|patterns| Untrusted::prose(Vec::from(patterns.clone()).join(" ")).to_string());
+        text.push_str(&format!("  files     {paths}\n  keys      {keys}: {values}\n"));
     }
     let flags: Vec<String> = terms.flags.iter().map(ToString::to_string).collect();
     let flags = if flags.is_empty() { "none".to_owned() } else { flags.join(", ") };
@@ -161,7 +175,7 @@ pub fn propose(
 }
 
 fn check_expiry(until: Instant, session: &Session<'_>) -> Result<(), WorkflowError> {
-    if (1..=MAX_DAYS * 86_400).contains(&until.seconds_since(session.now())) {
+    if (1..=i64::from(MAX_DAYS) * 86_400).contains(&until.seconds_since(session.now())) {
         return Ok(());
     }
     Err(WorkflowError::new(Code::Usage, format!("--until must be in the next {MAX_DAYS} days")))
@@ -205,7 +219,7 @@ pub fn sign(
 ) -> Result<(), WorkflowError> {
     let person = keys::load_person(key, false, trusted, session)?;
     ensure_signable(standing, &person, trusted, session.now())?;
-    if standing.signers().contains(&person.principal) {
+    if standing.signed.signers().contains(&person.principal) {
         return Err(WorkflowError::new(
             Code::Error,
             format!("{} has signed it already", person.principal),
@@ -214,7 +228,7 @@ pub fn sign(
     }
     confirm(standing, &person, digest, session)?;
     let approval = approval(&standing.terms, &person, trusted, session.now())?;
-    let signature = signature(approval, standing.digest, &person, session)?;
+    let signature = signature(approval, standing.signed.digest, &person, session)?;
     write(&standing.terms.name, "/approvals", &signature, session)
 }
 
@@ -226,8 +240,12 @@ pub(super) fn ensure_signable(
     now: Instant,
 ) -> Result<(), WorkflowError> {
     match standing.check(trusted, &[], now) {
-        Ok(_) | Err(StandingError::BelowQuorum(_)) => Ok(()),
-        Err(StandingError::Requester(requester)) if requester == person.principal => Ok(()),
+        Ok(_) | Err(StandingError::NotInForce(NotInForce::BelowQuorum(_))) => Ok(()),
+        Err(StandingError::NotInForce(NotInForce::Requester(requester)))
+            if requester == person.principal =>
+        {
+            Ok(())
+        }
         Err(error) => Err(standing_error(&error, &standing.terms.name)),
     }
 }
@@ -240,11 +258,11 @@ pub(super) fn confirm(
 ) -> Result<(), WorkflowError> {
     show_signing_key(person, session);
     let is_confirmed = match digest {
-        Some(digest) => digest == standing.digest,
+        Some(digest) => digest == standing.signed.digest,
         None => {
             let answer =
                 session.ask("Type the first 8 digits of its sha256 to sign:", "--digest HEX")?;
-            answer == format!("{:.8}", standing.digest.to_string())
+            answer == format!("{:.8}", standing.signed.digest.to_string())
         }
     };
     if !is_confirmed {

@@ -9,7 +9,7 @@ use countersign_core::document::statement::{Approval, Decision, Purpose};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::QuorumStatus;
 use countersign_gate::request::{added_rejections, changed_standing, proposed_standing};
-use countersign_gate::standing::{FOLDER, Standing, StandingError};
+use countersign_gate::standing::{FOLDER, NotInForce, Standing, StandingError};
 use countersign_project::files::Scratch;
 use countersign_project::git::Edit;
 use countersign_project::trusted::Trusted;
@@ -62,11 +62,17 @@ impl RequestStanding {
             let state = match standing.check(trusted, &[], now) {
                 _ if !self.rejections.is_empty() => PlanState::Refused,
                 Ok(_) => PlanState::Ready,
-                Err(StandingError::BelowQuorum(_)) => PlanState::Waiting,
-                Err(StandingError::OtherPolicy | StandingError::Expired(_)) => PlanState::Stale,
+                Err(StandingError::NotInForce(NotInForce::BelowQuorum(_))) => PlanState::Waiting,
+                Err(
+                    StandingError::OtherPolicy | StandingError::NotInForce(NotInForce::Expired(_)),
+                ) => PlanState::Stale,
                 Err(_) => PlanState::Broken,
             };
-            ProposedStanding { quorum: standing.quorum(trusted, &[]).ok(), standing, state }
+            ProposedStanding {
+                quorum: standing.signed.quorum(&trusted.root, &[]).ok(),
+                standing,
+                state,
+            }
         };
         self.proposed.into_iter().map(status).collect()
     }
@@ -95,13 +101,14 @@ impl StandingSigner<'_> {
     ) -> Result<Vec<SignedDecision>, WorkflowError> {
         let mut signed = Vec::new();
         for standing in &self.request.proposed {
-            if standing.signers().contains(&self.person.principal) {
+            if standing.signed.signers().contains(&self.person.principal) {
                 continue;
             }
             manage::ensure_signable(standing, self.person, self.trusted, session.now())?;
             // Warnings are shown even in quiet mode, and nobody may sign unseen terms.
             manage::describe(standing).lines().for_each(|line| session.warn(line));
-            let digest = digests.iter().find(|one| **one == standing.digest).or(digests.first());
+            let digest =
+                digests.iter().find(|one| **one == standing.signed.digest).or(digests.first());
             manage::confirm(standing, self.person, digest.copied(), session)?;
             signed.push(self.write(standing, Decision::Approve, "", session)?);
         }
@@ -128,7 +135,7 @@ impl StandingSigner<'_> {
         reason: &str,
         session: &mut Session<'_>,
     ) -> Result<SignedDecision, WorkflowError> {
-        let Standing { terms, digest, .. } = standing;
+        let (terms, digest) = (&standing.terms, &standing.signed.digest);
         let unsigned = manage::approval(terms, self.person, self.trusted, session.now())?;
         let statement = Approval { decision, reason: reason.to_owned(), ..unsigned };
         let (id, expires) = (statement.approval_id.clone(), statement.expires_at);

@@ -36,7 +36,13 @@ pub fn unreviewed(
     }
     let is_reviewed = |(stored, emergency): &(StoredPlan, Emergency), signed: &Attestations| {
         let under = |root: &TrustRoot| {
-            let reviews = emergency::reviews(emergency, stored.plan, signed, root);
+            let reviews = emergency::reviews(
+                emergency,
+                stored.plan,
+                &stored.target.environment,
+                signed,
+                root,
+            );
             let status =
                 emergency::count_reviews(emergency, &stored.target.environment, &reviews, root);
             status.is_ok_and(|status| status.is_met())
@@ -47,12 +53,11 @@ pub fn unreviewed(
     let project = files::open_folder(&session.project()?).ok();
     let place = |stored: &StoredPlan| format!("plans/{}", stored.name);
     let in_work_tree = |stored: &StoredPlan| {
-        Attestations::read(&project.as_ref()?.folder(&place(stored)).ok()?).ok()
+        Attestations::read_with_change(&project.as_ref()?.folder(&place(stored)).ok()?).ok()
     };
     open.retain(|one| !is_reviewed(one, &in_work_tree(&one.0).unwrap_or_default()));
     if !open.is_empty() {
-        let history =
-            past.attestations(&open.iter().map(|(stored, _)| place(stored)).collect::<Vec<_>>());
+        let history = past.attestations();
         open.retain(|one| {
             !history.get(one.0.name.as_str()).is_some_and(|signed| is_reviewed(one, signed))
         });
@@ -65,8 +70,13 @@ pub fn unreviewed(
             Some(_) => String::new(),
             None => format!("`countersign ledger restore {}`, then ", stored.plan),
         };
-        let reviews =
-            emergency::reviews(emergency, stored.plan, &signed.unwrap_or_default(), &trusted.root);
+        let reviews = emergency::reviews(
+            emergency,
+            stored.plan,
+            &stored.target.environment,
+            &signed.unwrap_or_default(),
+            &trusted.root,
+        );
         let status = emergency::count_reviews(
             emergency,
             &stored.target.environment,

@@ -15,6 +15,7 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Outcome, Receipt};
 use countersign_gate::{OfflineChecks, Refusal, Submission};
 use countersign_ledger::{ApplyAttempt, AttemptState};
+use countersign_project::attestations::read_change;
 use countersign_project::files;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -208,7 +209,7 @@ pub fn status(
     Ok(found)
 }
 
-/// Folders beneath `plans/` that hold a plan.json.
+/// Folders beneath `plans/` that hold a plan, or a change that signs paths outside its plans.
 pub fn list_plans(session: &Session<'_>) -> Result<Vec<PathBuf>, WorkflowError> {
     let project = session.project()?;
     let root = files::open_folder(&project)?;
@@ -220,7 +221,8 @@ pub fn list_plans(session: &Session<'_>) -> Result<Vec<PathBuf>, WorkflowError> 
     };
     for entry in entries.iter().filter(|entry| entry.folder) {
         let path = project.join("plans").join(&entry.name);
-        if path.join("plan.json").exists() {
+        let change = || read_change(&root.folder(&format!("plans/{}", entry.name)).ok()?);
+        if path.join("plan.json").exists() || change().is_some_and(|one| one.has_other_paths()) {
             let typed = path.strip_prefix(&session.directory).map_or(path.clone(), PathBuf::from);
             found.push(typed);
         }

@@ -1,12 +1,10 @@
 //! How severe a change is, and how certain that is. The quorum depends on the class.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The worst that a change may do, in ascending order of severity.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Class {
     /// No effective difference.
@@ -50,9 +48,8 @@ impl std::fmt::Display for Class {
 
 /// Confidence in the class. Among findings of the worst class, `certain` takes precedence over
 /// `unknown`, and `unknown` over `possible`.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Certainty {
     /// The effect occurs only if something triggers it later.

@@ -234,6 +234,7 @@ macro_rules! text_form {
                 into(value)
             }
         }
+        #[cfg(feature = "schema")]
         impl schemars::JsonSchema for $name {
             fn schema_name() -> std::borrow::Cow<'static, str> {
                 stringify!($name).into()

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use thiserror::Error;
 
@@ -22,6 +21,8 @@ pub const GENERATOR: &str = concat!("countersign ", env!("CARGO_PKG_VERSION"));
 const STATEMENT_TYPE: &str = "https://in-toto.io/Statement/v1";
 /// Name of the one subject.
 const SUBJECT: &str = "plan.json";
+/// The subject of a decision about all plans of a pull request.
+const CHANGE_SUBJECT: &str = "change.json";
 
 /// Why bytes are not the statement that was expected.
 #[derive(Debug, Error)]
@@ -113,10 +114,10 @@ impl<P: Predicate> Statement<P> {
     /// # Errors
     /// [`StatementError`], for anything but the one expected statement.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, StatementError> {
-        Self::read(bytes, P::TYPE, SUBJECT)
+        Self::read(bytes, P::TYPE, &[SUBJECT])
     }
 
-    fn read(bytes: &[u8], wanted: &'static str, name: &str) -> Result<Self, StatementError> {
+    fn read(bytes: &[u8], wanted: &'static str, names: &[&str]) -> Result<Self, StatementError> {
         let value = canonical::read_jcs(bytes).map_err(StatementError::Read)?;
         let shape = |error| StatementError::Read(CanonicalError::Shape(error));
         // Derived deserializers also accept an array for a struct, but a statement must be an
@@ -133,7 +134,7 @@ impl<P: Predicate> Statement<P> {
         let [subject] = written.subject.as_slice() else {
             return Err(StatementError::Subject);
         };
-        if subject.name != name || !objects {
+        if !names.contains(&subject.name.as_str()) || !objects {
             return Err(StatementError::Subject);
         }
         let plan = subject.digest.sha256;
@@ -255,13 +256,22 @@ pub enum Purpose {
 }
 
 impl Purpose {
-    /// The `predicateType` and the name of the subject.
-    fn names(self) -> (&'static str, &'static str) {
+    const ALL: [Self; 4] = [Self::Apply, Self::Emergency, Self::Review, Self::Standing];
+
+    fn predicate_type(self) -> &'static str {
         match self {
-            Self::Apply => (Approval::TYPE, SUBJECT),
-            Self::Emergency => ("urn:countersign:emergency-approval:v1", SUBJECT),
-            Self::Review => ("urn:countersign:emergency-review:v1", SUBJECT),
-            Self::Standing => ("urn:countersign:standing-approval:v1", "standing.json"),
+            Self::Apply => Approval::TYPE,
+            Self::Emergency => "urn:countersign:emergency-approval:v1",
+            Self::Review => "urn:countersign:emergency-review:v1",
+            Self::Standing => "urn:countersign:standing-approval:v1",
+        }
+    }
+
+    /// The names that the subject may have, the usual one first.
+    fn subjects(self) -> &'static [&'static str] {
+        match self {
+            Self::Apply | Self::Emergency | Self::Review => &[SUBJECT, CHANGE_SUBJECT],
+            Self::Standing => &["standing.json"],
         }
     }
 }
@@ -272,8 +282,16 @@ impl Statement<Approval> {
     /// # Errors
     /// As [`Statement::to_bytes`].
     pub fn to_bytes_for(&self, purpose: Purpose) -> Result<Vec<u8>, StatementError> {
-        let (predicate_type, name) = purpose.names();
-        self.write(predicate_type, name)
+        let subject = purpose.subjects().first().unwrap_or(&SUBJECT);
+        self.write(purpose.predicate_type(), subject)
+    }
+
+    /// The same, if the digest is that of a `change.json`.
+    ///
+    /// # Errors
+    /// As [`Statement::to_bytes`].
+    pub fn to_bytes_for_change(&self, purpose: Purpose) -> Result<Vec<u8>, StatementError> {
+        self.write(purpose.predicate_type(), CHANGE_SUBJECT)
     }
 
     /// Parses verified bytes, and tells what they were signed for.
@@ -281,23 +299,22 @@ impl Statement<Approval> {
     /// # Errors
     /// As [`Statement::from_bytes`].
     pub fn from_bytes_with_purpose(bytes: &[u8]) -> Result<(Purpose, Self), StatementError> {
-        let usual = Self::from_bytes(bytes);
-        if let Err(StatementError::PredicateType { found, .. }) = &usual {
-            for purpose in [Purpose::Emergency, Purpose::Review, Purpose::Standing] {
-                let (predicate_type, name) = purpose.names();
-                if predicate_type == found {
-                    return Ok((purpose, Self::read(bytes, predicate_type, name)?));
-                }
-            }
-        }
-        Ok((Purpose::Apply, usual?))
+        let read_as = |purpose: Purpose| {
+            Self::read(bytes, purpose.predicate_type(), purpose.subjects())
+                .map(|statement| (purpose, statement))
+        };
+        let usual = read_as(Purpose::Apply);
+        let Err(StatementError::PredicateType { found, .. }) = &usual else { return usual };
+        let other = Purpose::ALL.into_iter().find(|purpose| purpose.predicate_type() == found);
+        other.map_or(usual, read_as)
     }
 }
 
 /// 128 random bits, as 32 lower-case hexadecimal digits.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(try_from = "String", into = "String")]
-#[schemars(extend("pattern" = "^[0-9a-f]{32}$"))]
+#[cfg_attr(feature = "schema", schemars(extend("pattern" = "^[0-9a-f]{32}$")))]
 pub struct ApprovalId(String);
 
 /// A malformed approval id.
@@ -309,6 +326,14 @@ impl ApprovalId {
     /// The id made of these random bits.
     pub fn from_random(bits: [u8; 16]) -> Self {
         Self(bits.iter().map(|byte| format!("{byte:02x}")).collect())
+    }
+
+    /// The id under which an approval of a `change.json` is spent for one of its plans. So the ledger
+    /// lets the approval count once for each plan.
+    #[must_use]
+    pub fn for_plan(&self, plan: Digest) -> Self {
+        let digest = Digest::of(format!("approval of a change\0{self}\0{plan}").as_bytes());
+        Self::from_random(digest.as_bytes().first_chunk().copied().unwrap_or_default())
     }
 
     /// The 32 digits.
@@ -351,7 +376,8 @@ impl std::fmt::Debug for ApprovalId {
 }
 
 /// How an apply ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// Everything was written.
@@ -386,7 +412,8 @@ impl Outcome {
 }
 
 /// The result of one change, or of one file for a directory target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Fate {
     /// Written by this apply.
@@ -400,7 +427,8 @@ pub enum Fate {
 }
 
 /// One line of a receipt.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ReceiptItem {
     /// Resource id, or path of a file.
@@ -414,7 +442,8 @@ pub struct ReceiptItem {
 }
 
 /// The result of an apply.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Receipt {
     /// Principal that applied.

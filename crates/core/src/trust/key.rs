@@ -1,5 +1,6 @@
-//! Validated public keys: canonically encoded Ed25519 points of prime order. This rules out keys
-//! that accept forged signatures, and multiple public keys for one secret.
+//! Validated public keys: Ed25519 or ECDSA P-256, each also on a FIDO security key. An Ed25519 key
+//! must be a canonically encoded point of prime order. This rules out keys that accept forged
+//! signatures, and multiple public keys for one secret.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -7,16 +8,23 @@ use std::hash::{Hash, Hasher};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ed25519_dalek::{Signature, VerifyingKey};
+use p256::ecdsa::signature::Verifier as _;
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
 
 use super::fingerprint::Fingerprint;
-use super::ssh_wire::{WireReader, push_string};
+use super::ssh_wire::{FramingError, WireReader, push_string, read_string_pair};
 
 /// Name of the algorithm in the SSH formats.
 pub const ED25519: &str = "ssh-ed25519";
-/// The algorithm name for a FIDO security key, which needs a touch for each signature.
-pub(crate) const SECURITY_KEY: &str = "sk-ssh-ed25519@openssh.com";
+/// The same on a FIDO security key, which needs a touch for each signature.
+const ED25519_ON_DEVICE: &str = "sk-ssh-ed25519@openssh.com";
+/// ECDSA over NIST P-256 with SHA-256 (RFC 5656), which the Secure Enclave and older tokens have.
+const P256: &str = "ecdsa-sha2-nistp256";
+const P256_ON_DEVICE: &str = "sk-ecdsa-sha2-nistp256@openssh.com";
+const KINDS: [&str; 4] = [ED25519, ED25519_ON_DEVICE, P256, P256_ON_DEVICE];
+/// The name of the curve inside a P-256 key.
+const P256_CURVE: &[u8] = b"nistp256";
 /// The user presence flag in a security key's signature.
 const USER_PRESENT: u8 = 1;
 
@@ -30,7 +38,9 @@ pub enum KeyError {
     #[error("a private key; give its .pub file instead")]
     Private,
     /// Another kind of key.
-    #[error("a key of kind {0:?}; only Ed25519 keys sign (ssh-keygen -t ed25519 makes one)")]
+    #[error(
+        "a key of kind {0:?}; only Ed25519 and ECDSA P-256 keys sign (ssh-keygen -t ed25519 makes one)"
+    )]
     Kind(String),
     /// A security key registered for something other than SSH.
     #[error("a security key for {0:?}, not for SSH")]
@@ -39,7 +49,7 @@ pub enum KeyError {
     #[error("a certificate ({0:?}); give the plain public key")]
     Certificate(String),
     /// The base64 is not canonical, or does not decode to a key.
-    #[error("the base64 of the key does not hold an {ED25519} key")]
+    #[error("the base64 of the key does not hold a key of the kind that the line names")]
     Encoding,
     /// Not a point of the curve.
     #[error("the key is not a point of the curve")]
@@ -55,10 +65,23 @@ pub enum KeyError {
     MixedOrder,
 }
 
-/// An Ed25519 public key that may be enrolled.
+impl From<FramingError> for KeyError {
+    fn from(_: FramingError) -> Self {
+        Self::Encoding
+    }
+}
+
+#[derive(Clone, PartialEq, Eq)]
+enum Point {
+    Ed25519(VerifyingKey),
+    /// A valid point, uncompressed (SEC 1, section 2.3.3).
+    P256([u8; 65]),
+}
+
+/// A public key that may be enrolled.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PublicKey {
-    point: VerifyingKey,
+    point: Point,
     /// A security key's FIDO application, such as `ssh:`; `None` for other keys.
     application: Option<String>,
 }
@@ -71,7 +94,7 @@ pub(crate) struct AuthenticatorData {
 }
 
 impl PublicKey {
-    /// Checks the 32 bytes of a key (RFC 8032, section 5.1.5).
+    /// Checks the 32 bytes of an Ed25519 key (RFC 8032, section 5.1.5).
     ///
     /// # Errors
     /// [`KeyError`] for a weak, mixed-order or non-canonical key, or no key at all.
@@ -86,7 +109,14 @@ impl PublicKey {
         if !key.to_edwards().is_torsion_free() {
             return Err(KeyError::MixedOrder);
         }
-        Ok(Self { point: key, application: None })
+        Ok(Self { point: Point::Ed25519(key), application: None })
+    }
+
+    /// OpenSSH writes only uncompressed points, so each key has one encoding and one fingerprint.
+    fn from_p256_point(bytes: &[u8]) -> Result<Self, KeyError> {
+        let point: [u8; 65] = bytes.try_into().map_err(|_| KeyError::Encoding)?;
+        p256::ecdsa::VerifyingKey::from_sec1_bytes(&point).map_err(|_| KeyError::Point)?;
+        Ok(Self { point: Point::P256(point), application: None })
     }
 
     /// Parses the line of a `.pub` file. Ignores a comment, and rejects options before the key.
@@ -110,7 +140,7 @@ impl PublicKey {
             return Err(KeyError::Line);
         }
         let (kind, rest) = line.split_once(' ').ok_or(KeyError::Line)?;
-        if ![ED25519, SECURITY_KEY].contains(&kind) {
+        if !KINDS.contains(&kind) {
             return Err(unsupported_kind_error(kind));
         }
         let (encoded, comment) = rest.split_once(' ').unwrap_or((rest, ""));
@@ -125,46 +155,74 @@ impl PublicKey {
     /// [`KeyError`].
     pub fn from_blob(blob: &[u8]) -> Result<Self, KeyError> {
         let mut wire = WireReader::new(blob);
-        let kind = wire.string().map_err(|_| KeyError::Encoding)?;
-        let is_device = kind == SECURITY_KEY.as_bytes();
-        if kind != ED25519.as_bytes() && !is_device {
-            let named = unsupported_kind_error(&String::from_utf8_lossy(kind));
-            return Err(if named == KeyError::Line { KeyError::Encoding } else { named });
-        }
-        let point = wire.string().map_err(|_| KeyError::Encoding)?;
-        let application = match is_device {
-            true => Some(parse_application(wire.string().map_err(|_| KeyError::Encoding)?)?),
-            false => None,
+        let kind = String::from_utf8_lossy(wire.string()?);
+        let mut key = match &*kind {
+            ED25519 | ED25519_ON_DEVICE => {
+                Self::from_bytes(wire.string()?.try_into().map_err(|_| KeyError::Encoding)?)?
+            }
+            P256 | P256_ON_DEVICE => {
+                if wire.string()? != P256_CURVE {
+                    return Err(KeyError::Encoding);
+                }
+                Self::from_p256_point(wire.string()?)?
+            }
+            other => {
+                let named = unsupported_kind_error(other);
+                return Err(if named == KeyError::Line { KeyError::Encoding } else { named });
+            }
         };
-        wire.end().map_err(|_| KeyError::Encoding)?;
-        let key = Self::from_bytes(point.try_into().map_err(|_| KeyError::Encoding)?)?;
-        Ok(Self { application, ..key })
+        if kind.starts_with("sk-") {
+            key.application = Some(parse_application(wire.string()?)?);
+        }
+        wire.end()?;
+        Ok(key)
     }
 
-    /// Whether this is a security key, which makes only SSH signatures and needs a touch.
+    /// Whether this is a security key, which needs a touch.
     pub fn is_security_key(&self) -> bool {
         self.application.is_some()
     }
 
+    /// Whether this is an Ed25519 key, on a security key or not.
+    pub fn is_ed25519(&self) -> bool {
+        matches!(self.point, Point::Ed25519(_))
+    }
+
+    /// Whether this is a plain Ed25519 key. Only those sign envelopes; the others make SSH signatures.
+    pub fn signs_envelopes(&self) -> bool {
+        self.kind() == ED25519
+    }
+
     /// Name of its algorithm in the SSH formats.
     pub(crate) fn kind(&self) -> &'static str {
-        if self.is_security_key() { SECURITY_KEY } else { ED25519 }
+        match (&self.point, self.is_security_key()) {
+            (Point::Ed25519(_), false) => ED25519,
+            (Point::Ed25519(_), true) => ED25519_ON_DEVICE,
+            (Point::P256(_), false) => P256,
+            (Point::P256(_), true) => P256_ON_DEVICE,
+        }
     }
 
     /// The key in the SSH wire form.
     pub fn to_blob(&self) -> Vec<u8> {
-        let mut blob = Vec::with_capacity(51);
+        let mut blob = Vec::new();
         push_string(&mut blob, self.kind().as_bytes());
-        push_string(&mut blob, self.point.as_bytes());
+        if matches!(self.point, Point::P256(_)) {
+            push_string(&mut blob, P256_CURVE);
+        }
+        push_string(&mut blob, self.as_bytes());
         if let Some(application) = &self.application {
             push_string(&mut blob, application.as_bytes());
         }
         blob
     }
 
-    /// The 32 bytes.
-    pub fn as_bytes(&self) -> &[u8; 32] {
-        self.point.as_bytes()
+    /// The point: 32 bytes for Ed25519, and 65 for P-256.
+    pub fn as_bytes(&self) -> &[u8] {
+        match &self.point {
+            Point::Ed25519(key) => key.as_bytes(),
+            Point::P256(point) => point,
+        }
     }
 
     /// The line of a `.pub` file, without a comment and without a line feed.
@@ -177,22 +235,23 @@ impl PublicKey {
         Fingerprint::from_blob(&self.to_blob())
     }
 
-    /// Whether this key signed `message`. Uses `verify_strict`, which also rejects a small-order
-    /// `R` and an unreduced `S`. Always false for security keys, which never sign a raw message.
+    /// Whether this plain Ed25519 key signed `message`. Always false for other keys.
     pub fn verify(&self, message: &[u8], signature: &[u8; 64]) -> bool {
-        self.application.is_none() && self.verify_raw(message, signature)
+        self.signs_envelopes() && self.verify_raw(message, signature)
     }
 
-    /// Whether this security key signed `message` with the user present. OpenSSH itself also
-    /// accepts signatures made without a touch.
-    pub(crate) fn verify_with_user_presence(
+    /// Whether this key made an SSH signature of `message`. A security key must have been touched,
+    /// although OpenSSH itself also accepts signatures without a touch.
+    pub(crate) fn verify_ssh(
         &self,
         message: &[u8],
-        touch: AuthenticatorData,
         signature: &[u8; 64],
+        touch: Option<AuthenticatorData>,
     ) -> bool {
-        let Some(application) = &self.application else { return false };
-        let AuthenticatorData { flags, counter } = touch;
+        let Some(application) = &self.application else {
+            return self.verify_raw(message, signature);
+        };
+        let Some(AuthenticatorData { flags, counter }) = touch else { return false };
         let mut signed = Sha256::digest(application.as_bytes()).to_vec();
         signed.push(flags);
         signed.extend_from_slice(&counter.to_be_bytes());
@@ -200,9 +259,47 @@ impl PublicKey {
         flags & USER_PRESENT != 0 && self.verify_raw(&signed, signature)
     }
 
-    fn verify_raw(&self, message: &[u8], signature: &[u8; 64]) -> bool {
-        self.point.verify_strict(message, &Signature::from_bytes(signature)).is_ok()
+    /// The 64 bytes of a signature of this key's kind, from their form inside an SSH signature.
+    pub(crate) fn decode_signature(&self, encoded: &[u8]) -> Result<[u8; 64], FramingError> {
+        let bytes = match self.point {
+            Point::Ed25519(_) => encoded.to_vec(),
+            Point::P256(_) => {
+                let (r, s) = read_string_pair(encoded)?;
+                [decode_scalar(r)?, decode_scalar(s)?].concat()
+            }
+        };
+        bytes.try_into().map_err(|_| FramingError)
     }
+
+    fn verify_raw(&self, message: &[u8], signature: &[u8; 64]) -> bool {
+        match &self.point {
+            // The strict form also rejects a small-order `R` and an unreduced `S`.
+            Point::Ed25519(key) => {
+                key.verify_strict(message, &Signature::from_bytes(signature)).is_ok()
+            }
+            // Anybody can turn an ECDSA signature into a second valid one. That gains nothing,
+            // because an approval is known by the id inside its statement.
+            Point::P256(point) => p256::ecdsa::VerifyingKey::from_sec1_bytes(point)
+                .and_then(|key| {
+                    key.verify(message, &p256::ecdsa::Signature::from_slice(signature)?)
+                })
+                .is_ok(),
+        }
+    }
+}
+
+/// A positive `mpint` (RFC 4251, section 5) as 32 bytes.
+fn decode_scalar(mpint: &[u8]) -> Result<[u8; 32], FramingError> {
+    let digits = match mpint {
+        // A leading zero is there only to keep the number from being negative.
+        [0, digits @ ..] if digits.first() >= Some(&0x80) => digits,
+        [1..0x80, ..] => mpint,
+        _ => return Err(FramingError),
+    };
+    let mut scalar = [0; 32];
+    let padding = scalar.len().checked_sub(digits.len()).ok_or(FramingError)?;
+    scalar.split_at_mut(padding).1.copy_from_slice(digits);
+    Ok(scalar)
 }
 
 /// Parses a FIDO application: `ssh:`, optionally followed by a name that the owner chose.

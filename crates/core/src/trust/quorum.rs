@@ -138,6 +138,28 @@ pub struct QuorumInputs<'a> {
     pub lapsed: &'a [Approval],
 }
 
+impl<'a> QuorumInputs<'a> {
+    /// The inputs for a count in which nobody is left out, and no policy asks for more.
+    pub fn without_authors(
+        environment: &'a Label,
+        worst: Class,
+        statements: &'a [Approval],
+    ) -> Self {
+        Self {
+            environment,
+            worst,
+            raised: &[],
+            planner: None,
+            by_pipeline: false,
+            requested_by: None,
+            author: None,
+            editors: None,
+            statements,
+            lapsed: &[],
+        }
+    }
+}
+
 /// Counts the quorum. Machines never count. The requester, the author and the planner's owner count
 /// only if the trust root allows it, and the authors of a pull request only if the others cannot
 /// meet the quorum. Each person counts for at most one role. A person's latest

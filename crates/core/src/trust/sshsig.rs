@@ -102,12 +102,7 @@ pub fn verify(armored: &str, message: &[u8], keys: &[&PublicKey]) -> Result<Veri
     let Some(key) = keys.iter().find(|key| ***key == signer) else {
         return Err(SshsigError::UntrustedKey(signer.fingerprint()));
     };
-    let to_sign = signed_data(hash, &digest);
-    let verifies = match touch {
-        None => key.verify(&to_sign, &signature),
-        Some(touch) => key.verify_with_user_presence(&to_sign, touch, &signature),
-    };
-    if !verifies {
+    if !key.verify_ssh(&signed_data(hash, &digest), &signature, touch) {
         return Err(SshsigError::NotSigned(signer.fingerprint()));
     }
     Ok(Verified::new(message.to_vec(), signer))
@@ -132,7 +127,7 @@ fn raw_signature(
     if kind != signer.kind().as_bytes() {
         return Err(SshsigError::Key(key::unsupported_kind_error(&String::from_utf8_lossy(kind))));
     }
-    let signature = wire.string()?.try_into().map_err(|_| SshsigError::Framing)?;
+    let signature = signer.decode_signature(wire.string()?)?;
     let touch = match signer.is_security_key() {
         true => Some(AuthenticatorData { flags: wire.byte()?, counter: wire.uint32()? }),
         false => None,

@@ -67,7 +67,7 @@ fn a_second_encoding_of_a_key_is_refused() {
 
 #[test]
 fn a_twin_of_a_key_with_a_small_component_is_refused() {
-    let honest = VerifyingKey::from_bytes(public(1).as_bytes()).unwrap().to_edwards();
+    let honest = VerifyingKey::from_bytes(public(1).as_bytes().try_into().unwrap()).unwrap().to_edwards();
     for point in &SMALL[1..] {
         let small = VerifyingKey::from_bytes(&bytes(point)).unwrap().to_edwards();
         let twin = (honest + small).compress().to_bytes();
@@ -167,7 +167,7 @@ fn a_signature_with_a_small_or_second_spelling_of_r_is_refused() {
         assert!(!public(1).verify(b"message", &bytes(signature)), "{signature}");
     }
     // The first is one that plain verification takes.
-    let plain = VerifyingKey::from_bytes(public(1).as_bytes()).unwrap();
+    let plain = VerifyingKey::from_bytes(public(1).as_bytes().try_into().unwrap()).unwrap();
     let signature = Signature::from_bytes(&bytes(SMALL_R[0]));
     assert!(plain.verify(b"message", &signature).is_ok());
 }

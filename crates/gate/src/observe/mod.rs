@@ -87,6 +87,11 @@ pub trait Preview: fmt::Debug {
         Ok(Vec::new())
     }
 
+    /// The text that a file of a directory has now; `None` if it cannot be read.
+    fn file_text(&self, _path: &str) -> Option<String> {
+        None
+    }
+
     /// Source files of the target that differ from the plan. Only reads files; runs no program.
     ///
     /// # Errors

@@ -143,11 +143,14 @@ pub fn evaluate_plan(
     let input = plan.unpacked_bytes().map_err(|error| PolicyError::Unpack(Box::new(error)))?;
     let mut signed = evaluate_document(program, bundle, plan, &input, limits)?;
     signed.plan = plan.digest();
-    countersign_policy::risk_rules::deny_other_rules(
-        bundle,
-        &plan.document().proposal,
-        &mut signed,
-    );
+    // A change has no objects that risk rules could have assessed.
+    if plan.as_change().is_none() {
+        countersign_policy::risk_rules::deny_other_rules(
+            bundle,
+            &plan.document().proposal,
+            &mut signed,
+        );
+    }
     if plan.recorded_risk().is_some() {
         let rules = rules_for(&plan.document().proposal).max(plan.document().rules);
         let now = PlanDocument { rules, ..plan.document().clone() };

@@ -16,6 +16,7 @@ use countersign_project::workflow_error::WorkflowError;
 use super::check::{CheckInputs, RequestCheck, Stage, check_new_rules, load_new_rules};
 use super::examine::{ExaminedPlan, examine_for_publisher};
 use super::judge::{Findings, Judgement, Occasion, judge};
+use super::proof::is_safe_to_build;
 use super::revocations::Revocations;
 use super::standing::{self, Ledgers};
 use super::stop;
@@ -110,7 +111,14 @@ pub fn admit(
 
     let mut changes = ChangeSet::between(tree, before, after, &trusted)?;
     if !changes.not_built.is_empty() {
-        changes.build(tree, &*surroundings.builds()?, &trusted, &|_| true)?;
+        let mut plans = Vec::new();
+        for name in inputs.plans {
+            plans.push((name, surroundings.plan_files(name)?));
+        }
+        // Without builds, the judgement refuses the change and says what is not signed.
+        if is_safe_to_build(&changes, &plans, &trusted, surroundings.now()) {
+            changes.build(tree, &*surroundings.builds()?, &trusted, &|_| true)?;
+        }
     }
     let brought = load_new_rules(&changes, tree, surroundings)?;
     let brought_root = brought.as_ref().and_then(|rules| Some(rules.as_ref().ok()?.root.clone()));

@@ -12,8 +12,8 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::{kustomization, object};
-use countersign_plan::Plan;
 use countersign_plan::built::records::Record;
+use countersign_plan::{Plan, rebase};
 use countersign_project::config::Config;
 use countersign_project::secrets::manifest_files;
 use serde::Serialize;
@@ -182,8 +182,11 @@ fn candidate<'p>(
         .map(|file| (format!("{prefix}{}", file.path), file))
         .collect_map();
     let as_planned = |(path, planned): &(&String, &&FileChange)| {
-        changed.get(path.as_str()).is_some_and(|file| matches_plan(file, planned))
-            && of_target(path)
+        let fits = |file: &&ChangedFile| {
+            matches_plan(file, planned)
+                || (rebase::may_be_carried_over(document) && makes_same_edit(file, planned))
+        };
+        changed.get(path.as_str()).is_some_and(fits) && of_target(path)
     };
     let differs = files.iter().find(|file| !as_planned(file)).map(|(path, _)| path.clone());
     let changes = document.effect.changes.iter().map(|change| &change.id);
@@ -256,6 +259,14 @@ fn matches_plan(file: &ChangedFile, planned: &FileChange) -> bool {
         return is(&planned.before, &file.before) && is(&planned.after, &file.after);
     }
     file.masked().is_ok_and(|edit| (&edit.before, &edit.after) == (&planned.before, &planned.after))
+}
+
+/// Whether the same fields change to the same values, in a file that the base has changed elsewhere.
+fn makes_same_edit(file: &ChangedFile, planned: &FileChange) -> bool {
+    let edit = file.masked().ok().filter(|_| file.unplannable_reason.is_none());
+    edit.is_some_and(|edit| {
+        rebase::is_same_edit(planned, &FileChange { path: planned.path.clone(), ..edit })
+    })
 }
 
 /// Describes the object in a rendered file.

@@ -14,6 +14,7 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::admit::AdmissionInputs;
 use super::authors::{AuthorDoubt, find_doubt};
+use super::carry_over;
 use super::check::{CheckInputs, Stage};
 use super::early_apply::{self, PastApproval};
 use super::judge::OfferedPlan;
@@ -125,7 +126,7 @@ impl ExaminedPlan {
     pub(super) fn offer(&self) -> Option<OfferedPlan<'_>> {
         let (name, is_current) = (self.name.as_str(), self.is_current);
         let plan = self.plan().filter(|_| !self.keeps_merged_change)?;
-        Some(OfferedPlan { name, plan, approved: self.passes(), is_current })
+        Some(OfferedPlan { name, plan, approved: self.passes(), checks: self.checks(), is_current })
     }
 }
 
@@ -140,6 +141,9 @@ pub(super) fn examine_in_request(
 ) -> Result<Option<ExaminedPlan>, WorkflowError> {
     let (mut examined, outcome) = examine(name, files, editors, inputs, surroundings)?;
     let Some(plan) = examined.plan() else { return Ok(Some(examined)) };
+    if plan.only_lists_plans() {
+        return Ok(None);
+    }
     // It approves rules that are merged already. `ci merged` checks that under the earlier ones.
     if changes.rules.is_empty() && plan.document().effect.target.is_rules() {
         return Ok(None);
@@ -168,6 +172,11 @@ pub(super) fn examine_in_request(
     if let Some(kept) = kept.filter(|_| is_current) {
         (examined, _) = examine(name, files, kept.editors, inputs, surroundings)?;
         examined.keeps_merged_change = true;
+    }
+    if examined.drift.is_none() && !examined.keeps_merged_change {
+        let carried = examined.plan();
+        examined.drift = carried
+            .and_then(|plan| carry_over::refusal(plan, changes, inputs.trusted, surroundings));
     }
     (examined.is_applied, examined.is_current) = (is_applied, is_current);
     if let Some(past) = past.filter(|_| is_applied) {
@@ -210,7 +219,10 @@ pub(super) fn examine_for_publisher(
     Ok(ExaminedPlan {
         name: name.to_owned(),
         doubt: None,
-        drift: valid.and_then(|checks| surroundings.drift(checks)),
+        drift: valid.and_then(|checks| {
+            let drift = surroundings.drift(checks);
+            drift.or_else(|| carry_over::refusal(checks.plan(), changes, trusted, surroundings))
+        }),
         checks,
         is_applied: false,
         is_current,
@@ -247,8 +259,7 @@ pub fn examine_signed_again(
 ) -> Result<Option<ExaminedPlan>, WorkflowError> {
     let CheckInputs { tree, base, trusted, .. } = inputs;
     let repository = tree.repository();
-    let path = tree.plan_path(name);
-    let Some(merge) = repository.commits_changing(base, &[path])?.pop() else {
+    let Some(merge) = repository.commits_changing(base, &tree.document_paths(name))?.pop() else {
         return Ok(None);
     };
     let before = repository.resolve_revision(&format!("{merge}^"))?;
@@ -341,12 +352,13 @@ fn is_first_merge(
     tree: &WorkTree,
     base: &ObjectId,
 ) -> Result<bool, GitError> {
-    let path = tree.plan_path(name);
-    for commit in tree.repository().commits_changing(base, std::slice::from_ref(&path))? {
-        if tree.repository().file(&commit, &path, 1 << 30)?.map(crlf_to_lf).as_deref()
-            == Some(plan.bytes())
-        {
-            return Ok(false);
+    let paths = tree.document_paths(name);
+    for commit in tree.repository().commits_changing(base, &paths)? {
+        for path in &paths {
+            let bytes = tree.repository().file(&commit, path, 1 << 30)?.map(crlf_to_lf);
+            if bytes.as_deref() == Some(plan.bytes()) {
+                return Ok(false);
+            }
         }
     }
     Ok(plan.document().proposal.name.as_str() == name)

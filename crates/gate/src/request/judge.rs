@@ -1,13 +1,16 @@
 //! The one verdict on a change in Git.
 
 use countersign_change::request::{ChangeSet, TargetName};
+use countersign_core::document::ids::Label;
 use countersign_core::document::statement::Approval;
 use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::proof::Signed;
 
 use super::account::account;
 use super::cover::Coverage;
+use super::proof::{Proof, ask_verifier};
 use crate::OfflineChecks;
 use crate::standing::StandingError;
 
@@ -18,6 +21,8 @@ pub struct OfferedPlan<'p> {
     pub(super) plan: &'p Plan,
     /// Whether it passed all checks.
     pub(super) approved: bool,
+    /// `None` if its approvals have not been looked at.
+    pub(super) checks: Option<&'p OfflineChecks>,
     /// For a root module or a Helm release, whether the plan was made from the changed files. Other
     /// plans show that by their content.
     pub(super) is_current: bool,
@@ -26,18 +31,24 @@ pub struct OfferedPlan<'p> {
 impl<'p> OfferedPlan<'p> {
     /// A plan in the folder `name` whose approvals have not been looked at.
     pub fn unchecked(name: &'p str, plan: &'p Plan) -> Self {
-        Self { name, plan, approved: false, is_current: true }
+        Self { name, plan, approved: false, checks: None, is_current: true }
     }
 
     /// A plan of the past. `is_current` says that the plan of a root module or a Helm release was made
     /// from the changed files.
     pub fn past(name: &'p str, checks: &'p OfflineChecks, is_current: bool) -> Self {
-        Self { name, plan: checks.plan(), approved: checks.refusals().is_empty(), is_current }
+        let approved = checks.refusals().is_empty();
+        Self { name, plan: checks.plan(), approved, checks: Some(checks), is_current }
     }
 
     /// The name of its folder.
     pub fn name(&self) -> &'p str {
         self.name
+    }
+
+    /// Whether it is signed for an environment.
+    pub(super) fn counts_in(&self, environment: &Label) -> bool {
+        self.plan.environments().contains(&environment)
     }
 
     pub(super) fn target(&self) -> TargetName {
@@ -97,19 +108,28 @@ pub enum Objection {
 #[derive(Debug)]
 pub struct Judgement {
     coverage: Coverage,
-    objection: Option<Objection>,
+    verdict: Result<Proof, Objection>,
 }
 
 /// Proof that a change may be merged. Only [`Judgement::mergeable`] makes one.
 #[derive(Debug)]
 pub struct Mergeable<'j> {
     coverage: &'j Coverage,
+    proof: &'j Proof,
 }
 
 impl Mergeable<'_> {
     /// What covers each path.
     pub fn coverage(&self) -> &Coverage {
         self.coverage
+    }
+
+    /// The verifier's proof; `None` in a project without `sign-sources`.
+    pub fn signed(&self) -> Option<&Signed> {
+        match self.proof {
+            Proof::Signed(signed) => Some(signed),
+            Proof::NotAskedFor => None,
+        }
     }
 }
 
@@ -124,7 +144,7 @@ impl Judgement {
     /// # Errors
     /// The most important [`Objection`].
     pub fn mergeable(&self) -> Result<Mergeable<'_>, &Objection> {
-        self.objection.as_ref().map_or(Ok(Mergeable { coverage: &self.coverage }), Err)
+        self.verdict.as_ref().map(|proof| Mergeable { coverage: &self.coverage, proof })
     }
 }
 
@@ -135,13 +155,19 @@ pub fn judge(
     trusted: &Trusted,
     occasion: Occasion,
 ) -> Judgement {
-    let coverage = account(changes, &trusted.config, plans);
+    let mut coverage = account(changes, &trusted.config, plans);
+    let proof = ask_verifier(&mut coverage, changes, plans, trusted);
     let objection = match occasion {
         Occasion::Decision(findings) => first_objection(changes, &coverage, *findings),
         Occasion::Report if coverage.uncovered.is_empty() => Some(Objection::Undecided),
         Occasion::Report => Some(Objection::Uncovered),
     };
-    Judgement { coverage, objection }
+    let verdict = match (objection, proof) {
+        (Some(objection), _) => Err(objection),
+        (None, None) => Err(Objection::Uncovered),
+        (None, Some(proof)) => Ok(proof),
+    };
+    Judgement { coverage, verdict }
 }
 
 fn first_objection(

@@ -5,14 +5,14 @@
 //! take back a covered change of the same value.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 use countersign_change::request::{ChangeSet, SourceChange, TargetEdits, changed_files};
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::effect::FileChange;
 use countersign_plan::check::directory::edited_objects;
-use countersign_plan::{diff, source_diff};
+use countersign_plan::diff;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::replaced_values::{Replacement, replacements, unquoted};
 use serde_json::Value;
 
 use super::check::CheckInputs;
@@ -22,18 +22,6 @@ use crate::standing::is_download_record;
 
 /// How many replacements of one target are undone, with a build each.
 const MAX_BUILDS: usize = 100;
-/// What stands between the values of a line.
-const SEPARATORS: [char; 11] = [' ', '\t', '\r', '\n', ',', '[', ']', '{', '}', '=', '#'];
-
-/// A value that takes the place of another.
-#[derive(Debug, PartialEq, Eq)]
-struct Replacement<'t> {
-    /// The line, from 1.
-    line: usize,
-    old: &'t str,
-    /// Where the new value is in the new text.
-    place: Range<usize>,
-}
 
 /// A field of an object, with its old and new value.
 struct ChangedField {
@@ -102,10 +90,9 @@ fn ensure_accounted_for(
         let reason = format!("{path} has more edits than values that are replaced");
         return Err(not_standing(vec![reason]));
     };
-    for Replacement { line, old, place } in replacements {
-        let new = after.get(place.clone()).unwrap_or_default();
+    for Replacement { line, old, new, position, .. } in replacements {
         let mut undone = after.to_owned();
-        undone.replace_range(place, old);
+        undone.replace_range(position, old);
         let is_accounted_for = changed_fields(&effect_of_redoing(undone)?).iter().any(|field| {
             covered.contains(&(field.id.clone(), field.change.path.clone()))
                 && field.has_replacement(unquoted(old), unquoted(new))
@@ -148,10 +135,6 @@ fn scalar(value: Option<&Value>) -> Option<String> {
     }
 }
 
-fn unquoted(word: &str) -> &str {
-    word.trim_matches(['"', '\''])
-}
-
 fn changed_fields(files: &[FileChange]) -> Vec<ChangedField> {
     let mut fields = Vec::new();
     for object in edited_objects(files, &Clone::clone).unwrap_or_default() {
@@ -159,60 +142,4 @@ fn changed_fields(files: &[FileChange]) -> Vec<ChangedField> {
         fields.extend(changes.map(|change| ChangedField { id: object.resource.id(), change }));
     }
     fields
-}
-
-/// The words that differ between two texts; `None` if anything else does.
-fn replacements<'t>(before: &'t str, after: &str) -> Option<Vec<Replacement<'t>>> {
-    let (old_lines, new_lines) = (source_diff::lines(before), source_diff::lines(after));
-    if old_lines.len() != new_lines.len() {
-        return None;
-    }
-    let (mut found, mut offset) = (Vec::new(), 0);
-    for (number, (old_line, new_line)) in old_lines.into_iter().zip(new_lines).enumerate() {
-        if !old_line.matches(SEPARATORS).eq(new_line.matches(SEPARATORS)) {
-            return None;
-        }
-        let mut start = offset;
-        for (old, new) in old_line.split(SEPARATORS).zip(new_line.split(SEPARATORS)) {
-            if old != new {
-                if unquoted(old).is_empty() || unquoted(new).is_empty() {
-                    return None;
-                }
-                found.push(Replacement { line: number + 1, old, place: start..start + new.len() });
-            }
-            // Every separator is one byte.
-            start += new.len() + 1;
-        }
-        offset += new_line.len();
-    }
-    Some(found)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_replaced_word_is_found_in_its_place() {
-        let (before, after) =
-            ("a: 1\nb: {tag: 1.9, n: 2} # 1.9\n", "a: 1\nb: {tag: \"1.10\", n: 2} # 2\n");
-        let found = replacements(before, after).unwrap();
-        let words: Vec<_> =
-            found.iter().map(|one| (one.line, one.old, &after[one.place.clone()])).collect();
-        assert_eq!(words, [(2, "1.9", "\"1.10\""), (2, "1.9", "2")]);
-    }
-
-    #[test]
-    fn an_edit_of_the_structure_is_no_replacement() {
-        for after in [
-            "  tag: 2\nmore: x\n",
-            "tag: 1\n",
-            "  tag: 1 # x\n",
-            "  tag: {a: b}\n",
-            "  tag: \n",
-            "  tag: 1",
-        ] {
-            assert_eq!(replacements("  tag: 1\n", after), None, "{after:?}");
-        }
-    }
 }

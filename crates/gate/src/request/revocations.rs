@@ -7,6 +7,7 @@ use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::TrustRoot;
 use countersign_project::attestations::{ApprovalFile, Attestations};
+use countersign_verify::change::Change;
 
 use crate::approval::{read_for_audit, verify_signature};
 use crate::standing::{StandingFolder, Terms};
@@ -24,7 +25,8 @@ pub(super) struct Revocations<'a> {
 impl Revocations<'_> {
     /// Removes the revoked signatures, and returns a sentence for each. Rejections stay.
     pub(super) fn remove_from(&self, attestations: &mut Attestations) -> Vec<String> {
-        let revoked = attestations.approvals.extract_if(.., |file| self.has_approval(file));
+        let change = attestations.change.as_deref();
+        let revoked = attestations.approvals.extract_if(.., |file| self.has_approval(file, change));
         let mut names: Vec<String> = revoked.map(|file| file.name).collect();
         if attestations.planner.take_if(|envelope| self.has_signer_of(envelope)).is_some() {
             names.push("planner.intoto.json".to_owned());
@@ -40,11 +42,15 @@ impl Revocations<'_> {
         }
     }
 
-    fn has_approval(&self, file: &ApprovalFile) -> bool {
+    fn has_approval(&self, file: &ApprovalFile, change: Option<&Change>) -> bool {
         // What cannot be read counts for nothing anyway.
         let Ok(statement) = read_for_audit(file, self.root) else { return false };
+        let id = &statement.predicate.approval_id;
+        // Receipts name an approval of a change by the id that it has for one plan.
+        let mut plans = change.iter().flat_map(|change| change.content().plans.values());
         statement.predicate.decision == Decision::Approve
-            && (self.has_id(&statement.predicate.approval_id)
+            && (self.has_id(id)
+                || plans.any(|plan| self.has_id(&id.for_plan(plan.digest)))
                 || verify_signature(file, self.root).is_ok_and(|(_, key)| self.has_key(&key)))
     }
 

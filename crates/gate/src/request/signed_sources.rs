@@ -10,7 +10,9 @@ use countersign_core::document::source_edit::SourceEdit;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::object::display_id;
+use countersign_plan::Plan;
 use countersign_project::config::Config;
+use countersign_verify::path_change::find_misfits;
 
 use super::account::PathState;
 use super::cover::{Coverage, CoveredFile, UncoveredFile};
@@ -50,7 +52,8 @@ pub(super) fn account(
         }
         return;
     }
-    let mut environments: BTreeSet<Label> = plans.iter().map(|plan| plan.target().0).collect();
+    let mut environments: BTreeSet<Label> =
+        plans.iter().flat_map(|offered| offered.plan.environments()).cloned().collect();
     environments.extend(changes.sources.values().flat_map(|one| one.environments.iter().cloned()));
     let signed: BTreeMap<&Label, Signed<'_>> =
         environments.iter().map(|name| (name, Signed::find(name, changes, plans))).collect_map();
@@ -175,21 +178,27 @@ impl<'p> Signed<'p> {
     /// People have approved a plan's edits together, so one that is not in the change makes the whole
     /// plan cover nothing.
     fn find(environment: &Label, changes: &ChangeSet, all: &[OfferedPlan<'p>]) -> Self {
-        let plans = all.iter().filter(|plan| plan.target().0 == *environment).copied().collect();
+        let plans = all.iter().filter(|plan| plan.counts_in(environment)).copied().collect();
         let mut signed = Self { plans, by_path: BTreeMap::new(), stale: Vec::new() };
         let changed: BTreeSet<&str> = changes.differences.iter().map(|one| &*one.path).collect();
         // Each round drops a plan, which may have been needed for another path.
         loop {
             signed.by_path.clear();
             for offered in &signed.plans {
-                for edit in &offered.plan.document().proposal.sources {
+                for edit in edits_for(offered.plan, environment) {
                     signed.by_path.entry(&edit.path).or_default().push((*offered, edit));
                 }
             }
             let mut stale: BTreeMap<&str, &str> = BTreeMap::new();
             for (path, edits) in &signed.by_path {
-                let misfits = match changes.sources.get(*path) {
-                    Some(source) => misfits(source, edits),
+                let signed =
+                    changes.versions.get(*path).filter(|_| !changes.exempt.contains(*path));
+                let misfits = match signed {
+                    Some(change) => {
+                        let named =
+                            Vec::from_iter(edits.iter().map(|(plan, edit)| (plan.name, *edit)));
+                        find_misfits(&named, |edits| change.is_result_of(edits))
+                    }
                     // It needs no signature, so anybody could change it anyway.
                     None if changed.contains(path) => Vec::new(),
                     None => edits.iter().map(|(plan, _)| plan.name).collect(),
@@ -268,19 +277,12 @@ impl<'p> Signed<'p> {
     }
 }
 
-/// The plans whose edits keep a path's edits from giving its change.
-fn misfits<'p>(source: &ChangedSource, edits: &[(OfferedPlan<'p>, &SourceEdit)]) -> Vec<&'p str> {
-    let fits = |is_in: &dyn Fn(&OfferedPlan<'_>) -> bool| {
-        let some = edits.iter().filter(|(plan, _)| is_in(plan));
-        source.change.is_result_of(&some.map(|(_, edit)| *edit).collect::<Vec<_>>())
-    };
-    let names = edits.iter().map(|(plan, _)| plan.name);
-    if fits(&|_| true) {
-        return Vec::new();
+/// The diffs that a plan has for one of its environments.
+fn edits_for<'p>(plan: &'p Plan, environment: &Label) -> Vec<&'p SourceEdit> {
+    let mut edits = Vec::from_iter(&plan.document().proposal.sources);
+    if let Some(change) = plan.as_change() {
+        let entry = change.content().environments.get(environment);
+        edits.retain(|edit| entry.is_some_and(|entry| entry.other_paths.contains(&edit.path)));
     }
-    // A plan that was left over from an earlier edit is to blame alone.
-    match names.clone().find(|name| fits(&|plan| plan.name != *name)) {
-        Some(left_over) => vec![left_over],
-        None => names.collect(),
-    }
+    edits
 }

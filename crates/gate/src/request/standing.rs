@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use countersign_change::request::{
     ChangeSet, ProposalMetadata, SourceChange, TargetEdits, TargetName, changes_nothing, owners,
 };
-use countersign_core::document::basis::Merge;
+use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Outcome;
 use countersign_core::instant::Instant;
@@ -23,7 +23,9 @@ use super::examine::ExaminedPlan;
 use super::replacements;
 use super::surroundings::Surroundings;
 use crate::standing::{FOLDER, Standing, StandingError, StandingFolder, TERMS_FILE};
-use crate::{PastInputs, Refusal, Submission, VerifyInputs, verify_offline, verify_past};
+use crate::{
+    OfflineChecks, PastInputs, Refusal, Submission, VerifyInputs, verify_offline, verify_past,
+};
 
 /// What these plans name as their planner. It is the same before and after the merge, for policies.
 const PLANNER: &str = "standing-approval";
@@ -223,6 +225,7 @@ impl Unplanned<'_> {
         }
         // This builds once for each replaced value, so it comes last.
         if trusted.config.sign_sources {
+            self.ensure_sources_allowed(&checks)?;
             let Self { changes, edits, sources, inputs, .. } = self;
             replacements::ensure_only_covered_values(
                 edits,
@@ -233,6 +236,22 @@ impl Unplanned<'_> {
             )?;
         }
         Ok(ExaminedPlan::made(checks, applied.is_some()))
+    }
+
+    /// The verifier would refuse such edits in the end. Asking now gets them a plan that people can sign.
+    fn ensure_sources_allowed(&self, checks: &OfflineChecks) -> Result<(), WorkflowError> {
+        let Some(Basis::Standing(used)) = checks.basis() else { return Ok(()) };
+        let terms = self.own.iter().find(|standing| standing.signed.digest == used.digest);
+        let Some(allowed) = terms.and_then(|standing| standing.terms.sources.as_ref()) else {
+            return Ok(());
+        };
+        let plain = self.changes.plain_versions_of(&self.edits, &self.inputs.trusted.config);
+        for change in self.sources.iter().chain(plain) {
+            let refuse =
+                |error| not_standing(vec![format!("standing approval {}: {error}", used.name)]);
+            allowed.allow(change).map_err(refuse)?;
+        }
+        Ok(())
     }
 
     /// The plan that an earlier job has made for this merge, and begun to apply.

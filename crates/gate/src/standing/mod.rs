@@ -5,28 +5,21 @@
 mod changes;
 mod terms;
 
-use std::collections::BTreeSet;
-
 use countersign_core::document::basis::{Basis, Merge, StandingUse};
-use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purpose};
+use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::instant::Instant;
-use countersign_core::trust::quorum::{
-    self, QuorumError, QuorumInputs, QuorumStatus, RoleRequirement,
-};
+use countersign_core::trust::quorum::{QuorumStatus, RoleRequirement};
 use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
+use countersign_verify::standing::SignedTerms;
 use thiserror::Error;
 
-use crate::approval::{self, ApprovalError};
 use crate::verify::Exception;
 
 pub(super) use changes::is_download_record;
 pub use countersign_project::standing::{FOLDER, StandingFolder, TERMS_FILE};
+pub use countersign_verify::standing::{MAX_DAYS, StandingError as NotInForce};
 pub use terms::{Field, FieldChange, IMAGE_FIELDS, StandingKind, Terms, TermsError};
-
-/// The longest that a standing approval lasts after a signature, in days.
-pub const MAX_DAYS: i64 = 366;
 
 /// Why a standing approval covers nothing.
 #[derive(Debug, Error)]
@@ -34,32 +27,12 @@ pub enum StandingError {
     /// Its terms are invalid.
     #[error("{0}")]
     Terms(#[from] TermsError),
-    /// It was copied from another project or folder.
-    #[error("it is standing approval {name} of project {project}")]
-    Misplaced {
-        /// The name in its terms.
-        name: Label,
-        /// The project in its terms.
-        project: Label,
-    },
-    /// trust.json lists its id.
-    #[error("it is revoked ({0})")]
-    Revoked(ApprovalId),
-    /// It has expired.
-    #[error("it expired at {0}")]
-    Expired(Instant),
+    /// The verifier says that it is not in force.
+    #[error("{0}")]
+    NotInForce(#[from] NotInForce),
     /// The policies have changed since.
     #[error("it was signed under other policies")]
     OtherPolicy,
-    /// Without this signature, one person could name another as the requester and approve alone.
-    #[error("{0} proposed it, and has no valid signature")]
-    Requester(Label),
-    /// The quorum cannot be counted.
-    #[error("{0}")]
-    Quorum(#[from] QuorumError),
-    /// Signatures are missing.
-    #[error("it needs more signatures: {0}")]
-    BelowQuorum(String),
 }
 
 /// Valid terms and their valid signatures. It is in force only if [`Standing::check`] says so.
@@ -67,83 +40,26 @@ pub enum StandingError {
 pub struct Standing {
     /// The terms.
     pub terms: Terms,
-    /// Digest of their bytes.
-    pub digest: Digest,
-    signatures: Vec<Approval>,
-    /// The files that do not count, and why.
-    pub ignored: Vec<(String, ApprovalError)>,
+    /// What the verifier reads of them, and who has signed.
+    pub signed: SignedTerms,
 }
 
 impl Standing {
     /// Parses the terms and verifies each signature.
     ///
     /// # Errors
-    /// [`StandingError::Terms`], [`StandingError::Misplaced`].
+    /// The terms are invalid, or belong elsewhere.
     pub fn open(
         folder: &StandingFolder,
         trusted: &Trusted,
         now: Instant,
     ) -> Result<Self, StandingError> {
-        let (terms, digest) = (Terms::parse(&folder.terms)?, Digest::of(&folder.terms));
-        if terms.name.as_str() != folder.name || terms.project != trusted.config.name {
-            return Err(StandingError::Misplaced { name: terms.name, project: terms.project });
-        }
-        let verify = |paper| {
-            let (purpose, said) = approval::authenticate(paper, digest, &trusted.root)?;
-            if purpose != Purpose::Standing || said.decision != Decision::Approve {
-                Err(ApprovalError::OtherPurpose)
-            } else if approval::is_future_dated(&said, now) {
-                Err(ApprovalError::Future { at: said.approved_at })
-            } else if said.expires_at <= now {
-                Err(ApprovalError::Expired { at: said.expires_at })
-            } else if terms.expires_at.seconds_since(said.approved_at) > MAX_DAYS * 86_400 {
-                Err(ApprovalError::TooLong { most: MAX_DAYS as u32 * 24 })
-            } else {
-                Ok(said)
-            }
-        };
-        let (mut signatures, mut ignored) = (Vec::new(), Vec::new());
-        for paper in &folder.attestations.approvals {
-            match verify(paper) {
-                Ok(said) => signatures.push(said),
-                Err(error) => ignored.push((paper.name.clone(), error)),
-            }
-        }
-        Ok(Self { terms, digest, signatures, ignored })
-    }
-
-    /// The people with a valid signature.
-    pub fn signers(&self) -> BTreeSet<Label> {
-        self.signatures.iter().map(|said| said.principal.clone()).collect()
-    }
-
-    /// Who has signed it, and who still could.
-    ///
-    /// # Errors
-    /// [`QuorumError`].
-    pub fn quorum(
-        &self,
-        trusted: &Trusted,
-        raised: &[RoleRequirement],
-    ) -> Result<QuorumStatus, QuorumError> {
-        let terms = &self.terms;
-        let question = QuorumInputs {
-            by_pipeline: false,
-            environment: &terms.environment,
-            worst: terms.class,
-            raised,
-            planner: None,
-            requested_by: Some(&terms.requested_by),
-            author: None,
-            editors: Some(&quorum::Editors::default()),
-            statements: &self.signatures,
-            lapsed: &[],
-        };
-        quorum::count(&trusted.root, &question)
+        let terms = Terms::parse(&folder.terms)?;
+        Ok(Self { terms, signed: open_signed(folder, trusted, Some(now))? })
     }
 
     /// Checks that it is in force: the signatures must meet the quorum of its highest class, and what
-    /// policies have `raised`. Its requester counts as the author of a pull request would.
+    /// policies have `raised`.
     ///
     /// # Errors
     /// The first [`StandingError`] that applies.
@@ -153,26 +69,23 @@ impl Standing {
         raised: &[RoleRequirement],
         now: Instant,
     ) -> Result<QuorumStatus, StandingError> {
-        let terms = &self.terms;
-        if trusted.root.is_revoked_approval(&terms.id) {
-            return Err(StandingError::Revoked(terms.id.clone()));
-        }
-        if terms.expires_at <= now {
-            return Err(StandingError::Expired(terms.expires_at));
-        }
-        if !trusted.bundle.accepted_digests().contains(&terms.policy_digest) {
+        let checked = self.signed.check(&trusted.root, raised, Some(now));
+        // More signatures would not mend other policies, so those are named first.
+        let has_ended = matches!(checked, Err(NotInForce::Revoked(_) | NotInForce::Expired(_)));
+        if !has_ended && !trusted.bundle.accepted_digests().contains(&self.terms.policy_digest) {
             return Err(StandingError::OtherPolicy);
         }
-        if !self.signers().contains(&terms.requested_by) {
-            return Err(StandingError::Requester(terms.requested_by.clone()));
-        }
-        let status = self.quorum(trusted, raised)?;
-        if status.is_met() {
-            return Ok(status);
-        }
-        let missing = status.missing.iter().map(|one| format!("{} × {}", one.count, one.role));
-        Err(StandingError::BelowQuorum(missing.collect::<Vec<_>>().join(", ")))
+        Ok(checked?)
     }
+}
+
+pub(super) fn open_signed(
+    StandingFolder { name, terms, attestations }: &StandingFolder,
+    trusted: &Trusted,
+    time: Option<Instant>,
+) -> Result<SignedTerms, NotInForce> {
+    let Trusted { config, root, .. } = trusted;
+    SignedTerms::open(name, terms, &attestations.approvals, &config.name, root, time)
 }
 
 /// Finds a standing approval that covers the whole plan. The error has the reason for each one of the
@@ -217,7 +130,7 @@ pub(super) fn find(
             withdraws: Vec::new(),
             accepts: Vec::new(),
         };
-        let (signers, digest) = (standing.signers(), standing.digest);
+        let (signers, digest) = (standing.signed.signers(), standing.signed.digest);
         let used = StandingUse { name: standing.terms.name, digest, signers, merge: merge.clone() };
         return Ok(Exception { basis: Basis::Standing(used), approval, quorum });
     }

@@ -11,6 +11,8 @@ use countersign_manifest::document::effect::{Class, Flag};
 use countersign_manifest::document::plan::ApiVersion;
 use countersign_manifest::image::Image;
 use countersign_risk::rules::pattern::glob;
+use countersign_verify::replaced_values::{is_digest, is_tag, is_version};
+use countersign_verify::standing::SourceTerms;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use thiserror::Error;
@@ -64,6 +66,9 @@ pub struct Terms {
     /// The downloaded charts whose version may change, by name or address. `*` stands for any text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub charts: Vec<String>,
+    /// The same in terms of source text, which the verifier can check without a renderer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sources: Option<SourceTerms>,
     /// The highest class of a change.
     pub class: Class,
     /// The flags that a change may have.
@@ -189,26 +194,6 @@ fn matches(pattern: &[String], path: &[String]) -> bool {
             .any(|path| matches(rest, path)),
         ([first, rest @ ..], [segment, path @ ..]) => glob(first, segment) && matches(rest, path),
         (_, []) => false,
-    }
-}
-
-/// A tag as in the OCI distribution specification, and the `+` of semantic versions.
-fn is_tag(text: &str) -> bool {
-    let is_inner = |c: char| c.is_ascii_alphanumeric() || "_.+-".contains(c);
-    text.len() <= 128
-        && text.starts_with(|c: char| c.is_ascii_alphanumeric())
-        && text.chars().all(is_inner)
-}
-
-fn is_digest(text: &str) -> bool {
-    text.strip_prefix("sha256:").is_some_and(|digits| digits.parse::<Digest>().is_ok())
-}
-
-/// `TAG`, `DIGEST` or `TAG@DIGEST`.
-fn is_version(text: &str) -> bool {
-    match text.split_once('@') {
-        Some((tag, digest)) => is_tag(tag) && is_digest(digest),
-        None => is_tag(text) || is_digest(text),
     }
 }
 

@@ -158,15 +158,17 @@ impl OfflineChecks {
             refusals.retain(|refusal| !matches!(refusal, Refusal::TrustExpired { .. }));
         }
         check_target(&plan, trusted, &mut refusals);
-        let planned = if matches!(submission, Submission::Standing(_)) {
-            // No planner vouches for what this program has made itself.
+        let planned = if matches!(submission, Submission::Standing(_)) || plan.as_change().is_some()
+        {
+            // No planner vouches for what this program has made itself, or compares with Git.
             None
         } else {
             let verified = verify_planner(&plan, attestations, &trusted.root);
             verified.map_err(|refusal| refusals.push(refusal)).ok()
         };
         Self {
-            plan,
+            plan: plan.with_diffs_of(attestations.change.as_deref()),
+            attestations: attestations.clone(),
             submission: submission.clone(),
             verdict: None,
             denials: Vec::new(),

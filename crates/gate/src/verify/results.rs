@@ -10,6 +10,7 @@ use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{QuorumError, QuorumStatus};
 use countersign_plan::Plan;
 use countersign_policy::verdict::Verdict;
+use countersign_project::attestations::Attestations;
 use countersign_project::trusted::Trusted;
 
 use crate::approval::ApprovalError;
@@ -62,6 +63,7 @@ impl CheckedApproval {
 #[derive(Debug)]
 pub struct OfflineChecks {
     pub(super) plan: Plan,
+    pub(super) attestations: Attestations,
     pub(super) submission: Submission,
     pub(super) verdict: Option<Verdict>,
     /// What each approval must accept.
@@ -113,6 +115,11 @@ impl OfflineChecks {
     /// The plan.
     pub fn plan(&self) -> &Plan {
         &self.plan
+    }
+
+    /// The statements that were checked.
+    pub fn attestations(&self) -> &Attestations {
+        &self.attestations
     }
 
     /// How the plan came before the gate.

@@ -1,5 +1,6 @@
 //! The plan document: the proposal and its effect, as canonical JSON.
 
+use countersign_core::document::source_edit::{SourceContent, SourceEdit};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +9,7 @@ use super::proposal::Proposal;
 
 /// The latest version of the format of plans. Risk knowledge has none, because every reader assesses
 /// a plan itself. Older plans keep their bytes; newer ones are refused.
-pub const RULES: u32 = 3;
+pub const RULES: u32 = 4;
 
 /// From this version on, a plan stores each object once, and can hold integers beyond 2^53.
 pub const PACKED_RULES: u32 = 3;
@@ -16,7 +17,11 @@ pub const PACKED_RULES: u32 = 3;
 /// The version of a new plan: the lowest that can hold it, so that earlier releases open the plans of
 /// projects that use nothing new.
 pub fn rules_for(proposal: &Proposal) -> u32 {
-    if proposal.sources.is_empty() { 2 } else { RULES }
+    let version_of = |edit: &SourceEdit| match edit.content {
+        SourceContent::Hunks(_) | SourceContent::Digests { .. } => PACKED_RULES,
+        SourceContent::PlacedHunks(_) | SourceContent::InChange(_) => RULES,
+    };
+    proposal.sources.iter().map(version_of).max().unwrap_or(2)
 }
 
 /// Version of every document of this project.

@@ -22,6 +22,7 @@ pub(crate) mod unpack;
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_manifest::document::plan::{PACKED_RULES, PlanDocument};
 use countersign_manifest::{Limits, read};
+use countersign_verify::change::Change;
 use serde_json::Value;
 use thiserror::Error;
 
@@ -99,6 +100,10 @@ pub(super) fn unpack(stored: &mut Value) -> Result<Option<Value>, UnpackError> {
 /// # Errors
 /// It is not JSON, or cannot be unpacked.
 pub fn read_unverified(bytes: &[u8]) -> Result<Value, OpenError> {
+    if Change::is_meant(bytes) {
+        let plan = crate::Plan::open(bytes.to_vec())?;
+        return Ok(serde_json::to_value(plan.document()).map_err(CanonicalError::Shape)?);
+    }
     let mut value = canonical::parse_strict(bytes)?;
     unpack(&mut value)?;
     Ok(value)

@@ -28,6 +28,7 @@ use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_core::instant::Instant;
 use countersign_manifest::document::effect::Renderer;
+use countersign_verify::rules::Settings;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -196,6 +197,10 @@ pub struct Environment {
     /// Targets by name.
     #[serde(default)]
     pub targets: BTreeMap<Label, Target>,
+    /// The files that need this environment's quorum, as `.gitignore` patterns relative to the root of
+    /// the repository. If any environment has this key, a file that matches none needs all quorums.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paths: Option<Exclude>,
     /// Overrides the ledger for this environment.
     pub ledger: Option<Ledger>,
     /// Overrides `acceptable-denials` for this environment.
@@ -325,6 +330,25 @@ impl Config {
         gitops::check(&config)?;
         command::check(&config)?;
         Ok(config)
+    }
+
+    /// Whether a pull request gets a `change.json`, and its hunks their places.
+    pub fn signs_changes(&self) -> bool {
+        self.sign_sources && self.edition >= Edition::Second
+    }
+
+    /// The part that the verifier reads.
+    pub fn verifier_settings(&self) -> Settings {
+        let environments = self.environments.iter();
+        Settings {
+            name: self.name.clone(),
+            not_deployed: (*self.not_deployed).clone(),
+            exempt: (*self.requests.exempt).clone(),
+            policy_directories: self.policy.folders().map(ToString::to_string).collect(),
+            environments: environments
+                .map(|(name, environment)| (name.clone(), environment.paths.as_deref().cloned()))
+                .collect(),
+        }
     }
 
     /// The folder name of this project's local ledger.

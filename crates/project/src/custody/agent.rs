@@ -1,4 +1,4 @@
-//! An ssh-agent client that lists Ed25519 keys and requests signatures. Responses have size and
+//! An ssh-agent client that lists keys and requests Ed25519 signatures. Responses have size and
 //! time limits, and signatures are verified. Protocol: draft-ietf-sshm-ssh-agent, sections 3.5
 //! (list) and 3.6 (sign).
 
@@ -114,7 +114,7 @@ pub struct Agent {
 /// The keys loaded in an agent.
 #[derive(Clone, Debug)]
 pub struct AgentKeys {
-    /// Usable Ed25519 keys in the agent's order, each with its untrusted comment.
+    /// Usable keys in the agent's order, each with its untrusted comment.
     pub keys: Vec<(PublicKey, String)>,
     /// How many other keys it has.
     pub others: usize,

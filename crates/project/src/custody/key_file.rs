@@ -159,7 +159,7 @@ impl SecretKey {
         let secret = Self::from_seed(&seed)
             .map_err(|source| KeyFileError::Refused { path: path(), source })?;
         // Do not trust the stored public key: signing with a wrong one leaks the private key.
-        if secret.public.as_bytes() != pair.public.as_ref() {
+        if secret.signing.verifying_key().as_bytes() != pair.public.as_ref() {
             return Err(KeyFileError::KeyMismatch { path: path() });
         }
         Ok(secret)
@@ -182,7 +182,7 @@ impl SecretKey {
             .map_err(|source| KeyFileError::Refused { path: path.clone(), source })?;
         let damaged = |source| KeyFileError::Damaged { path: path.clone(), source };
         let pair = Ed25519Keypair {
-            public: Ed25519PublicKey(*secret.public.as_bytes()),
+            public: Ed25519PublicKey(secret.signing.verifying_key().to_bytes()),
             private: Ed25519PrivateKey::from_bytes(seed),
         };
         let text = PrivateKey::new(KeypairData::Ed25519(pair), comment)
@@ -248,20 +248,38 @@ fn detect_unsupported_format(text: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// The type of a well-formed key that is not Ed25519. Read from the unencrypted public key
-/// (OpenSSH, PROTOCOL.key, section 1), because the key parser knows only some types.
-fn detect_unsupported_key_type(text: &[u8]) -> Option<String> {
+/// The unencrypted part of a private key file (OpenSSH, PROTOCOL.key, section 1). It is read here,
+/// because the key parser knows only some types.
+struct KeyHeader {
+    is_encrypted: bool,
+    public_blob: Vec<u8>,
+}
+
+fn read_header(text: &[u8]) -> Option<KeyHeader> {
     let text = std::str::from_utf8(text).ok()?;
     let body = text.trim_end().strip_prefix(BEGIN)?.strip_suffix(END)?;
     let joined = Zeroizing::new(body.split_ascii_whitespace().collect::<String>());
     let blob = Zeroizing::new(STANDARD.decode(joined.as_bytes()).ok()?);
     let mut wire = WireReader::new(&blob);
     wire.take(MAGIC.len()).ok().filter(|magic| *magic == MAGIC)?;
-    for _cipher_kdf_options in 0..3 {
+    let is_encrypted = wire.string().ok()? != b"none";
+    for _kdf_and_options in 0..2 {
         wire.string().ok()?;
     }
     let _how_many = wire.uint32().ok()?;
-    let kind = WireReader::new(wire.string().ok()?).string().ok()?;
+    Some(KeyHeader { is_encrypted, public_blob: wire.string().ok()?.to_vec() })
+}
+
+/// The public half of a key file with which anybody who can read it can sign.
+pub(super) fn unprotected_key(text: &[u8]) -> Option<PublicKey> {
+    let header = read_header(text).filter(|header| !header.is_encrypted)?;
+    PublicKey::from_blob(&header.public_blob).ok().filter(|key| !key.is_security_key())
+}
+
+/// The type of a well-formed key that is not Ed25519.
+fn detect_unsupported_key_type(text: &[u8]) -> Option<String> {
+    let header = read_header(text)?;
+    let kind = WireReader::new(&header.public_blob).string().ok()?;
     let kind = std::str::from_utf8(kind).ok()?;
     // The type appears in errors, and a corrupt file could have anything in this field.
     let plain = kind.bytes().all(|c| c.is_ascii_alphanumeric() || b"-@._".contains(&c));

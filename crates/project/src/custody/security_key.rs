@@ -1,5 +1,5 @@
-//! Signs with a FIDO security key through `ssh-keygen`, which talks to the device and prompts for a
-//! touch.
+//! Signs through `ssh-keygen`, for every key but a plain Ed25519 one. It talks to a FIDO security key
+//! and prompts for a touch, or to the agent that keeps a P-256 key in the Secure Enclave.
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -14,10 +14,10 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub enum SecurityKeyError {
     /// The program cannot be run.
-    #[error("ssh-keygen, which works with security keys, cannot be run")]
+    #[error("ssh-keygen, which signs with security keys and ECDSA keys, cannot be run")]
     Program(#[source] std::io::Error),
     /// `ssh-keygen` failed and printed its own error.
-    #[error("ssh-keygen made no signature with the security key {}", .0.display())]
+    #[error("ssh-keygen made no signature with the key {}", .0.display())]
     Refused(PathBuf),
     /// The signature failed verification.
     #[error("the signature of the security key does not count")]
@@ -33,7 +33,7 @@ impl SecurityKeyError {
                 "Apple's OpenSSH cannot use security keys: run `brew install openssh`; then run this at a terminal, and touch the key when it blinks"
             }
             Self::Refused(_) => {
-                "plug the key in, run this at a terminal, and touch the key when it blinks"
+                "run this at a terminal; plug a security key in, and touch it when it blinks"
             }
             Self::Signature(_) => {
                 "a key that was made with `no-touch-required` signs without a person; make one without it"
@@ -42,8 +42,8 @@ impl SecurityKeyError {
     }
 }
 
-/// Signs a statement and returns the verified signature. `handle` is the file created by
-/// `ssh-keygen -t ed25519-sk`, or its `.pub` if the key is in the agent.
+/// Signs a statement and returns the verified signature. `handle` is the file that
+/// `ssh-keygen` created, or its `.pub` if the key is in the agent.
 ///
 /// # Errors
 /// [`SecurityKeyError`].

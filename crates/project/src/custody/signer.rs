@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 use super::agent::{Agent, AgentError};
 use super::env_key::{self, EnvKeyError};
 use super::key_file::{self, KeyFileError, SecretKey};
-use super::passphrase::{self, PassphrasePrompt};
+use super::passphrase::PassphrasePrompt;
 use super::ssh_config;
 use crate::files::{self, FileError};
 
@@ -35,6 +35,13 @@ impl KeySearchPaths<'_> {
         let own = self.agent.map(Path::to_owned).filter(|socket| !sockets.contains(socket));
         sockets.extend(own);
         sockets
+    }
+
+    /// The socket of the agent that has a key.
+    pub fn agent_with(self, key: &PublicKey) -> Option<PathBuf> {
+        self.agents().into_iter().find(|socket| {
+            Agent::new(socket).keys().is_ok_and(|held| held.keys.iter().any(|(one, _)| one == key))
+        })
     }
 }
 
@@ -129,7 +136,7 @@ impl fmt::Display for KeySpec {
 /// The result of searching for the user's keys.
 #[derive(Clone, Debug)]
 pub struct KeySearch {
-    /// Ed25519 keys without duplicates, the agent's first.
+    /// Keys without duplicates, the agent's first.
     pub candidates: Vec<Candidate>,
     /// Each location searched, with its result.
     pub searched: Vec<String>,
@@ -163,7 +170,7 @@ impl fmt::Debug for Signer {
     }
 }
 
-/// Finds the user's Ed25519 keys in their agents and in `~/.ssh/id_*.pub`. An unreachable agent is
+/// Finds the user's keys in their agents and in `~/.ssh/id_*.pub`. An unreachable agent is
 /// only noted in `searched`, because the key may be in a file.
 ///
 /// # Errors
@@ -182,15 +189,14 @@ pub fn find_keys(places: KeySearchPaths<'_>) -> Result<KeySearch, SignerError> {
     Ok(found)
 }
 
-/// Finds the Ed25519 private keys in a folder that this process can read without a passphrase.
+/// Finds the private keys in a folder that this process can read without a passphrase.
 /// Skips unreadable files.
 pub fn find_unencrypted_keys(folder: &Path) -> Vec<(PublicKey, PathBuf)> {
     let read = |name: String| {
         // Include symlinked keys and keys that other users can read.
         let path = folder.join(name).canonicalize().ok()?;
         let text = Zeroizing::new(files::read_path(&path, key_file::MAX_BYTES).ok()?);
-        let key = SecretKey::parse(&text, &path, &mut passphrase::never_prompt).ok()?;
-        Some((key.public().clone(), path))
+        Some((key_file::unprotected_key(&text)?, path))
     };
     files::list_entry_names(folder).unwrap_or_default().into_iter().filter_map(read).collect()
 }
@@ -260,7 +266,7 @@ fn search_agent(path: &Path, found: &mut KeySearch) {
     match Agent::new(path).keys() {
         Ok(holding) => {
             found.searched.push(format!(
-                "the agent at {socket}: {} Ed25519, {} of unsupported types",
+                "the agent at {socket}: {} usable, {} of unsupported types",
                 holding.keys.len(),
                 holding.others
             ));
@@ -302,7 +308,7 @@ fn search_folder(path: &Path, found: &mut KeySearch) -> Result<(), SignerError> 
         count += 1;
         add_candidate(found, Candidate { public, location: KeySpec::File(path.join(private)) });
     }
-    found.searched.push(format!("{}: {count} Ed25519 in id_*.pub", path.display()));
+    found.searched.push(format!("{}: {count} usable in id_*.pub", path.display()));
     Ok(())
 }
 

@@ -1,20 +1,7 @@
 //! Line endings. With `core.autocrlf`, the default in Git for Windows, a checkout has CRLF where
 //! the repository has LF. Both count as the same file.
 
-/// Converts CRLF to LF. A lone CR is kept.
-pub fn crlf_to_lf(bytes: Vec<u8>) -> Vec<u8> {
-    if !bytes.contains(&b'\r') {
-        return bytes;
-    }
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut rest = bytes.iter().copied().peekable();
-    while let Some(byte) = rest.next() {
-        if byte != b'\r' || rest.peek() != Some(&b'\n') {
-            out.push(byte);
-        }
-    }
-    out
-}
+pub use countersign_verify::records::crlf_to_lf;
 
 /// Whether `found` equals `text`, allowing for CRLF conversion on checkout.
 pub fn matches_checkout(found: &[u8], text: &[u8]) -> bool {

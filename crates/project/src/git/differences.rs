@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use countersign_core::collect::CollectMap as _;
+use countersign_verify::git::decode_path;
 
 use super::Repository;
 use super::error::GitError;
@@ -261,17 +262,4 @@ fn parse_entry(mode: &str, id: &str) -> Option<Option<Entry>> {
     let kind = EntryKind::from_mode(mode)?;
     let id = if id.bytes().all(|digit| digit == b'0') { None } else { Some(id.parse().ok()?) };
     Some(Some(Entry { kind, id }))
-}
-
-/// No real path has a NUL. So marking invalid bytes with one keeps different paths different.
-fn decode_path(path: &[u8]) -> String {
-    if let Ok(path) = std::str::from_utf8(path) {
-        return path.to_owned();
-    }
-    let mut marked = String::new();
-    for chunk in path.utf8_chunks() {
-        marked.push_str(chunk.valid());
-        marked.extend(chunk.invalid().iter().map(|byte| format!("\0{byte:02x}")));
-    }
-    marked + "\0"
 }

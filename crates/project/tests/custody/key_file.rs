@@ -123,8 +123,8 @@ fn a_file_of_another_user_is_refused() {
 fn other_kinds_and_formats_are_named() {
     let folder = tempfile::tempdir().unwrap();
     let rsa = keygen(folder.path(), "rsa", &["-t", "rsa", "-b", "2048", "-N", "locked", "-a", "2"]);
-    let ecdsa = keygen(folder.path(), "ecdsa", &["-t", "ecdsa", "-N", ""]);
-    for (path, wanted) in [(rsa, "ssh-rsa"), (ecdsa, "ecdsa-sha2-nistp256")] {
+    let ecdsa = keygen(folder.path(), "ecdsa", &["-t", "ecdsa", "-b", "384", "-N", ""]);
+    for (path, wanted) in [(rsa, "ssh-rsa"), (ecdsa, "ecdsa-sha2-nistp384")] {
         // The encrypted one, too: nobody is asked for a passphrase in vain.
         let refused = SecretKey::read(&path, &mut |_| panic!("asked")).unwrap_err();
         assert!(matches!(&refused, KeyFileError::Kind { kind, .. } if kind == wanted), "{refused}");
@@ -156,7 +156,7 @@ fn mismatched_public_and_private_keys_are_refused() {
     use ssh_key::private::{Ed25519Keypair, Ed25519PrivateKey, KeypairData, PrivateKey};
     use ssh_key::public::Ed25519PublicKey;
     let pair = Ed25519Keypair {
-        public: Ed25519PublicKey(*public(2).as_bytes()),
+        public: Ed25519PublicKey(public(2).as_bytes().try_into().unwrap()),
         private: Ed25519PrivateKey::from_bytes(&[1; 32]),
     };
     let key = PrivateKey::new(KeypairData::Ed25519(pair), "").unwrap();

@@ -360,8 +360,8 @@ fn without_objects(effect: &Effect, page: &Page<'_>) -> Option<Line> {
         return Some(line);
     }
     let files = effect.files().iter().map(|file| &file.path);
-    let paths: Vec<&String> =
-        page.plan.proposal.sources.iter().map(|edit| &edit.path).chain(files).collect();
+    let sources = countersign_plan::source_diff::beyond_whole_texts(page.plan);
+    let paths: Vec<&String> = sources.into_iter().map(|edit| &edit.path).chain(files).collect();
     let names = comma_list(&paths, Detail::Folded, |path| Span::name(*path));
     let start = vec![Span::text("No effect on an object is known, so read the diff of ")];
     (!paths.is_empty()).then(|| [start, names].concat())

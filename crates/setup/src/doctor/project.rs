@@ -152,6 +152,7 @@ fn check_edition(config: &Config, findings: &mut Findings) {
         (!config.acceptable_denials.is_empty(), "all acceptable-denials"),
     ];
     let mut changes = vec![
+        "has one signature cover a whole pull request".to_owned(),
         "denies a change that will not apply".to_owned(),
         "lets `apply` resume or supersede an unfinished apply".to_owned(),
         "builds past ksops and missing downloads".to_owned(),

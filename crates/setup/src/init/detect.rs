@@ -44,10 +44,14 @@ pub(super) fn key(
     if let Some(named) = &args.key {
         return keys::read_public_key(named, &mut session.workflow());
     }
-    let found = keys::candidates(&mut session.workflow())?;
+    let mut found = keys::candidates(&mut session.workflow())?;
+    // Ed25519 is the default. Many people also have an old ECDSA key lying around.
+    if found.candidates.iter().any(|candidate| candidate.public.is_ed25519()) {
+        found.candidates.retain(|candidate| candidate.public.is_ed25519());
+    }
     match found.candidates.as_slice() {
         [one] => Ok(one.public.clone()),
-        [] => Err(WorkflowError::new(Code::Error, "you have no Ed25519 key")
+        [] => Err(WorkflowError::new(Code::Error, "you have no Ed25519 or ECDSA P-256 key")
             .because(format!("searched: {}", found.searched.join("; ")))
             .hint("make one with `ssh-keygen -t ed25519`, or name a `.pub` file with --key")),
         many => Err(ambiguous_key_error(&many.iter().collect::<Vec<_>>())),
@@ -58,6 +62,6 @@ pub(super) fn key(
 pub(super) fn ambiguous_key_error(many: &[&Candidate]) -> WorkflowError {
     let each = |one: &&Candidate| format!("{} ({})", one.location, one.public.fingerprint());
     let all: Vec<_> = many.iter().map(each).collect();
-    let message = format!("you have {} Ed25519 keys: {}", many.len(), all.join(", "));
+    let message = format!("you have {} keys: {}", many.len(), all.join(", "));
     WorkflowError::new(Code::Error, message).hint("choose one: `--key FILE.pub`")
 }

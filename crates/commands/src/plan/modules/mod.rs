@@ -8,6 +8,7 @@ mod state_pin;
 use countersign_change::request::{ChangeSet, ModuleChange, protected_tip};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_core::document::source_edit::SourceEdit;
 use countersign_manifest::document::operation::{Operation, Wait};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_project::config::{Config, Target};
@@ -175,6 +176,10 @@ impl PlanningContext<'_> {
         for proposal in proposals {
             let name = (proposal.environment.clone(), proposal.target.clone());
             proposal.sources = of_branch.as_ref().unwrap_or(changes).source_edits_of(&name);
+            if found.makes_change {
+                proposal.sources =
+                    proposal.sources.drain(..).map(SourceEdit::into_reference).collect();
+            }
         }
         Ok(())
     }

@@ -44,7 +44,7 @@ impl RequestStatus {
     pub fn digest(&self) -> Digest {
         match &self.subject {
             RequestSubject::Plan(examined) => examined.plan().digest(),
-            RequestSubject::Standing(proposed) => proposed.standing.digest,
+            RequestSubject::Standing(proposed) => proposed.standing.signed.digest,
         }
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use countersign_change::request::{
     Authors, ChangeSet, Destination, Identity, RemoteBranches, RequestBranch, RequestError,
-    RequestId, WorkTree, editors, export_path, merge_result, push_commit,
+    RequestId, WorkTree, editors, export_change_of, export_path, merge_result, push_commit,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_gate::Submission;
@@ -137,6 +137,7 @@ impl Origin {
         for name in changes.plans.union(&changes.signed) {
             let place = format!("plans/{name}");
             export_path(tree, &merged, &format!("{}{place}", tree.prefix()), &files)?;
+            export_change_of(name, &merged, tree, &files)?;
             let folder =
                 folder::open(&files.path().join(&place), config.limits.max_plan_bytes, session)?;
             let folder =
@@ -193,8 +194,7 @@ impl Origin {
         let Some(left_at) = repository.merge_base(&self.tip, &request.head)? else {
             return Ok(false);
         };
-        let path = self.tree.plan_path(name);
-        Ok(!repository.commits_changing(&left_at, &[path])?.is_empty())
+        Ok(!repository.commits_changing(&left_at, &self.tree.document_paths(name))?.is_empty())
     }
 
     /// The copies of a request's rejections.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use countersign_change::request::is_forge_paperwork;
+use countersign_change::request::is_host_paperwork;
 use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors};
@@ -51,7 +51,7 @@ impl NotDeployed {
             if !ancestors(path).any(|above| folders.contains(above) || survey.is_rule_folder(above))
             {
                 patterns.extend(survey.file_pattern(path, *kind));
-            } else if is_forge_paperwork(path)
+            } else if is_host_paperwork(path)
                 && *kind != FileKind::Deployed
                 && !path.ends_with(".md")
             {

@@ -9,6 +9,7 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
 use countersign_project::config::{DirectoryTarget, Limits};
+use countersign_project::files;
 use countersign_target::Inspect;
 use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question};
 
@@ -56,6 +57,11 @@ impl Preview for Directory<'_> {
         may_be_changed: bool,
     ) -> Result<Vec<String>, ObserveError> {
         Ok(drifted_files(self.project, &self.target, (files, may_be_changed))?)
+    }
+
+    fn file_text(&self, path: &str) -> Option<String> {
+        let root = files::open_folder(self.project).ok()?.folder(self.target.path.as_str()).ok()?;
+        String::from_utf8(root.read_below(path, self.limits.max_read_bytes()).ok()??).ok()
     }
 
     fn drift(&self, input: DriftInput<'_>) -> Result<Drift, ObserveError> {

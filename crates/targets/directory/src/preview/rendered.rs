@@ -118,6 +118,10 @@ impl Preview for RenderedDirectory<'_> {
         Ok(unexpected.map(|file| file.path.clone()).collect())
     }
 
+    fn file_text(&self, path: &str) -> Option<String> {
+        self.built.files.get(path).cloned()
+    }
+
     fn drift(&self, input: DriftInput<'_>) -> Result<Drift, ObserveError> {
         let read =
             |path: &str| Ok(self.built.files.get(path).map(|text| text.clone().into_bytes()));

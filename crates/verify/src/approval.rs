@@ -14,11 +14,58 @@ use countersign_core::trust::fingerprint::Fingerprint;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::TrustRoot;
 use countersign_core::trust::sshsig::{self, SshsigError};
-use countersign_project::attestations::ApprovalFile;
 use thiserror::Error;
 
 /// Allowed clock skew between two machines, in seconds.
 pub const CLOCK_SKEW_SECONDS: i64 = 300;
+
+/// The longest that an emergency approval is valid.
+pub const EMERGENCY_SECONDS: i64 = 3_600;
+
+/// An unverified approval or rejection file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ApprovalFile {
+    /// Its name, for messages: `approvals/alice-….intoto.json`.
+    pub name: String,
+    /// Its bytes.
+    pub bytes: Vec<u8>,
+    /// The armored SSHSIG from the matching `.sig` file, if any.
+    pub signature: Option<Vec<u8>>,
+}
+
+/// What the statements about a plan may name as their subject.
+#[derive(Clone, Copy, Debug)]
+pub struct Subject {
+    /// The digest of the document itself.
+    pub digest: Digest,
+    /// The digest of the `change.json` that lists it.
+    pub change: Option<Digest>,
+}
+
+impl From<Digest> for Subject {
+    fn from(digest: Digest) -> Self {
+        Self { digest, change: None }
+    }
+}
+
+impl Subject {
+    /// The decision of a statement as it counts for this document; `None` if it is about another.
+    /// A decision about the change gets the ids that it has for this plan.
+    pub fn decision_of(self, statement: Statement<Approval>) -> Option<Approval> {
+        let Statement { plan: named, predicate: mut approval } = statement;
+        if Some(named) == self.change {
+            approval.approval_id = approval.approval_id.for_plan(self.digest);
+        } else if named != self.digest {
+            return None;
+        }
+        // The signer names a statement by the id that it has in its file.
+        if self.change.is_some() {
+            let own_ids = approval.withdraws.iter().map(|id| id.for_plan(self.digest));
+            approval.withdraws.extend(Vec::from_iter(own_ids));
+        }
+        Some(approval)
+    }
+}
 
 /// Why an approval does not count.
 #[derive(Debug, Error)]
@@ -54,7 +101,7 @@ pub enum ApprovalError {
     OtherPurpose,
     /// An emergency approval that trust.json does not allow.
     #[error("it is no valid emergency approval: {0}")]
-    Emergency(String),
+    Emergency(EmergencyError),
     /// An ordinary approval by somebody who also approved the plan in an emergency.
     #[error(
         "{0} signed this plan as an emergency, and so is no part of its usual quorum: ask somebody else, or delete that emergency approval before the merge"
@@ -127,6 +174,37 @@ pub enum ApprovalError {
     Spent(ApprovalId),
 }
 
+/// Why one person cannot approve alone.
+#[derive(Debug, Error)]
+pub enum EmergencyError {
+    /// The change is about the rules.
+    #[error("a change of the rules always needs its quorum")]
+    RuleChange,
+    /// The environment has no emergency rule.
+    #[error("trust.json allows no emergencies in {0}")]
+    NotAllowed(Label),
+    /// The signer lacks the role of that rule.
+    #[error("{signer} does not have the role {role}")]
+    MissingRole {
+        /// Who signed.
+        signer: Label,
+        /// The role that may approve alone.
+        role: Label,
+    },
+    /// It is a rejection.
+    #[error("it approves nothing")]
+    NoApproval,
+    /// It accepts denials of policies.
+    #[error("one person alone accepts no denial")]
+    AcceptsDenials,
+    /// Its reason is empty.
+    #[error("it gives no reason")]
+    NoReason,
+    /// It lasts for more than [`EMERGENCY_SECONDS`].
+    #[error("it is valid for longer than an hour")]
+    TooLong,
+}
+
 /// What an approval is checked against.
 #[derive(Clone, Copy)]
 pub struct ApprovalContext<'a> {
@@ -134,30 +212,30 @@ pub struct ApprovalContext<'a> {
     pub policy: Option<&'a [Digest]>,
     /// The trust root in force.
     pub root: &'a TrustRoot,
-    /// The current time.
-    pub now: Instant,
+    /// The current time; `None` if the caller has checked the validity period itself.
+    pub now: Option<Instant>,
     /// Whether an approval id was spent, other than by this plan's unfinished attempt.
     pub spent: &'a dyn Fn(&ApprovalId) -> bool,
 }
 
-/// Authenticates a person's statement about `plan`, whether or not it counts, and tells what it was
+/// Authenticates a person's statement about a document, whether or not it counts, and tells what it was
 /// signed for. An approval that has expired or was given under other policies still withdraws an
 /// earlier rejection.
 ///
 /// # Errors
 /// [`ApprovalError`] if no person in the trust root signed it for this plan, or it is revoked.
 pub fn authenticate(
-    paper: &ApprovalFile,
-    plan: Digest,
+    file: &ApprovalFile,
+    subject: impl Into<Subject>,
     root: &TrustRoot,
 ) -> Result<(Purpose, Approval), ApprovalError> {
-    let (bytes, key) = verify_signature(paper, root)?;
+    let (bytes, key) = verify_signature(file, root)?;
     let (purpose, statement) =
         Statement::from_bytes_with_purpose(&bytes).map_err(ApprovalError::Statement)?;
-    let Statement { plan: subject, predicate: approval } = statement;
-    if subject != plan {
-        return Err(ApprovalError::OtherPlan { plan: subject });
-    }
+    let named = statement.plan;
+    let signed_id = statement.predicate.approval_id.clone();
+    let approval =
+        subject.into().decision_of(statement).ok_or(ApprovalError::OtherPlan { plan: named })?;
     let unknown = || ApprovalError::UnknownKey {
         key: key.fingerprint().to_string(),
         version: root.version(),
@@ -173,14 +251,15 @@ pub fn authenticate(
     if root.is_revoked_key(&key) {
         return Err(ApprovalError::RevokedKey(key.fingerprint()));
     }
-    if root.is_revoked_approval(&approval.approval_id) {
-        return Err(ApprovalError::Revoked(approval.approval_id));
+    for id in [&signed_id, &approval.approval_id] {
+        if root.is_revoked_approval(id) {
+            return Err(ApprovalError::Revoked(id.clone()));
+        }
     }
     Ok((purpose, approval))
 }
 
-/// Checks that a decision from [`authenticate`] counts. This grants no permission: the quorum is
-/// counted and [`crate::Authorized`] is created elsewhere.
+/// Checks that a decision from [`authenticate`] counts. The quorum is counted elsewhere.
 ///
 /// # Errors
 /// The first [`ApprovalError`] that applies.
@@ -205,11 +284,41 @@ pub fn check_validity(
         let theirs = approval.trust_version.clone();
         return Err(ApprovalError::TrustNewer { theirs, ours: root.version() });
     }
-    check_validity_period(approval, root, *now)?;
+    if let Some(now) = now {
+        check_validity_period(approval, root, *now)?;
+    }
     if spent(&approval.approval_id) {
         return Err(ApprovalError::Spent(approval.approval_id.clone()));
     }
     Ok(())
+}
+
+/// Checks what an emergency approval needs in an environment, beyond what an ordinary one needs.
+///
+/// # Errors
+/// The first [`EmergencyError`] that applies.
+pub fn check_emergency(
+    approval: &Approval,
+    environment: &Label,
+    root: &TrustRoot,
+) -> Result<(), EmergencyError> {
+    let Some(rule) = root.emergency_rule(environment) else {
+        return Err(EmergencyError::NotAllowed(environment.clone()));
+    };
+    let signer = &approval.principal;
+    if !root.people_with_role(&rule.role).any(|person| person.id() == signer) {
+        Err(EmergencyError::MissingRole { signer: signer.clone(), role: rule.role.clone() })
+    } else if approval.decision != Decision::Approve {
+        Err(EmergencyError::NoApproval)
+    } else if !approval.accepts.is_empty() {
+        Err(EmergencyError::AcceptsDenials)
+    } else if !approval.reason.chars().any(char::is_alphanumeric) {
+        Err(EmergencyError::NoReason)
+    } else if approval.expires_at.seconds_since(approval.approved_at) > EMERGENCY_SECONDS {
+        Err(EmergencyError::TooLong)
+    } else {
+        Ok(())
+    }
 }
 
 /// Whether a statement is dated further in the future than the allowed clock skew.
@@ -223,10 +332,10 @@ pub fn is_future_dated(approval: &Approval, now: Instant) -> bool {
 /// # Errors
 /// [`ApprovalError`] if it is not signed by the principal it names.
 pub fn read_for_audit(
-    paper: &ApprovalFile,
+    file: &ApprovalFile,
     root: &TrustRoot,
 ) -> Result<Statement<Approval>, ApprovalError> {
-    let (bytes, key) = verify_signature(paper, root)?;
+    let (bytes, key) = verify_signature(file, root)?;
     let (_, statement) =
         Statement::from_bytes_with_purpose(&bytes).map_err(ApprovalError::Statement)?;
     let said = &statement.predicate.principal;
@@ -242,19 +351,23 @@ pub fn read_for_audit(
     }
 }
 
-pub(super) fn verify_signature(
-    paper: &ApprovalFile,
+/// The bytes that a key of the trust root has signed, and that key, which may be revoked.
+///
+/// # Errors
+/// [`ApprovalError`] if there is no such signature.
+pub fn verify_signature(
+    file: &ApprovalFile,
     root: &TrustRoot,
 ) -> Result<(Vec<u8>, PublicKey), ApprovalError> {
     let keys = root.all_keys();
-    let verified = match &paper.signature {
+    let verified = match &file.signature {
         Some(signature) => {
             let armored = String::from_utf8_lossy(signature);
-            sshsig::verify(&armored, &paper.bytes, &keys).map_err(ApprovalError::Sshsig)?
+            sshsig::verify(&armored, &file.bytes, &keys).map_err(ApprovalError::Sshsig)?
         }
-        None if !paper.name.ends_with(".intoto.json") => return Err(ApprovalError::Unsigned),
+        None if !file.name.ends_with(".intoto.json") => return Err(ApprovalError::Unsigned),
         None => {
-            let envelope = Envelope::parse(&paper.bytes).map_err(ApprovalError::Envelope)?;
+            let envelope = Envelope::parse(&file.bytes).map_err(ApprovalError::Envelope)?;
             let claimed = envelope.claimed_key_id().to_owned();
             let known = keys.iter().any(|key| key.fingerprint().to_string() == claimed);
             envelope.verify(&keys).map_err(|error| {
@@ -270,7 +383,10 @@ pub(super) fn verify_signature(
 }
 
 /// Checks that `now` is within the approval's validity period, and that the period is not too long.
-pub(super) fn check_validity_period(
+///
+/// # Errors
+/// The first [`ApprovalError`] that applies.
+pub fn check_validity_period(
     approval: &Approval,
     root: &TrustRoot,
     now: Instant,

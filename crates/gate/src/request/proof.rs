@@ -1,0 +1,238 @@
+//! Gets the proof of coverage and quorum from the verifier. The analysis has run before, and what it
+//! demands stays demanded.
+//!
+//! This is also the one adapter for documents of earlier releases: it tells the verifier which paths a
+//! plan binds by their whole text, and which pass under terms that name only objects.
+
+use std::collections::BTreeSet;
+
+use countersign_change::request::{ChangeSet, is_plan_record};
+use countersign_core::document::basis::{Basis, StandingUse};
+use countersign_core::document::statement::Decision;
+use countersign_core::instant::Instant;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::{Plan, rebase};
+use countersign_project::attestations::Attestations;
+use countersign_project::config::Config;
+use countersign_project::trusted::Trusted;
+use countersign_verify::approval::{self, ApprovalFile};
+use countersign_verify::document::{Circumstances, Document};
+use countersign_verify::path_change::PathChange;
+use countersign_verify::proof::{self, Cause, Question, Signed, Unsigned};
+use countersign_verify::rules::{Need, Rules};
+use countersign_verify::standing::SignedTerms;
+
+use super::account::PathState;
+use super::cover::{Coverage, UncoveredFile};
+use super::judge::OfferedPlan;
+use super::surroundings::PlanFiles;
+use crate::OfflineChecks;
+use crate::standing::open_signed;
+
+/// What a change that may be merged rests on.
+#[derive(Debug)]
+pub(super) enum Proof {
+    Signed(Signed),
+    /// Without `sign-sources`, people sign objects and not diffs.
+    NotAskedFor,
+}
+
+/// The gate has checked each approval against its own clock and its ledger, and offers only plans
+/// that passed.
+const CHECKED_BY_THE_GATE: Circumstances<'static> =
+    Circumstances { time: None, is_used: &|_| false };
+
+/// Returns `None` if a path is not signed. `coverage` then says which.
+pub(super) fn ask_verifier(
+    coverage: &mut Coverage,
+    changes: &ChangeSet,
+    plans: &[OfferedPlan<'_>],
+    trusted: &Trusted,
+) -> Option<Proof> {
+    if !trusted.config.sign_sources {
+        return Some(Proof::NotAskedFor);
+    }
+    let is_refused = |(path, state): (&String, &PathState)| {
+        *state == PathState::Uncovered && !is_plan_record(&changes.prefix, path)
+    };
+    // The analysis has the better message.
+    if coverage.states.iter().any(is_refused) {
+        return None;
+    }
+    let rules = trusted.for_verifier(&changes.prefix);
+    let exempt = coverage.states.iter().filter(|(_, state)| **state == PathState::Exempt);
+    let mut evidence =
+        Evidence { excused: changes.records_of_others.clone(), ..Evidence::default() };
+    evidence.excused.extend(exempt.map(|(path, _)| path.clone()));
+    for offered in plans.iter().filter(|offered| offered.approved) {
+        let Some(checks) = offered.checks else { continue };
+        if let Some(Basis::Standing(used)) = checks.basis() {
+            evidence.add_standing(used, checks, changes, trusted);
+        } else {
+            let OfferedPlan { name, plan, .. } = offered;
+            let mut whole = whole_paths(plan, &changes.prefix, &trusted.config);
+            // Only the analysis has compared those texts with the change.
+            if coverage.covered.iter().all(|file| file.plan.as_deref() != Some(name)) {
+                whole.clear();
+            }
+            evidence.add_document(name, plan, checks.attestations(), whole, &rules);
+        }
+    }
+    match evidence.prove(changes, &rules) {
+        Ok(signed) => Some(Proof::Signed(signed)),
+        Err(unsigned) => {
+            unsigned.into_iter().for_each(|one| refuse(coverage, one, plans, &changes.prefix));
+            None
+        }
+    }
+}
+
+/// Whether a renderer may run on a change that anybody could have pushed: people have signed every
+/// path. Terms that name only objects can be checked by nothing but a build.
+pub(super) fn is_safe_to_build(
+    changes: &ChangeSet,
+    plans: &[(&String, PlanFiles)],
+    trusted: &Trusted,
+    now: Instant,
+) -> bool {
+    let (rules, config) = (trusted.for_verifier(&changes.prefix), &trusted.config);
+    let mut evidence =
+        Evidence { excused: &changes.exempt | &changes.records_of_others, ..Evidence::default() };
+    let exempt = changes.files.iter().filter(|file| file.is_exempt_by_class(config));
+    evidence.excused.extend(exempt.map(|file| format!("{}{}", changes.prefix, file.path)));
+    let standing =
+        trusted.standing.iter().filter_map(|folder| open_signed(folder, trusted, Some(now)).ok());
+    evidence
+        .standing
+        .extend(standing.filter(|terms| terms.check(&trusted.root, &[], Some(now)).is_ok()));
+    for (name, PlanFiles { bytes, attestations }) in plans {
+        if let Ok(plan) = Plan::open(bytes.clone()) {
+            let whole = whole_paths(&plan, &changes.prefix, config);
+            evidence.add_document(name, &plan, attestations, whole, &rules);
+        }
+    }
+    evidence.standing.iter().any(|terms| terms.header.sources.is_none())
+        || evidence.prove(changes, &rules).is_ok()
+}
+
+/// What the verifier gets besides the change and the rules.
+#[derive(Default)]
+struct Evidence {
+    documents: Vec<Document>,
+    standing: Vec<SignedTerms>,
+    excused: BTreeSet<String>,
+}
+
+impl Evidence {
+    fn add_document(
+        &mut self,
+        name: &str,
+        plan: &Plan,
+        attestations: &Attestations,
+        whole_paths: BTreeSet<String>,
+        rules: &Rules,
+    ) {
+        // The gate weighs the rejections. Without a clock, the verifier could not.
+        let is_approval = |file: &&ApprovalFile| {
+            let statement = approval::read_for_audit(file, &rules.root);
+            statement.is_ok_and(|statement| statement.predicate.decision == Decision::Approve)
+        };
+        let files = Vec::from_iter(attestations.approvals.iter().filter(is_approval).cloned());
+        let document = match plan.as_change() {
+            Some(change) => Document::of_change(change, &files, rules),
+            None => {
+                Document::of_plan(name, plan.bytes(), attestations.change.as_deref(), &files, rules)
+            }
+        };
+        // What the verifier cannot read signs nothing.
+        if let Ok(mut document) = document {
+            document.whole_paths = whole_paths;
+            self.documents.push(document);
+        }
+    }
+
+    fn add_standing(
+        &mut self,
+        used: &StandingUse,
+        checks: &OfflineChecks,
+        changes: &ChangeSet,
+        trusted: &Trusted,
+    ) {
+        let folder = trusted.standing.iter().find(|folder| folder.name == used.name.as_str());
+        let Some(Ok(terms)) = folder.map(|folder| open_signed(folder, trusted, None)) else {
+            return;
+        };
+        if terms.header.sources.is_some() {
+            self.standing.push(terms);
+        } else {
+            self.excused.extend(changes.paths_of_plan(checks.plan().bytes(), &trusted.config));
+        }
+    }
+
+    fn prove(&self, changes: &ChangeSet, rules: &Rules) -> Result<Signed, Vec<Unsigned>> {
+        let mut versions: Vec<&PathChange> = Vec::new();
+        let paths = changes.differences.iter().map(|difference| &difference.path);
+        for path in paths.filter(|path| !self.excused.contains(*path)) {
+            match (rules.need(path), changes.versions.get(path)) {
+                // Records that were not read are plans, which the gate has opened.
+                (Need::Nothing, _) | (Need::HarmlessContent, None) => {}
+                (_, Some(change)) => versions.push(change),
+                (_, None) => {
+                    return Err(vec![Unsigned { path: path.clone(), cause: Cause::NoDiff }]);
+                }
+            }
+        }
+        proof::prove(Question {
+            rules,
+            changes: &versions,
+            excused: &self.excused,
+            documents: &Vec::from_iter(&self.documents),
+            standing: &self.standing,
+            circumstances: CHECKED_BY_THE_GATE,
+        })
+    }
+}
+
+/// The paths that a plan has by their text or digest, and of which it has no diff.
+pub fn whole_paths(plan: &Plan, prefix: &str, config: &Config) -> BTreeSet<String> {
+    let PlanDocument { proposal, effect, .. } = plan.document();
+    let target = config.target(&proposal.environment, &proposal.target);
+    let has_files_of_git = target.is_ok_and(|target| target.render_settings().is_none())
+        && !rebase::may_be_carried_over(plan.document());
+    let mut paths = BTreeSet::new();
+    if effect.target.source_scope().is_some() {
+        paths.extend(effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)));
+    } else if let Some(folder) = effect.target.folder().filter(|_| has_files_of_git) {
+        let folder = if folder == "." { String::new() } else { format!("{folder}/") };
+        paths.extend(effect.files().iter().map(|file| format!("{prefix}{folder}{}", file.path)));
+    }
+    for edit in &proposal.sources {
+        paths.remove(&edit.path);
+    }
+    paths
+}
+
+fn refuse(
+    coverage: &mut Coverage,
+    Unsigned { path, cause }: Unsigned,
+    plans: &[OfferedPlan<'_>],
+    prefix: &str,
+) {
+    coverage.raise([&path], PathState::Uncovered);
+    let has_diff = |offered: &&OfferedPlan<'_>| {
+        offered.plan.document().proposal.sources.iter().any(|edit| edit.path == path)
+    };
+    let waiting = plans.iter().filter(|offered| !offered.approved).find(has_diff);
+    let (because, plan) = match (waiting, &cause) {
+        (Some(waiting), _) => {
+            (format!("plan {} is not approved", waiting.name), Some(waiting.name.to_owned()))
+        }
+        (None, Cause::Misfit { document, .. }) => (cause.to_string(), Some(document.clone())),
+        (None, Cause::NoDiff | Cause::NoRecord | Cause::NotApproved { .. }) => {
+            (cause.to_string(), None)
+        }
+    };
+    let path = path.strip_prefix(prefix).unwrap_or(&path).to_owned();
+    coverage.uncovered.push(UncoveredFile { path, because, plan, planned: waiting.is_some() });
+}

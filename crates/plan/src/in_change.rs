@@ -1,0 +1,121 @@
+//! Connects plans with the `change.json` of their pull request.
+//!
+//! A change lists plans, and has their diffs. It may also sign paths that none of its plans shows. For
+//! those it opens as a plan without objects, so that they are reviewed, frozen, approved in an emergency
+//! and recorded in the ledger like everything else.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use countersign_core::document::ids::Label;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
+use countersign_manifest::document::effect::{SourceScope, TargetIdentity};
+use countersign_manifest::document::operation::{Action, EditBody, Operation};
+use countersign_manifest::document::proposal::Proposal;
+use countersign_risk::objects::validate::DeriveError;
+use countersign_verify::change::Change;
+
+use crate::check::{FileTexts, Observed};
+use crate::{MakeError, OpenError, Plan};
+
+/// Stands in for a planner. None signs a change, because every reader compares it with Git.
+const NO_PLANNER: &str = "change";
+
+/// The environment and target under which ledgers know a change.
+pub fn target_of_change(change: &Change) -> Option<(Label, Label)> {
+    let mut environments =
+        change.environments_with_other_paths().chain(change.content().environments.keys());
+    Some((environments.next()?.clone(), OTHER_FILES_TARGET.parse().ok()?))
+}
+
+impl Plan {
+    pub(super) fn of_change(change: Change) -> Result<Self, OpenError> {
+        let observed = Observed {
+            proposal: proposal_of(&change).ok_or(DeriveError::Target)?,
+            target: TargetIdentity::Source { scope: SourceScope::Edits, reason: String::new() },
+            changes: Vec::new(),
+            content: Content::Files(FileTexts::Edited(Vec::new())),
+            masking: String::new(),
+            other_objects: Default::default(),
+            related: None,
+        };
+        let mut plan = Self::make(observed).map_err(|error| match error {
+            MakeError::Derive(error) => OpenError::Contradiction(error),
+            MakeError::Canonical(error) => OpenError::Canonical(error),
+        })?;
+        // Policies must get the document, and not these bytes.
+        plan.document.rules = countersign_manifest::document::plan::RULES;
+        plan.bytes = change.bytes().to_vec();
+        plan.digest = change.digest();
+        plan.change = Some(Arc::new(change));
+        Ok(plan)
+    }
+
+    /// The change, if this is one.
+    pub fn as_change(&self) -> Option<&Arc<Change>> {
+        self.change.as_ref()
+    }
+
+    /// Whether this is a change whose plans show all that it does. It then is no plan itself.
+    pub fn only_lists_plans(&self) -> bool {
+        self.as_change().is_some_and(|change| !change.has_other_paths())
+    }
+
+    /// The environments whose quorums decide. Only a change can have several.
+    pub fn environments(&self) -> Vec<&Label> {
+        match self.as_change().filter(|change| change.has_other_paths()) {
+            Some(change) => change.environments_with_other_paths().collect(),
+            None => vec![&self.document.proposal.environment],
+        }
+    }
+
+    /// A change as the policies of another of its environments get it.
+    #[must_use]
+    pub fn as_seen_in(&self, environment: &Label) -> Self {
+        let mut plan = self.clone();
+        plan.document.proposal.environment = environment.clone();
+        plan
+    }
+
+    /// Takes the diffs that the plan refers to from a change.
+    #[must_use]
+    pub fn with_diffs_of(mut self, change: Option<&Change>) -> Self {
+        if let Some(change) = change {
+            for edit in &mut self.document.proposal.sources {
+                edit.resolve(change.edits_of(&edit.path));
+            }
+        }
+        self
+    }
+
+    /// The signed plan with the objects of `fresh`, which makes the same change on a newer base. It
+    /// keeps its bytes, so approvals and receipts still name it.
+    #[must_use]
+    pub fn carried_over_to(self, mut fresh: Self) -> Self {
+        fresh.bytes = self.bytes;
+        fresh.digest = self.digest;
+        fresh
+    }
+}
+
+fn proposal_of(change: &Change) -> Option<Proposal> {
+    let content = change.content();
+    let (environment, target) = target_of_change(change)?;
+    let paths: BTreeSet<&String> =
+        content.environments.values().flat_map(|entry| &entry.other_paths).collect();
+    let edit = Action::Edit(EditBody { files: Default::default() });
+    Some(Proposal {
+        project: content.project.clone(),
+        name: content.name.clone(),
+        environment,
+        target,
+        planner: NO_PLANNER.parse().ok()?,
+        requested_by: content.requested_by.clone(),
+        intent: Default::default(),
+        operations: vec![Operation::new("edit".parse().ok()?, edit)],
+        risk_rules: Default::default(),
+        tracking: Default::default(),
+        sources: paths.into_iter().flat_map(|path| change.edits_of(path)).cloned().collect(),
+    })
+}

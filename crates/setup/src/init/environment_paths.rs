@@ -1,0 +1,72 @@
+//! Proposes `environments.ENV.paths`, which tells the verifier whose quorum a file needs. A file that no
+//! pattern matches needs all of them, so only what clearly belongs to one environment is listed.
+
+use std::collections::BTreeSet;
+
+use countersign_core::document::ids::Label;
+use countersign_project::config::{Config, TargetPath};
+use countersign_render::discovery::repository::RepositoryFiles;
+
+use countersign_manifest::kustomization::resolve;
+
+/// Puts a table with `paths` before the targets of each environment, if there are several.
+pub(super) fn add_to(mut targets: String, config: &Config, files: &RepositoryFiles) -> String {
+    if config.environments.len() < 2 {
+        return targets;
+    }
+    for name in config.environments.keys() {
+        let patterns = patterns_of(name, config, files);
+        let first_target = targets.find(&format!("[environments.{name}.targets."));
+        let Some(start) = first_target.filter(|_| !patterns.is_empty()) else { continue };
+        let list = serde_json::Value::from(patterns).to_string().replace("\",\"", "\", \"");
+        let table = format!(
+            "[environments.{name}]\n# Other files need the approvers of every environment.\npaths = {list}\n\n"
+        );
+        targets.insert_str(start, &table);
+    }
+    targets
+}
+
+fn patterns_of(environment: &Label, config: &Config, files: &RepositoryFiles) -> Vec<String> {
+    let others = config.environments.keys().filter(|other| *other != environment);
+    let of_others: BTreeSet<String> =
+        others.flat_map(|other| inputs_of(other, config, files)).collect();
+    let is_within = |path: &str, folder: &str| {
+        folder.is_empty() || format!("{path}/").starts_with(&format!("{folder}/"))
+    };
+    let mut own = inputs_of(environment, config, files);
+    own.retain(|folder| !of_others.iter().any(|path| is_within(path, folder)));
+    // Flux and Argo CD reach directories such as `apps/prod` from the one that a target names.
+    let named = files.paths().filter_map(|path| {
+        let end =
+            format!("/{path}").find(&format!("/{environment}/"))? + environment.as_str().len();
+        path.get(..end).map(str::to_owned)
+    });
+    own.extend(named);
+    let is_outermost =
+        |path: &&String| !own.iter().any(|other| other != *path && is_within(path, other));
+    own.iter().filter(is_outermost).map(|path| format!("/{}", escape(path))).collect()
+}
+
+/// The directories and values files that an environment's targets name, from the repository root.
+fn inputs_of(environment: &Label, config: &Config, files: &RepositoryFiles) -> BTreeSet<String> {
+    let mut inputs = BTreeSet::new();
+    for (.., target) in config.all_targets().filter(|(name, ..)| *name == environment) {
+        let built = target.render_settings();
+        let values = built.iter().flat_map(|settings| &settings.helm.values).map(String::as_str);
+        let paths = target.source_folder().map(TargetPath::as_str).into_iter().chain(values);
+        inputs.extend(paths.filter_map(|path| resolve(files.prefix(), path)));
+    }
+    inputs
+}
+
+fn escape(path: &str) -> String {
+    let mut pattern = String::new();
+    for character in path.chars() {
+        if "\\*?[]{} ".contains(character) {
+            pattern.push('\\');
+        }
+        pattern.push(character);
+    }
+    pattern
+}

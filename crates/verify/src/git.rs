@@ -1,0 +1,301 @@
+//! Reads commits, trees and files through the `git` program. Two processes answer all questions, so
+//! a long history costs no process for each commit.
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::time::UNIX_EPOCH;
+
+use countersign_core::document::source_edit::SourceKind;
+use countersign_core::instant::Instant;
+use thiserror::Error;
+
+use crate::path_change::Version;
+
+/// The largest file that is read.
+pub const MAX_FILE_BYTES: u64 = 1 << 30;
+/// `git diff-tree` repeats a line that names no object, which shows where its answer ends.
+const END_OF_ANSWER: &str = "end\n";
+
+/// Why the repository cannot be read.
+#[derive(Debug, Error)]
+pub enum GitError {
+    /// Git is not installed, or has ended.
+    #[error("git cannot be run")]
+    Io(#[from] io::Error),
+    /// Git has reported an error.
+    #[error("git {command} failed: {message}")]
+    Failed {
+        /// The subcommand.
+        command: &'static str,
+        /// What Git printed.
+        message: String,
+    },
+    /// Git's answer has an unknown form, or an object is missing from the clone.
+    #[error("git gave no usable answer about {0}")]
+    Answer(String),
+    /// A file is larger than [`MAX_FILE_BYTES`].
+    #[error("object {0} has more than {MAX_FILE_BYTES} bytes")]
+    TooLarge(String),
+}
+
+/// A commit on the line of first parents.
+#[derive(Clone, Debug)]
+pub struct Commit {
+    /// Its full id.
+    pub id: String,
+    /// The id of its tree.
+    pub tree: String,
+    /// When it says that it was committed.
+    pub time: Instant,
+    /// Its first parent.
+    pub parent: Option<String>,
+}
+
+/// A path in one tree.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    kind: SourceKind,
+    id: String,
+}
+
+/// A path that differs between two trees. A rename is a deletion and a new file.
+#[derive(Clone, Debug)]
+pub struct Difference {
+    /// From the repository root.
+    pub path: String,
+    /// `None` if it is new.
+    pub before: Option<Entry>,
+    /// `None` if it is deleted.
+    pub after: Option<Entry>,
+}
+
+/// A Git repository.
+#[derive(Debug)]
+pub struct Repository {
+    directory: PathBuf,
+    objects: Conversation,
+    differences: Conversation,
+}
+
+impl Repository {
+    /// Opens the repository that has `directory`.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn open(directory: &Path) -> Result<Self, GitError> {
+        // This fails outside a repository, with Git's own message. Below the root of a checkout,
+        // `git diff-tree` would leave out the other directories.
+        let directory = run(directory, "rev-parse", &["--absolute-git-dir"])?;
+        let directory = PathBuf::from(directory.trim_end_matches('\n'));
+        // Without the last option, a commit's own `.gitmodules` could hide its submodules.
+        let comparison =
+            ["diff-tree", "--stdin", "-r", "-z", "--raw", "--no-renames", "--ignore-submodules=none"];
+        Ok(Self {
+            objects: Conversation::start(&directory, &["cat-file", "--batch"])?,
+            differences: Conversation::start(&directory, &comparison)?,
+            directory,
+        })
+    }
+
+    /// The commit that a name stands for.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn commit(&self, name: &str) -> Result<Commit, GitError> {
+        let commits = self.list_commits("--max-count=1", &format!("{name}^{{commit}}"))?;
+        commits.into_iter().next().ok_or_else(|| GitError::Answer(name.to_owned()))
+    }
+
+    /// The first parents of `tip` that `start` does not have, oldest first.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn commits_since(&self, start: &Commit, tip: &Commit) -> Result<Vec<Commit>, GitError> {
+        self.list_commits("--reverse", &format!("{}..{}", start.id, tip.id))
+    }
+
+    fn list_commits(&self, option: &str, revision: &str) -> Result<Vec<Commit>, GitError> {
+        let format = "--format=%H %T %ct %P";
+        let arguments =
+            ["--first-parent", "--no-commit-header", format, option, "--end-of-options", revision, "--"];
+        let listed = run(&self.directory, "rev-list", &arguments)?;
+        let commits: Option<Vec<Commit>> = listed.lines().map(parse_commit).collect();
+        commits.ok_or_else(|| GitError::Answer(revision.to_owned()))
+    }
+
+    /// The tree that merging two commits gives. This writes objects, and changes no ref.
+    ///
+    /// # Errors
+    /// [`GitError`], also if the commits conflict.
+    pub fn merge(&self, base: &Commit, head: &Commit) -> Result<String, GitError> {
+        let merged = run(&self.directory, "merge-tree", &["--write-tree", &base.id, &head.id])?;
+        Ok(merged.trim_end().to_owned())
+    }
+
+    /// The paths in which two trees differ.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn differences(&mut self, before: &str, after: &str) -> Result<Vec<Difference>, GitError> {
+        let question = format!("{before} {after}\n");
+        let unusable = || GitError::Answer(question.trim_end().to_owned());
+        let answer = self.differences.ask(&format!("{question}{END_OF_ANSWER}"))?;
+        // Git repeats the question only if it has both trees.
+        if read_through(answer, b'\n')? != question.as_bytes() {
+            return Err(unusable());
+        }
+        let mut differences = Vec::new();
+        while answer.fill_buf()?.starts_with(b":") {
+            let header = read_through(answer, 0)?;
+            let path = read_through(answer, 0)?;
+            differences.push(parse_difference(&header, &path).ok_or_else(unusable)?);
+        }
+        if read_through(answer, b'\n')? != END_OF_ANSWER.as_bytes() {
+            return Err(unusable());
+        }
+        Ok(differences)
+    }
+
+    /// Every file of a tree, as if it were new.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn all_files(&mut self, tree: &str) -> Result<Vec<Difference>, GitError> {
+        let empty = run(&self.directory, "hash-object", &["-t", "tree", "--stdin"])?;
+        self.differences(empty.trim_end(), tree)
+    }
+
+    /// The content of an entry.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn read(&mut self, Entry { kind, id }: &Entry) -> Result<Version, GitError> {
+        if *kind == SourceKind::Submodule {
+            return Ok(Version { kind: *kind, bytes: id.clone().into_bytes() });
+        }
+        let unusable = || GitError::Answer(id.clone());
+        let answer = self.objects.ask(&format!("{id}\n"))?;
+        let header = String::from_utf8(read_through(answer, b'\n')?).map_err(|_| unusable())?;
+        let size = header.trim_end().strip_prefix(&format!("{id} blob ")).ok_or_else(unusable)?;
+        let size: u64 = size.parse().map_err(|_| unusable())?;
+        if size > MAX_FILE_BYTES {
+            return Err(GitError::TooLarge(id.clone()));
+        }
+        let mut bytes = Vec::new();
+        answer.take(size).read_to_end(&mut bytes)?;
+        // A line feed follows the content. It is missing if Git has ended before that.
+        answer.read_exact(&mut [0])?;
+        Ok(Version { kind: *kind, bytes })
+    }
+}
+
+/// A running Git command that answers one question after the other.
+#[derive(Debug)]
+struct Conversation {
+    process: Child,
+    questions: ChildStdin,
+    answers: BufReader<ChildStdout>,
+}
+
+impl Conversation {
+    fn start(directory: &Path, arguments: &[&str]) -> io::Result<Self> {
+        let mut process =
+            git(directory).args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let questions = process.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        let answers = process.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        Ok(Self { process, questions, answers: BufReader::new(answers) })
+    }
+
+    fn ask(&mut self, question: &str) -> io::Result<&mut BufReader<ChildStdout>> {
+        self.questions.write_all(question.as_bytes())?;
+        Ok(&mut self.answers)
+    }
+}
+
+impl Drop for Conversation {
+    fn drop(&mut self) {
+        // It only reads, so nothing is lost.
+        let _ended = self.process.kill().and_then(|()| self.process.wait());
+    }
+}
+
+fn git(directory: &Path) -> Command {
+    let mut command = Command::new("git");
+    command.current_dir(directory);
+    // Replacements and grafts would show another history than the one that the ids stand for.
+    command.env("GIT_NO_REPLACE_OBJECTS", "1").env("GIT_GRAFT_FILE", "/dev/null");
+    // By default Git keeps 96 MB of objects, and maps whole packs.
+    command.args(["-c", "core.deltaBaseCacheLimit=8m", "-c", "core.packedGitLimit=16m"]);
+    command.args(["-c", "core.packedGitWindowSize=2m"]);
+    command
+}
+
+fn run(directory: &Path, command: &'static str, arguments: &[&str]) -> Result<String, GitError> {
+    let output = git(directory).arg(command).args(arguments).stdin(Stdio::null()).output()?;
+    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+    if output.status.success() {
+        return Ok(printed);
+    }
+    // A merge reports its conflicts on standard output, in the last line.
+    let complaint = String::from_utf8_lossy(&output.stderr);
+    let message = complaint.lines().next().or(printed.lines().last()).unwrap_or_default();
+    Err(GitError::Failed { command, message: message.to_owned() })
+}
+
+/// Reads up to and including `end`.
+fn read_through(answer: &mut impl BufRead, end: u8) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    answer.read_until(end, &mut bytes)?;
+    Ok(bytes)
+}
+
+fn parse_commit(line: &str) -> Option<Commit> {
+    let mut words = line.split_whitespace().map(str::to_owned);
+    Some(Commit {
+        id: words.next()?,
+        tree: words.next()?,
+        time: Instant::from(UNIX_EPOCH).plus_seconds(words.next()?.parse().ok()?),
+        parent: words.next(),
+    })
+}
+
+/// Parses `:MODE MODE ID ID LETTER` and a path, each with a final NUL.
+fn parse_difference(header: &[u8], path: &[u8]) -> Option<Difference> {
+    let header = std::str::from_utf8(header).ok()?.strip_prefix(':')?;
+    let [old_mode, new_mode, old_id, new_id, _] = *header.split(' ').collect::<Vec<_>>() else {
+        return None;
+    };
+    Some(Difference {
+        path: decode_path(path.strip_suffix(&[0])?),
+        before: parse_entry(old_mode, old_id)?,
+        after: parse_entry(new_mode, new_id)?,
+    })
+}
+
+/// The inner `None` stands for a path that is not there.
+fn parse_entry(mode: &str, id: &str) -> Option<Option<Entry>> {
+    let kind = match mode {
+        "000000" => return Some(None),
+        "100644" => SourceKind::File,
+        "100755" => SourceKind::Executable,
+        "120000" => SourceKind::Symlink,
+        "160000" => SourceKind::Submodule,
+        _ => return None,
+    };
+    Some(Some(Entry { kind, id: id.to_owned() }))
+}
+
+/// A path as text. No real path has a NUL, so marking invalid bytes with one keeps different paths
+/// different.
+pub fn decode_path(path: &[u8]) -> String {
+    if let Ok(path) = std::str::from_utf8(path) {
+        return path.to_owned();
+    }
+    let mut marked = String::new();
+    for chunk in path.utf8_chunks() {
+        marked.push_str(chunk.valid());
+        marked.extend(chunk.invalid().iter().map(|byte| format!("\0{byte:02x}")));
+    }
+    marked + "\0"
+}

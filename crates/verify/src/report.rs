@@ -1,0 +1,147 @@
+//! What a walk has found, as JSON and as text.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use crate::proof::{Signature, Unsigned};
+
+/// What no report says, whatever it finds.
+pub const NOT_PROVED: [&str; 5] = [
+    "that the review which approvers read was true",
+    "that the policies passed",
+    "that an approver was not the author",
+    "that nobody removed a rejection",
+    "that approvals had not expired, beyond the dates that the commits claim",
+];
+
+/// The result of verifying a history.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Report {
+    /// Whether every merge is signed.
+    pub passed: bool,
+    /// The commit that is trusted.
+    pub pinned: String,
+    /// The last commit of the branch.
+    pub tip: String,
+    /// The merges, oldest first.
+    pub merges: Vec<Merge>,
+    /// Where the walk ended early, because the rules were not known from there on.
+    pub stopped: Option<Stop>,
+    /// [`NOT_PROVED`].
+    pub not_proved: [&'static str; 5],
+}
+
+/// Consecutive commits that were judged as one change.
+#[derive(Clone, Debug, Serialize)]
+pub struct Merge {
+    /// The last of them.
+    pub commit: String,
+    /// How many they are.
+    pub commits: usize,
+    /// What signs them. Empty if they need no signature, or lack one.
+    pub signatures: Vec<Signature>,
+    /// The paths that are not signed.
+    pub unsigned: Vec<UnsignedPath>,
+}
+
+/// A path that is not signed. Both texts come from the repository.
+#[derive(Clone, Debug, Serialize)]
+pub struct UnsignedPath {
+    /// From the repository root.
+    pub path: String,
+    /// Why.
+    pub reason: String,
+}
+
+/// The commit after which nothing was verified.
+#[derive(Clone, Debug, Serialize)]
+pub struct Stop {
+    /// Its id.
+    pub commit: String,
+    /// Why.
+    pub reason: String,
+}
+
+impl From<Unsigned> for UnsignedPath {
+    fn from(Unsigned { path, cause }: Unsigned) -> Self {
+        Self { path, reason: cause.to_string() }
+    }
+}
+
+impl Report {
+    pub(crate) fn new(pinned: String, tip: String) -> Self {
+        Self { passed: true, pinned, tip, merges: Vec::new(), stopped: None, not_proved: NOT_PROVED }
+    }
+
+    pub(crate) fn add(&mut self, merge: Merge) {
+        self.passed &= merge.unsigned.is_empty();
+        self.merges.push(merge);
+    }
+
+    pub(crate) fn stop(&mut self, commit: &str, reason: String) {
+        self.passed = false;
+        self.stopped = Some(Stop { commit: commit.to_owned(), reason });
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for merge in &self.merges {
+            write!(f, "{merge}")?;
+        }
+        if let Some(Stop { commit, reason }) = &self.stopped {
+            writeln!(f, "Nothing after {commit:.12} was verified: {}", printable(reason))?;
+        }
+        let commits: usize = self.merges.iter().map(|merge| merge.commits).sum();
+        let noun = if commits == 1 { "commit" } else { "commits" };
+        if self.passed {
+            writeln!(f, "Verified {commits} {noun} since {:.12}: all is signed.", self.pinned)?;
+        } else {
+            writeln!(f, "FAILED: not all that changed since {:.12} is signed.", self.pinned)?;
+            writeln!(f, "Read what those commits change. To trust it, pin the last one with --from.")?;
+        }
+        writeln!(f, "This does not prove:")?;
+        self.not_proved.iter().try_for_each(|limit| writeln!(f, "  {limit}"))
+    }
+}
+
+impl fmt::Display for Merge {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:.12}", self.commit)?;
+        if self.commits > 1 {
+            write!(f, " (and {} before it)", self.commits - 1)?;
+        }
+        match (self.unsigned.is_empty(), self.signatures.is_empty()) {
+            (false, _) => writeln!(f, " NOT SIGNED")?,
+            (true, true) => writeln!(f, " needs no signature")?,
+            (true, false) => writeln!(f, " signed")?,
+        }
+        for UnsignedPath { path, reason } in &self.unsigned {
+            writeln!(f, "  {}: {}", printable(path), printable(reason))?;
+        }
+        for Signature { name, is_standing, environment, signers, .. } in &self.signatures {
+            let people: Vec<&str> = signers.people.iter().map(|person| person.as_str()).collect();
+            let how = match (is_standing, signers.is_emergency) {
+                (true, _) => "standing approval ",
+                (false, true) => "EMERGENCY plans/",
+                (false, false) => "plans/",
+            };
+            writeln!(f, "  {environment}: {how}{} by {}", printable(name), people.join(", "))?;
+        }
+        Ok(())
+    }
+}
+
+/// Escapes what could forge a line of the report, or send commands to a terminal.
+pub fn printable(text: &str) -> String {
+    let mut shown = String::new();
+    for character in text.chars() {
+        match character {
+            '"' | '\'' => shown.push(character),
+            _ => shown.extend(character.escape_debug()),
+        }
+    }
+    shown
+}
