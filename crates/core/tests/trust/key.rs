@@ -67,7 +67,7 @@ fn a_second_encoding_of_a_key_is_refused() {
 
 #[test]
 fn a_twin_of_a_key_with_a_small_component_is_refused() {
-    let honest = VerifyingKey::from_bytes(public(1).as_bytes().try_into().unwrap()).unwrap().to_edwards();
+    let honest = VerifyingKey::try_from(public(1).as_bytes()).unwrap().to_edwards();
     for point in &SMALL[1..] {
         let small = VerifyingKey::from_bytes(&bytes(point)).unwrap().to_edwards();
         let twin = (honest + small).compress().to_bytes();
@@ -167,7 +167,7 @@ fn a_signature_with_a_small_or_second_spelling_of_r_is_refused() {
         assert!(!public(1).verify(b"message", &bytes(signature)), "{signature}");
     }
     // The first is one that plain verification takes.
-    let plain = VerifyingKey::from_bytes(public(1).as_bytes().try_into().unwrap()).unwrap();
+    let plain = VerifyingKey::try_from(public(1).as_bytes()).unwrap();
     let signature = Signature::from_bytes(&bytes(SMALL_R[0]));
     assert!(plain.verify(b"message", &signature).is_ok());
 }
@@ -223,7 +223,7 @@ fn other_kinds_of_keys_are_refused_by_name() {
     let folder = tempfile::tempdir().unwrap();
     for (name, arguments, kind) in [
         ("rsa", ["-t", "rsa", "-b", "2048"], "ssh-rsa"),
-        ("ecdsa", ["-t", "ecdsa", "-b", "256"], "ecdsa-sha2-nistp256"),
+        ("ecdsa", ["-t", "ecdsa", "-b", "384"], "ecdsa-sha2-nistp384"),
     ] {
         let path = keygen(folder.path(), name, &[&arguments[..], &["-N", ""]].concat());
         let line = std::fs::read_to_string(path.with_extension("pub")).unwrap();
@@ -245,10 +245,7 @@ fn other_kinds_of_keys_are_refused_by_name() {
     let table = [
         // A security key's line has to hold one, with what it was made for.
         (format!("sk-ssh-ed25519@openssh.com {body}"), KeyError::Encoding),
-        (
-            format!("sk-ecdsa-sha2-nistp256@openssh.com {body}"),
-            KeyError::Kind("sk-ecdsa-sha2-nistp256@openssh.com".to_owned()),
-        ),
+        (format!("sk-ecdsa-sha2-nistp256@openssh.com {body}"), KeyError::Encoding),
         (std::fs::read_to_string(&own).unwrap(), KeyError::Private),
         (String::new(), KeyError::Line),
         ("ssh-ed25519".to_owned(), KeyError::Line),

@@ -3,6 +3,7 @@
 mod edit;
 mod envelope;
 mod key;
+mod p256_keys;
 mod quorum;
 mod root;
 mod sshsig;

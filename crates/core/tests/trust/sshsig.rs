@@ -86,7 +86,8 @@ fn a_signature_made_by_hand_verifies_under_both_hashes() {
 #[test]
 fn every_field_that_is_not_as_it_should_be_has_its_own_refusal() {
     let good = Parts::good;
-    let line = |kind: &'static str| [string(kind.as_bytes()), string(&[7; 32])].concat();
+    let line =
+        |kind: &'static str| [string(kind.as_bytes()), string(public(1).as_bytes())].concat();
     let mut weak = string(b"ssh-ed25519");
     weak.extend_from_slice(&string(&[0; 32]));
     let table = [
@@ -114,7 +115,7 @@ fn every_field_that_is_not_as_it_should_be_has_its_own_refusal() {
         ),
         (
             Parts { key: line("ecdsa-sha2-nistp256"), ..good() },
-            SshsigError::Key(KeyError::Kind("ecdsa-sha2-nistp256".into())),
+            SshsigError::Key(KeyError::Encoding),
         ),
         (
             Parts { key: line("sk-ssh-ed25519@openssh.com"), ..good() },
@@ -220,7 +221,7 @@ fn what_ssh_keygen_signs_verifies_and_only_in_the_namespace() {
     }
     for (name, arguments, kind) in [
         ("rsa", ["-t", "rsa", "-b", "2048"], "ssh-rsa"),
-        ("ecdsa", ["-t", "ecdsa", "-b", "256"], "ecdsa-sha2-nistp256"),
+        ("ecdsa", ["-t", "ecdsa", "-b", "384"], "ecdsa-sha2-nistp384"),
     ] {
         let key = keygen(folder.path(), name, &[&arguments[..], &["-N", ""]].concat());
         let armored = sign(&key, NAMESPACE, &message, &[]);
