@@ -229,13 +229,22 @@ pub fn authenticate(
     subject: impl Into<Subject>,
     root: &TrustRoot,
 ) -> Result<(Purpose, Approval), ApprovalError> {
+    let subject = subject.into();
+    authenticate_with(file, root, |statement| subject.decision_of(statement))
+}
+
+/// As [`authenticate`]. `decision_of` gives `None` for a statement about another document.
+pub(crate) fn authenticate_with(
+    file: &ApprovalFile,
+    root: &TrustRoot,
+    decision_of: impl FnOnce(Statement<Approval>) -> Option<Approval>,
+) -> Result<(Purpose, Approval), ApprovalError> {
     let (bytes, key) = verify_signature(file, root)?;
     let (purpose, statement) =
         Statement::from_bytes_with_purpose(&bytes).map_err(ApprovalError::Statement)?;
     let named = statement.plan;
     let signed_id = statement.predicate.approval_id.clone();
-    let approval =
-        subject.into().decision_of(statement).ok_or(ApprovalError::OtherPlan { plan: named })?;
+    let approval = decision_of(statement).ok_or(ApprovalError::OtherPlan { plan: named })?;
     let unknown = || ApprovalError::UnknownKey {
         key: key.fingerprint().to_string(),
         version: root.version(),
@@ -326,8 +335,8 @@ pub fn is_future_dated(approval: &Approval, now: Instant) -> bool {
     approval.approved_at.seconds_since(now) > CLOCK_SKEW_SECONDS
 }
 
-/// Returns what a principal in the trust root signed, even if it is expired or spent. Only for the
-/// audit log.
+/// Returns what a principal in the trust root signed, even if it is expired or spent. That is for the
+/// audit log and for noting an approval as used, and never lets one count.
 ///
 /// # Errors
 /// [`ApprovalError`] if it is not signed by the principal it names.
@@ -359,7 +368,7 @@ pub fn verify_signature(
     file: &ApprovalFile,
     root: &TrustRoot,
 ) -> Result<(Vec<u8>, PublicKey), ApprovalError> {
-    let keys = root.all_keys();
+    let mut keys = root.all_keys();
     let verified = match &file.signature {
         Some(signature) => {
             let armored = String::from_utf8_lossy(signature);
@@ -369,9 +378,11 @@ pub fn verify_signature(
         None => {
             let envelope = Envelope::parse(&file.bytes).map_err(ApprovalError::Envelope)?;
             let claimed = envelope.claimed_key_id().to_owned();
-            let known = keys.iter().any(|key| key.fingerprint().to_string() == claimed);
+            let known = keys.iter().position(|key| key.fingerprint().as_str() == claimed);
+            // Each key that is tried costs a verification, so the likely one comes first.
+            keys.rotate_left(known.unwrap_or_default());
             envelope.verify(&keys).map_err(|error| {
-                let stranger = matches!(error, EnvelopeError::NotSigned { .. }) && !known;
+                let stranger = matches!(error, EnvelopeError::NotSigned { .. }) && known.is_none();
                 match stranger && !claimed.is_empty() {
                     true => ApprovalError::UnknownKey { key: claimed, version: root.version() },
                     false => ApprovalError::Envelope(error),
@@ -391,17 +402,23 @@ pub fn check_validity_period(
     root: &TrustRoot,
     now: Instant,
 ) -> Result<(), ApprovalError> {
-    if is_future_dated(approval, now) {
-        return Err(ApprovalError::Future { at: approval.approved_at });
-    }
-    if approval.expires_at <= now {
-        return Err(ApprovalError::Expired { at: approval.expires_at });
-    }
+    check_is_current(approval, now)?;
     let most = root.approval_max_hours();
     let given = approval.expires_at.seconds_since(approval.approved_at);
     let longest = i64::from(most).saturating_mul(3_600);
     if given > longest {
         return Err(ApprovalError::TooLong { most });
+    }
+    Ok(())
+}
+
+/// Checks that `now` is within the approval's validity period, however long that is.
+pub(crate) fn check_is_current(approval: &Approval, now: Instant) -> Result<(), ApprovalError> {
+    if is_future_dated(approval, now) {
+        return Err(ApprovalError::Future { at: approval.approved_at });
+    }
+    if approval.expires_at <= now {
+        return Err(ApprovalError::Expired { at: approval.expires_at });
     }
     Ok(())
 }

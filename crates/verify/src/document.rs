@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::class::Class;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::source_edit::SourceEdit;
+use countersign_core::document::source_edit::{SourceContent, SourceEdit};
 use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purpose};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{self, QuorumError, QuorumInputs, QuorumStatus};
@@ -94,6 +94,18 @@ pub struct Document {
     decisions: Vec<(Purpose, Approval)>,
     /// Why the other files beside it are none.
     unauthentic: Vec<String>,
+    /// For a plan, the change that lists it.
+    listed_in: Option<ListingChange>,
+}
+
+/// The change that lists a plan.
+#[derive(Clone, Debug)]
+struct ListingChange {
+    digest: Digest,
+    /// The paths of all its diffs.
+    paths: Vec<String>,
+    /// Whether one of the plan's decisions is about the whole change.
+    lends_decisions: bool,
 }
 
 /// The members of a plan that say what it signs. The others are its analysis.
@@ -151,9 +163,10 @@ impl Document {
             return Err(DocumentError::OtherProject);
         }
         let environments = content.environments.iter();
-        let mut document = Self::new(content.name.as_str(), change.digest(), content.sources.clone());
+        let mut document =
+            Self::new(content.name.as_str(), change.digest(), content.sources.clone());
         document.environments.extend(environments.map(|(name, entry)| (name.clone(), entry.class)));
-        document.add_decisions(files, &[change.digest()], &rules.root);
+        document.add_decisions(files, &rules.root);
         Ok(document)
     }
 
@@ -174,23 +187,28 @@ impl Document {
             return Err(DocumentError::OtherProject);
         }
         let mut document = Self::new(name, Digest::of(bytes), proposal.sources);
-        let mut subjects = vec![document.digest];
         if let Some(change) = change
             && change.has_plan(document.digest, &proposal.environment)
         {
-            subjects.push(change.digest());
+            let paths = change.content().sources.iter().map(|edit| edit.path.clone()).collect();
+            document.listed_in =
+                Some(ListingChange { digest: change.digest(), paths, lends_decisions: false });
             for edit in &mut document.edits {
                 edit.resolve(change.edits_of(&edit.path));
             }
         }
+        let refers_to_change =
+            document.edits.iter().any(|edit| matches!(edit.content, SourceContent::InChange(_)));
         let lowest = match effect.target.scope {
+            // The diffs of a change need its lowest class, also where a plan refers to them.
+            None if refers_to_change => Class::Mutating,
             None => Class::None,
             Some(Scope::Edits) => Class::Mutating,
             Some(Scope::Rules | Scope::Unbuilt) => Class::DataLoss,
         };
         let class = effect.changes.iter().map(|change| change.class).fold(lowest, Class::max);
         document.environments.insert(proposal.environment, class);
-        document.add_decisions(files, &subjects, &rules.root);
+        document.add_decisions(files, &rules.root);
         Ok(document)
     }
 
@@ -203,18 +221,56 @@ impl Document {
             whole_paths: BTreeSet::new(),
             decisions: Vec::new(),
             unauthentic: Vec::new(),
+            listed_in: None,
         }
     }
 
-    fn add_decisions(&mut self, files: &[ApprovalFile], subjects: &[Digest], root: &TrustRoot) {
+    pub(crate) fn renamed(self, name: &str) -> Self {
+        Self { name: name.to_owned(), ..self }
+    }
+
+    fn add_decisions(&mut self, files: &[ApprovalFile], root: &TrustRoot) {
         for file in files {
-            let attempts = subjects.iter().map(|digest| approval::authenticate(file, *digest, root));
-            match attempts.reduce(Result::or) {
-                Some(Ok(decision)) => self.decisions.push(decision),
-                Some(Err(error)) => self.unauthentic.push(format!("{}: {error}", file.name)),
-                None => {}
+            let mut is_about_change = false;
+            let authentic = approval::authenticate_with(file, root, |statement| {
+                let change = self.listed_in.as_ref().map(|change| change.digest);
+                is_about_change = change == Some(statement.plan);
+                (is_about_change || statement.plan == self.digest).then_some(statement.predicate)
+            });
+            match authentic {
+                Ok(decision) => self.add_decision(decision, is_about_change),
+                Err(error) => self.unauthentic.push(format!("{}: {error}", file.name)),
             }
         }
+    }
+
+    /// Lets the decisions about the change that lists a plan count for the plan, without verifying
+    /// their signatures once more for each of its plans.
+    pub(crate) fn adopt_decisions(&mut self, change: &Self) {
+        if self.listed_in.as_ref().is_some_and(|listing| listing.digest == change.digest) {
+            for decision in &change.decisions {
+                self.add_decision(decision.clone(), true);
+            }
+        }
+    }
+
+    fn add_decision(&mut self, decision: (Purpose, Approval), is_about_change: bool) {
+        self.decisions.push(decision);
+        if let Some(change) = &mut self.listed_in {
+            change.lends_decisions |= is_about_change;
+        }
+    }
+
+    /// The digest of the change whose decisions count for this plan.
+    pub(crate) fn lending_change(&self) -> Option<Digest> {
+        self.listed_in.as_ref().filter(|change| change.lends_decisions).map(|change| change.digest)
+    }
+
+    /// The paths that its approvers expect to change together. Who approves a change has approved
+    /// no plan of it alone.
+    pub(crate) fn expected_paths(&self) -> impl Iterator<Item = &String> {
+        let lending = self.listed_in.iter().filter(|change| change.lends_decisions);
+        self.edits.iter().map(|edit| &edit.path).chain(lending.flat_map(|change| &change.paths))
     }
 
     /// The ids of all its approvals. Those beyond the quorum were given for the same merge, so they are
@@ -279,15 +335,21 @@ impl Document {
         let ByValidity { valid, lapsed, reasons } =
             self.sort_by_validity(Purpose::Apply, root, circumstances);
         // Git does not prove who wrote a change, so nobody is left out as its author.
-        let inputs =
-            QuorumInputs { lapsed: &lapsed, ..QuorumInputs::without_authors(environment, class, &valid) };
+        let inputs = QuorumInputs {
+            lapsed: &lapsed,
+            ..QuorumInputs::without_authors(environment, class, &valid)
+        };
         let QuorumStatus { counted, missing, rejected, .. } = quorum::count(root, &inputs)?;
         if let Some(person) = rejected.into_iter().next() {
             return Err(Shortfall::Rejected(person));
         }
         if let Some(lacking) = missing.into_iter().next() {
             let invalid = [self.unauthentic.as_slice(), &reasons].concat();
-            return Err(Shortfall::BelowQuorum { role: lacking.role, count: lacking.count, invalid });
+            return Err(Shortfall::BelowQuorum {
+                role: lacking.role,
+                count: lacking.count,
+                invalid,
+            });
         }
         let people = counted.into_iter().map(|approval| approval.principal).collect();
         Ok(Signers { people, is_emergency: false })
@@ -302,7 +364,8 @@ impl Document {
         // The verifier evaluates no policies, so it does not ask which ones the approver had.
         let context = ApprovalContext { policy: None, root, now: time, spent: is_used };
         let mut sorted = ByValidity::default();
-        for (_, approval) in self.decisions.iter().filter(|(signed_for, _)| *signed_for == purpose) {
+        for (_, approval) in self.decisions.iter().filter(|(signed_for, _)| *signed_for == purpose)
+        {
             match approval::check_validity(approval, &context) {
                 Ok(()) => sorted.valid.push(approval.clone()),
                 Err(error) => {

@@ -34,6 +34,15 @@ pub enum GitError {
     /// Git's answer has an unknown form, or an object is missing from the clone.
     #[error("git gave no usable answer about {0}")]
     Answer(String),
+    /// The name is misspelled, or the clone lacks the commit.
+    #[error("the repository has no commit {0}")]
+    NoCommit(String),
+    /// Whoever can push a tag could choose what the name stands for.
+    #[error("{0} is the name of a tag or branch, and of something else too")]
+    Ambiguous(String),
+    /// Git writes no such tree. A path like `docs/../prod/a.yaml` would match the wrong patterns.
+    #[error("the repository has the malformed path {0}")]
+    Path(String),
     /// A file is larger than [`MAX_FILE_BYTES`].
     #[error("object {0} has more than {MAX_FILE_BYTES} bytes")]
     TooLarge(String),
@@ -76,6 +85,8 @@ pub struct Repository {
     directory: PathBuf,
     objects: Conversation,
     differences: Conversation,
+    /// The last two trees that were compared, and the result. A walk asks about most of them again.
+    last_comparison: (String, Vec<Difference>),
 }
 
 impl Repository {
@@ -86,14 +97,24 @@ impl Repository {
     pub fn open(directory: &Path) -> Result<Self, GitError> {
         // This fails outside a repository, with Git's own message. Below the root of a checkout,
         // `git diff-tree` would leave out the other directories.
-        let directory = run(directory, "rev-parse", &["--absolute-git-dir"])?;
-        let directory = PathBuf::from(directory.trim_end_matches('\n'));
+        let mut search = Command::new("git");
+        search.arg("-C").arg(directory);
+        let found = run_with(search, "rev-parse", &["--absolute-git-dir"])?;
+        let directory = PathBuf::from(found.output.trim_end_matches('\n'));
         // Without the last option, a commit's own `.gitmodules` could hide its submodules.
-        let comparison =
-            ["diff-tree", "--stdin", "-r", "-z", "--raw", "--no-renames", "--ignore-submodules=none"];
+        let comparison = [
+            "diff-tree",
+            "--stdin",
+            "-r",
+            "-z",
+            "--raw",
+            "--no-renames",
+            "--ignore-submodules=none",
+        ];
         Ok(Self {
             objects: Conversation::start(&directory, &["cat-file", "--batch"])?,
             differences: Conversation::start(&directory, &comparison)?,
+            last_comparison: Default::default(),
             directory,
         })
     }
@@ -103,7 +124,18 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn commit(&self, name: &str) -> Result<Commit, GitError> {
-        let commits = self.list_commits("--max-count=1", &format!("{name}^{{commit}}"))?;
+        let arguments = ["--verify", "--end-of-options", &format!("{name}^{{commit}}")];
+        let Ok(Printed { output, warnings }) =
+            run_with(git(&self.directory), "rev-parse", &arguments)
+        else {
+            return Err(GitError::NoCommit(name.to_owned()));
+        };
+        let id = output.trim_end();
+        // Git prefers a tag to a branch and to a short id, and only warns. A full id always wins.
+        if warnings.contains("is ambiguous") && id != name {
+            return Err(GitError::Ambiguous(name.to_owned()));
+        }
+        let commits = self.list_commits("--max-count=1", id)?;
         commits.into_iter().next().ok_or_else(|| GitError::Answer(name.to_owned()))
     }
 
@@ -115,10 +147,25 @@ impl Repository {
         self.list_commits("--reverse", &format!("{}..{}", start.id, tip.id))
     }
 
+    /// A commit and its first parents, oldest first.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn commits_until(&self, last: &Commit) -> Result<Vec<Commit>, GitError> {
+        self.list_commits("--reverse", &last.id)
+    }
+
     fn list_commits(&self, option: &str, revision: &str) -> Result<Vec<Commit>, GitError> {
         let format = "--format=%H %T %ct %P";
-        let arguments =
-            ["--first-parent", "--no-commit-header", format, option, "--end-of-options", revision, "--"];
+        let arguments = [
+            "--first-parent",
+            "--no-commit-header",
+            format,
+            option,
+            "--end-of-options",
+            revision,
+            "--",
+        ];
         let listed = run(&self.directory, "rev-list", &arguments)?;
         let commits: Option<Vec<Commit>> = listed.lines().map(parse_commit).collect();
         commits.ok_or_else(|| GitError::Answer(revision.to_owned()))
@@ -139,6 +186,9 @@ impl Repository {
     /// [`GitError`].
     pub fn differences(&mut self, before: &str, after: &str) -> Result<Vec<Difference>, GitError> {
         let question = format!("{before} {after}\n");
+        if self.last_comparison.0 == question {
+            return Ok(self.last_comparison.1.clone());
+        }
         let unusable = || GitError::Answer(question.trim_end().to_owned());
         let answer = self.differences.ask(&format!("{question}{END_OF_ANSWER}"))?;
         // Git repeats the question only if it has both trees.
@@ -149,11 +199,16 @@ impl Repository {
         while answer.fill_buf()?.starts_with(b":") {
             let header = read_through(answer, 0)?;
             let path = read_through(answer, 0)?;
-            differences.push(parse_difference(&header, &path).ok_or_else(unusable)?);
+            let difference = parse_difference(&header, &path).ok_or_else(unusable)?;
+            if difference.path.split('/').any(|segment| ["", ".", ".."].contains(&segment)) {
+                return Err(GitError::Path(difference.path));
+            }
+            differences.push(difference);
         }
         if read_through(answer, b'\n')? != END_OF_ANSWER.as_bytes() {
             return Err(unusable());
         }
+        self.last_comparison = (question, differences.clone());
         Ok(differences)
     }
 
@@ -222,9 +277,12 @@ impl Drop for Conversation {
 
 fn git(directory: &Path) -> Command {
     let mut command = Command::new("git");
-    command.current_dir(directory);
+    // In a hook, Git has set this variable to a path that is relative to another directory.
+    command.current_dir(directory).env("GIT_DIR", directory);
+    // The warning about an ambiguous name is read.
+    command.env("LC_ALL", "C").args(["-c", "core.warnAmbiguousRefs=true"]);
     // Replacements and grafts would show another history than the one that the ids stand for.
-    command.env("GIT_NO_REPLACE_OBJECTS", "1").env("GIT_GRAFT_FILE", "/dev/null");
+    command.env("GIT_NO_REPLACE_OBJECTS", "1").env("GIT_GRAFT_FILE", "/dev/null/none");
     // By default Git keeps 96 MB of objects, and maps whole packs.
     command.args(["-c", "core.deltaBaseCacheLimit=8m", "-c", "core.packedGitLimit=16m"]);
     command.args(["-c", "core.packedGitWindowSize=2m"]);
@@ -232,14 +290,28 @@ fn git(directory: &Path) -> Command {
 }
 
 fn run(directory: &Path, command: &'static str, arguments: &[&str]) -> Result<String, GitError> {
-    let output = git(directory).arg(command).args(arguments).stdin(Stdio::null()).output()?;
-    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
-    if output.status.success() {
-        return Ok(printed);
+    Ok(run_with(git(directory), command, arguments)?.output)
+}
+
+/// What a command that has succeeded wrote to its two outputs.
+struct Printed {
+    output: String,
+    warnings: String,
+}
+
+fn run_with(
+    mut git: Command,
+    command: &'static str,
+    arguments: &[&str],
+) -> Result<Printed, GitError> {
+    let ended = git.arg(command).args(arguments).stdin(Stdio::null()).output()?;
+    let output = String::from_utf8_lossy(&ended.stdout).into_owned();
+    let warnings = String::from_utf8_lossy(&ended.stderr).into_owned();
+    if ended.status.success() {
+        return Ok(Printed { output, warnings });
     }
     // A merge reports its conflicts on standard output, in the last line.
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    let message = complaint.lines().next().or(printed.lines().last()).unwrap_or_default();
+    let message = warnings.lines().next().or(output.lines().last()).unwrap_or_default();
     Err(GitError::Failed { command, message: message.to_owned() })
 }
 

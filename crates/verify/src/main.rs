@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::error_chain;
-use countersign_verify::git::Repository;
+use countersign_verify::git::{GitError, Repository};
 use countersign_verify::history::{self, HistoryError, Range};
 use countersign_verify::report::printable;
 use thiserror::Error;
@@ -21,6 +21,7 @@ Options:
       --from COMMIT        The commit whose files, keys and rules you trust
       --to COMMIT          The last commit to verify [default: HEAD]
       --pr COMMIT          Also verify this pull request, as if it were merged now
+      --each-commit        Verify each commit by itself; refuses rebased pull requests
       --project DIRECTORY  Where countersign.toml is, from the root of the repository
   -C DIRECTORY             The repository [default: the current directory]
   -o, --output FORMAT      text or json [default: text]
@@ -46,11 +47,18 @@ enum Failure {
     Output(#[from] io::Error),
 }
 
+enum Task {
+    Help,
+    Version,
+    Verify(Options),
+}
+
 #[derive(Default)]
 struct Options {
     from: Option<String>,
     to: Option<String>,
     pull_request: Option<String>,
+    is_each_commit: bool,
     project: String,
     repository: Option<PathBuf>,
     is_json: bool,
@@ -69,12 +77,10 @@ fn main() -> ExitCode {
 fn run(arguments: Vec<String>) -> Result<Code, Failure> {
     let mut output = io::BufWriter::new(io::stdout().lock());
     let mut code = Code::Ok;
-    match arguments.first().map(String::as_str) {
-        Some("-h" | "--help") => write!(output, "{HELP}")?,
-        Some("-V" | "--version") => {
-            writeln!(output, "countersign-verify {}", env!("CARGO_PKG_VERSION"))?;
-        }
-        Some(_) | None => code = verify(&Options::parse(arguments)?, &mut output)?,
+    match Task::parse(arguments)? {
+        Task::Help => write!(output, "{HELP}")?,
+        Task::Version => writeln!(output, "countersign-verify {}", env!("CARGO_PKG_VERSION"))?,
+        Task::Verify(options) => code = verify(&options, &mut output)?,
     }
     output.flush()?;
     Ok(code)
@@ -92,7 +98,11 @@ fn verify(options: &Options, output: &mut impl io::Write) -> Result<Code, Failur
     };
     let directory = options.repository.clone().unwrap_or_else(|| PathBuf::from("."));
     let mut repository = Repository::open(&directory).map_err(HistoryError::Git)?;
-    let report = history::verify(&mut repository, range)?;
+    let report = if options.is_each_commit {
+        history::verify_each_commit(&mut repository, range)?
+    } else {
+        history::verify(&mut repository, range)?
+    };
     if options.is_json {
         serde_json::to_writer(&mut *output, &report).map_err(io::Error::from)?;
         writeln!(output)?;
@@ -102,17 +112,27 @@ fn verify(options: &Options, output: &mut impl io::Write) -> Result<Code, Failur
     Ok(if report.passed { Code::Ok } else { Code::ApprovalRequired })
 }
 
-impl Options {
-    /// A parser of command lines would be a tenth of the packages, for these six options.
+impl Task {
+    /// A parser of command lines would be a tenth of the packages, for these few options.
     fn parse(arguments: Vec<String>) -> Result<Self, Failure> {
-        let mut options = Self::default();
+        let mut options = Options::default();
         let mut words = arguments.into_iter();
         while let Some(word) = words.next() {
+            match word.as_str() {
+                "-h" | "--help" => return Ok(Self::Help),
+                "-V" | "--version" => return Ok(Self::Version),
+                "--each-commit" => {
+                    options.is_each_commit = true;
+                    continue;
+                }
+                _ => {}
+            }
             let (name, attached) = match word.split_once('=') {
                 Some((name, value)) => (name, Some(value.to_owned())),
                 None => (word.as_str(), None),
             };
-            let value = attached.or_else(|| words.next()).ok_or(Failure::MissingValue(word.clone()));
+            let value =
+                attached.or_else(|| words.next()).ok_or(Failure::MissingValue(word.clone()));
             match name {
                 "--from" => options.from = Some(value?),
                 "--to" => options.to = Some(value?),
@@ -129,7 +149,7 @@ impl Options {
                 _ => return Err(Failure::UnknownOption(word)),
             }
         }
-        Ok(options)
+        Ok(Self::Verify(options))
     }
 }
 
@@ -140,6 +160,15 @@ impl Failure {
             | Self::MissingValue(_)
             | Self::UnknownFormat(_)
             | Self::NothingPinned => (Code::Usage, "`countersign-verify --help` lists the options"),
+            Self::History(HistoryError::Git(GitError::Ambiguous(_))) => {
+                (Code::Error, "give the full id, or the full name such as refs/heads/main")
+            }
+            Self::History(HistoryError::Git(GitError::Failed {
+                command: "merge-tree", ..
+            })) => (
+                Code::Error,
+                "resolve the conflicts of the pull request; --pr needs Git 2.38 or newer",
+            ),
             Self::History(HistoryError::Git(_)) => {
                 (Code::Error, "run this in a full clone, with Git 2.38 or newer")
             }

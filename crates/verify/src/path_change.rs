@@ -127,7 +127,10 @@ pub fn find_misfits<K: Copy + PartialEq>(
 
 impl<'t> State<'t> {
     fn of(version: Option<&'t Version>) -> Self {
-        Self { kind: version.map(|version| version.kind), lines: text_of(version).map(hunks::lines) }
+        Self {
+            kind: version.map(|version| version.kind),
+            lines: text_of(version).map(hunks::lines),
+        }
     }
 
     fn after(&self, edit: &'t SourceEdit, known: &KnownLines<'t>) -> Option<Self> {

@@ -8,6 +8,9 @@ use thiserror::Error;
 
 /// The most patterns that the braces of one pattern may stand for.
 const MAX_ALTERNATIVES: usize = 1_000;
+/// The longest pattern. Anybody can add standing terms, and their patterns are read before their
+/// signatures.
+const MAX_BYTES: usize = 1_000;
 
 /// Patterns as in a `.gitignore`, with `{a,b}` for alternatives. They ignore the case of ASCII
 /// letters, so that they mean the same on every file system.
@@ -33,6 +36,8 @@ enum Fault {
     Braces,
     #[error("it has more than {MAX_ALTERNATIVES} alternatives")]
     TooManyAlternatives,
+    #[error("it has more than {MAX_BYTES} bytes")]
+    TooLong,
     #[error("it ends with a backslash")]
     Backslash,
     #[error("a range in it ends before it begins")]
@@ -91,6 +96,9 @@ impl Pattern {
     fn parse(text: &str) -> Result<Self, Fault> {
         if text.trim().is_empty() || text.starts_with('#') {
             return Err(Fault::Empty);
+        }
+        if text.len() > MAX_BYTES {
+            return Err(Fault::TooLong);
         }
         if text.split('/').any(|segment| segment == "." || segment == "..") {
             return Err(Fault::Dots);
@@ -206,7 +214,9 @@ fn parse_segment(segment: &str) -> Result<Step<Name>, Fault> {
                 let (set, after) = parse_class(after)?.unwrap_or((ByteSet::of(b'['), after));
                 (Step::One(set), after)
             }
-            [b'\\', byte, after @ ..] | [byte, after @ ..] => (Step::One(ByteSet::of(*byte)), after),
+            [b'\\', byte, after @ ..] | [byte, after @ ..] => {
+                (Step::One(ByteSet::of(*byte)), after)
+            }
         };
         name.push(step);
         rest = after;
@@ -253,7 +263,8 @@ impl TryFrom<Vec<String>> for Patterns {
     fn try_from(texts: Vec<String>) -> Result<Self, PatternError> {
         let mut patterns = Vec::new();
         for pattern in texts {
-            patterns.push(Pattern::parse(&pattern).map_err(|fault| PatternError { pattern, fault })?);
+            patterns
+                .push(Pattern::parse(&pattern).map_err(|fault| PatternError { pattern, fault })?);
         }
         Ok(Self(patterns))
     }

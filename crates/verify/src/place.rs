@@ -75,6 +75,8 @@ fn is_blank_or_comment(text: &str) -> bool {
 
 /// `[name]` or `[[name]]`, as in INI and TOML.
 fn is_section_header(line: &str) -> bool {
+    // The first line of a file from Windows may begin with a byte order mark.
+    let line = line.trim_start_matches('\u{feff}');
     let Some(rest) = line.trim_ascii_start().strip_prefix('[') else { return false };
     rest.split_once(']').is_some_and(|(_, end)| is_blank_or_comment(end.trim_start_matches(']')))
 }

@@ -113,6 +113,13 @@ pub fn prove(question: Question<'_>) -> Result<Signed, Vec<Unsigned>> {
     if unsigned.is_empty() { Ok(signed) } else { Err(unsigned) }
 }
 
+impl Question<'_> {
+    /// Whether a signed diff of a path must fit. Anybody can change the other paths anyway.
+    fn is_gated(&self, path: &str) -> bool {
+        self.rules.need(path) != Need::Nothing && !self.excused.contains(path)
+    }
+}
+
 /// Whose signatures a path needs in one environment.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Level {
@@ -130,6 +137,11 @@ struct Witness<'a> {
 }
 
 impl Signed {
+    /// Whether it took a change or a plan, and not only standing approvals.
+    pub fn uses_document(&self) -> bool {
+        !self.approvals.is_empty()
+    }
+
     fn add(&mut self, Witness { signature, document }: Witness<'_>) {
         if !self.signatures.contains(&signature) {
             self.signatures.push(signature);
@@ -157,7 +169,10 @@ impl<'a> Prover<'a> {
     fn new(question: Question<'a>) -> Self {
         let Question { rules, documents, circumstances, .. } = question;
         let mut standing = Vec::from_iter(question.standing);
-        standing.retain(|terms| terms.check(&rules.root, &[], circumstances.time).is_ok());
+        let has_expired = circumstances.time.is_some_and(|time| rules.root.is_expired(time));
+        standing.retain(|terms| {
+            !has_expired && terms.check(&rules.root, &[], circumstances.time).is_ok()
+        });
         let mut prover = Self {
             question,
             edits: BTreeMap::new(),
@@ -166,12 +181,8 @@ impl<'a> Prover<'a> {
             standing,
         };
         for (id, document) in documents.iter().enumerate() {
-            for edit in &document.edits {
-                // Anybody can change the other paths anyway, so their diffs need not fit.
-                if rules.need(&edit.path) != Need::Nothing && !question.excused.contains(&edit.path)
-                {
-                    prover.edits.entry(&edit.path).or_default().push((id, edit));
-                }
+            for edit in document.edits.iter().filter(|edit| question.is_gated(&edit.path)) {
+                prover.edits.entry(&edit.path).or_default().push((id, edit));
             }
             for environment in rules.root.environments() {
                 let usual = document.signers(environment, &rules.root, circumstances);
@@ -188,8 +199,14 @@ impl<'a> Prover<'a> {
     fn find_all_misfits(&mut self) {
         let changes: BTreeMap<&str, &PathChange> =
             self.question.changes.iter().map(|change| (change.path.as_str(), *change)).collect();
+        for (id, document) in self.question.documents.iter().enumerate() {
+            let mut expected = document.expected_paths().map(String::as_str);
+            let unchanged =
+                expected.find(|path| !changes.contains_key(path) && self.question.is_gated(path));
+            self.misfits.extend(unchanged.map(|path| (id, path)));
+        }
         loop {
-            let mut found = BTreeMap::new();
+            let mut found = self.plans_of_misfits();
             for path in self.edits.keys() {
                 for document in self.misfits_at(path, changes.get(path).copied()) {
                     found.entry(document).or_insert(*path);
@@ -200,6 +217,22 @@ impl<'a> Prover<'a> {
             }
             self.misfits.append(&mut found);
         }
+    }
+
+    /// The plans that still count with the decisions about a change which does not fit.
+    fn plans_of_misfits(&self) -> BTreeMap<DocumentId, &'a str> {
+        let mut plans = BTreeMap::new();
+        for (id, path) in &self.misfits {
+            let Some(misfit) = self.question.documents.get(*id) else { continue };
+            for (plan, document) in self.question.documents.iter().enumerate() {
+                if document.lending_change() == Some(misfit.digest)
+                    && !self.misfits.contains_key(&plan)
+                {
+                    plans.insert(plan, *path);
+                }
+            }
+        }
+        plans
     }
 
     /// The approved documents whose diff of a path fits in none of their environments. Each
@@ -249,7 +282,8 @@ impl<'a> Prover<'a> {
     fn environments_of_rule_change(&self) -> BTreeSet<Label> {
         let Question { rules, changes, .. } = self.question;
         let trust_file = format!("{}{}", rules.prefix, rules::TRUST_FILE);
-        let mut changed = changes.iter().filter(|change| self.level_of(&change.path) == Level::Highest);
+        let mut changed =
+            changes.iter().filter(|change| self.level_of(&change.path) == Level::Highest);
         let only_trust = match (changed.next(), changed.next()) {
             (Some(only), None) if only.path == trust_file => only.texts(),
             _ => None,
@@ -266,7 +300,8 @@ impl<'a> Prover<'a> {
         let mut witnesses = Vec::new();
         for environment in environments {
             let found = self.witnesses(change, environment, level);
-            witnesses.extend(found.ok_or_else(|| self.cause(&change.path, Some(environment), level))?);
+            witnesses
+                .extend(found.ok_or_else(|| self.cause(&change.path, Some(environment), level))?);
         }
         Ok(witnesses)
     }
@@ -290,8 +325,10 @@ impl<'a> Prover<'a> {
         level: Level,
     ) -> Option<Vec<Witness<'a>>> {
         let documents = self.question.documents.iter().enumerate();
-        let mut with_whole_text = documents.filter(|(_, one)| one.whole_paths.contains(&change.path));
-        if let Some(witness) = with_whole_text.find_map(|(id, _)| self.witness(id, environment, level))
+        let mut with_whole_text =
+            documents.filter(|(_, plan)| plan.whole_paths.contains(&change.path));
+        if let Some(witness) =
+            with_whole_text.find_map(|(id, _)| self.witness(id, environment, level))
         {
             return Some(vec![witness]);
         }
@@ -350,7 +387,8 @@ impl<'a> Prover<'a> {
 
     /// A document, if it fits the change and passes in an environment.
     fn witness(&self, id: DocumentId, environment: &Label, level: Level) -> Option<Witness<'a>> {
-        let document = *self.question.documents.get(id).filter(|_| !self.misfits.contains_key(&id))?;
+        let document =
+            *self.question.documents.get(id).filter(|_| !self.misfits.contains_key(&id))?;
         let signature = Signature {
             name: document.name.clone(),
             digest: document.digest,
@@ -369,7 +407,9 @@ impl<'a> Prover<'a> {
             if let Some(path) = self.misfits.get(id) {
                 return Cause::Misfit { document: name, path: (*path).to_owned() };
             }
-            let Some(environment) = wanted.or(document.environments.keys().next()) else { continue };
+            let Some(environment) = wanted.or(document.environments.keys().next()) else {
+                continue;
+            };
             if let Some(Err(shortfall)) = self.signers.get(&(*id, environment, level)).cloned() {
                 let environment = environment.clone();
                 return Cause::NotApproved { document: name, environment, shortfall };

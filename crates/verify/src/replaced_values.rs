@@ -9,6 +9,7 @@ use crate::hunks;
 
 /// What stands between the words of a line. Each is one byte.
 const SEPARATORS: [char; 11] = [' ', '\t', '\r', '\n', ',', '[', ']', '{', '}', '=', '#'];
+const QUOTES: [char; 2] = ['"', '\''];
 
 /// A word that takes the place of another.
 #[derive(Debug, PartialEq, Eq)]
@@ -64,10 +65,35 @@ fn is_value(word: &str) -> bool {
 
 /// A word without the quotes around it.
 pub fn unquoted(word: &str) -> &str {
-    word.trim_matches(['"', '\''])
+    word.trim_matches(QUOTES)
+}
+
+/// The quote at the start of a word, what follows, and the quote at its end.
+fn split_quotes(word: &str) -> (Option<char>, &str, Option<char>) {
+    let opening = word.chars().next().filter(|first| QUOTES.contains(first));
+    let rest = word.strip_prefix(QUOTES).unwrap_or(word);
+    let closing = rest.chars().next_back().filter(|last| QUOTES.contains(last));
+    (opening, rest.strip_suffix(QUOTES).unwrap_or(rest), closing)
+}
+
+fn is_plain(value: &str) -> bool {
+    value.contains(|c: char| c.is_ascii_alphanumeric())
+        && value.chars().all(|c| c.is_ascii_alphanumeric() || "_.+-/:@%".contains(c))
 }
 
 impl Replacement<'_> {
+    /// Whether both words are plain values. One lone quote would swallow the lines up to the next, and
+    /// YAML has syntax without spaces: anchors, tags, and line breaks outside of ASCII.
+    pub fn keeps_structure(&self) -> bool {
+        let (old_opening, old, old_closing) = split_quotes(self.old);
+        let (new_opening, new, new_closing) = split_quotes(self.new);
+        // The word may be the first or last one of a longer string.
+        let has_same_quotes = old_opening == new_opening && old_closing == new_closing;
+        // A tag that looks like a number gets quotes of its own.
+        let are_balanced = old_opening == old_closing && new_opening == new_closing;
+        (has_same_quotes || are_balanced) && is_plain(old) && is_plain(new)
+    }
+
     /// Whether a version takes the place of another, alone or at the end of the same image.
     pub fn is_of_version(&self) -> bool {
         let old = unquoted(self.old);

@@ -8,7 +8,7 @@ use crate::proof::{Signature, Unsigned};
 
 /// What no report says, whatever it finds.
 pub const NOT_PROVED: [&str; 5] = [
-    "that the review which approvers read was true",
+    "that the review which approvers read, and its class, were true",
     "that the policies passed",
     "that an approver was not the author",
     "that nobody removed a rejection",
@@ -72,7 +72,14 @@ impl From<Unsigned> for UnsignedPath {
 
 impl Report {
     pub(crate) fn new(pinned: String, tip: String) -> Self {
-        Self { passed: true, pinned, tip, merges: Vec::new(), stopped: None, not_proved: NOT_PROVED }
+        Self {
+            passed: true,
+            pinned,
+            tip,
+            merges: Vec::new(),
+            stopped: None,
+            not_proved: NOT_PROVED,
+        }
     }
 
     pub(crate) fn add(&mut self, merge: Merge) {
@@ -98,9 +105,16 @@ impl fmt::Display for Report {
         let noun = if commits == 1 { "commit" } else { "commits" };
         if self.passed {
             writeln!(f, "Verified {commits} {noun} since {:.12}: all is signed.", self.pinned)?;
+            if commits > self.merges.len() {
+                writeln!(f, "Of commits that are signed together, only the result is verified.")?;
+                writeln!(f, "If you merge no pull request by rebasing, add --each-commit.")?;
+            }
         } else {
             writeln!(f, "FAILED: not all that changed since {:.12} is signed.", self.pinned)?;
-            writeln!(f, "Read what those commits change. To trust it, pin the last one with --from.")?;
+            writeln!(
+                f,
+                "Read what those commits change. To trust it, pin the last one with --from."
+            )?;
         }
         writeln!(f, "This does not prove:")?;
         self.not_proved.iter().try_for_each(|limit| writeln!(f, "  {limit}"))

@@ -262,7 +262,8 @@ pub fn environments_concerned(root: &TrustRoot, texts: Option<[&str; 2]>) -> BTr
 fn changed_quorums(before: &str, after: &str) -> Option<BTreeSet<Label>> {
     let before = SplitRoot::parse(before)?;
     let after = SplitRoot::parse(after)?;
-    if before.rest != after.rest || after.version > before.version.saturating_add(MAX_VERSION_STEP) {
+    if before.rest != after.rest || after.version > before.version.saturating_add(MAX_VERSION_STEP)
+    {
         return None;
     }
     let entries = before.quorum.iter().chain(&after.quorum);

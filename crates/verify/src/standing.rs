@@ -121,6 +121,9 @@ impl SourceTerms {
         };
         for replacement in replacements {
             let Replacement { line, key, .. } = replacement;
+            if !replacement.keeps_structure() {
+                return Err(NotAllowed::Structure(path));
+            }
             // A key is no path, so a slash in it must not begin another segment.
             if !self.keys.matches(&key.replace('/', "_"), false) {
                 return Err(NotAllowed::Key { path, line, key: key.to_owned() });
@@ -213,16 +216,22 @@ impl SignedTerms {
         let (purpose, approval) = approval::authenticate(file, self.digest, root)?;
         let lasts = self.header.expires_at.seconds_since(approval.approved_at);
         if purpose != Purpose::Standing || approval.decision != Decision::Approve {
-            Err(ApprovalError::OtherPurpose)
-        } else if time.is_some_and(|time| approval::is_future_dated(&approval, time)) {
-            Err(ApprovalError::Future { at: approval.approved_at })
-        } else if time.is_some_and(|time| approval.expires_at <= time) {
-            Err(ApprovalError::Expired { at: approval.expires_at })
-        } else if lasts > i64::from(MAX_DAYS) * 86_400 {
-            Err(ApprovalError::TooLong { most: MAX_DAYS * 24 })
-        } else {
-            Ok(approval)
+            return Err(ApprovalError::OtherPurpose);
         }
+        if let Some(time) = time {
+            approval::check_is_current(&approval, time)?;
+        }
+        if lasts > i64::from(MAX_DAYS) * 86_400 {
+            return Err(ApprovalError::TooLong { most: MAX_DAYS * 24 });
+        }
+        Ok(approval)
+    }
+
+    /// Terms that were opened without a time, with only the signatures that are valid at this one.
+    pub(crate) fn at(&self, time: Instant) -> Self {
+        let mut signatures = self.signatures.clone();
+        signatures.retain(|approval| approval::check_is_current(approval, time).is_ok());
+        Self { header: self.header.clone(), digest: self.digest, ignored: Vec::new(), signatures }
     }
 
     /// The people with a valid signature.

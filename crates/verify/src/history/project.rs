@@ -1,5 +1,5 @@
-//! Keeps a project's rules, standing approvals and documents up to date during a walk. Each is read
-//! when it changes, so the cost of a commit does not grow with the history.
+//! Keeps a project's rules and standing approvals up to date during a walk. Each is read when it
+//! changes, so the cost of a commit does not grow with the history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,12 +7,9 @@ use countersign_core::instant::Instant;
 use countersign_core::trust::root::{RootError, TrustRoot};
 use thiserror::Error;
 
-use crate::change::Change;
-use crate::document::Document;
-use crate::git::{Difference, Entry, GitError, Repository};
+use crate::git::{Difference, GitError, Repository};
 use crate::path_change::PathChange;
-use crate::proof::Signature;
-use crate::records::{self, CHANGE_FILE, PLAN_FILE, RecordFiles, TERMS_FILE, crlf_to_lf};
+use crate::records::{self, RecordFiles, TERMS_FILE, crlf_to_lf};
 use crate::rules::{Rules, SETTINGS_FILE, Settings, SettingsError, TRUST_FILE};
 use crate::standing::SignedTerms;
 
@@ -30,130 +27,60 @@ pub enum RulesError {
     Trust(#[from] RootError),
 }
 
-/// The entries of one directory, by their paths in it.
-type Listing = BTreeMap<String, Entry>;
-
-/// A project at the commit that a walk has reached.
+/// A project at the last commit that a walk has judged.
 pub(super) struct Project {
-    /// The rules after the last merge that is judged.
     pub(super) rules: Rules,
     /// The files of those rules, and the `countersign.toml` of every other project, by their paths.
     rule_files: BTreeMap<String, Vec<u8>>,
-    /// The standing approvals at that merge, by name.
-    standing: BTreeMap<String, RecordFiles>,
-    /// The directories in `plans/` at the newest commit, by name.
-    listings: BTreeMap<String, Listing>,
-    /// The documents that came since the pinned commit and have signed nothing yet, by name.
-    unused: BTreeMap<String, Unused>,
-}
-
-/// The files of a document, and what they say under the current rules.
-struct Unused {
-    files: RecordFiles,
-    /// `None` if it is a plan, or invalid.
-    change: Option<Change>,
-    /// `None` if it is invalid.
-    document: Option<Document>,
+    /// The files of the standing approvals, by the names of their directories.
+    standing_files: BTreeMap<String, RecordFiles>,
+    /// Those that can be read, with their authentic signatures.
+    standing: BTreeMap<String, SignedTerms>,
 }
 
 impl Project {
-    /// Reads the project in the tree of the pinned commit.
+    /// Reads the project among the files of the pinned commit.
     pub(super) fn open(
         repository: &mut Repository,
-        tree: &str,
+        files: &[Difference],
         prefix: &str,
     ) -> Result<Result<Self, RulesError>, GitError> {
-        let files = repository.all_files(tree)?;
         let mut rule_files = BTreeMap::new();
-        update_rule_files(&mut rule_files, repository, &files)?;
+        update_rule_files(&mut rule_files, repository, files)?;
         let rules = match parse_rules(&rule_files, prefix) {
             Ok(rules) => rules,
             Err(error) => return Ok(Err(error)),
         };
-        let mut project = Self {
-            rules,
-            rule_files,
-            standing: BTreeMap::new(),
-            listings: BTreeMap::new(),
-            unused: BTreeMap::new(),
-        };
-        project.update_standing(repository, &files)?;
-        project.update_listings(&files);
+        let mut project =
+            Self { rules, rule_files, standing_files: BTreeMap::new(), standing: BTreeMap::new() };
+        let names = project.update_standing_files(repository, files)?;
+        project.open_standing(names);
         Ok(Ok(project))
     }
 
-    /// Takes over the rules and standing approvals of a merge that has been judged.
-    pub(super) fn follow_rules(
+    /// Takes over the rules and standing approvals of a merge. Returns whether the rules are new.
+    pub(super) fn follow(
         &mut self,
         repository: &mut Repository,
         differences: &[Difference],
-    ) -> Result<Result<(), RulesError>, GitError> {
-        self.update_standing(repository, differences)?;
-        if !update_rule_files(&mut self.rule_files, repository, differences)? {
-            return Ok(Ok(()));
-        }
-        match parse_rules(&self.rule_files, &self.rules.prefix) {
-            Ok(rules) => self.rules = rules,
-            Err(error) => return Ok(Err(error)),
-        }
-        // A key or an approval may have been revoked.
-        self.open_documents(&self.unused.keys().cloned().collect());
-        Ok(Ok(()))
-    }
-
-    /// Reads the documents that a commit adds or signs. Returns whether one of them has both diffs and
-    /// approvals, so that the commit may be the last of a pull request.
-    pub(super) fn follow_documents(
-        &mut self,
-        repository: &mut Repository,
-        differences: &[Difference],
-    ) -> Result<bool, GitError> {
-        let mut touched = self.update_listings(differences);
-        for name in &touched {
-            self.unused.remove(name);
-            let Some(listing) = self.listings.get(name) else { continue };
-            let mut files = RecordFiles::new();
-            for (path, entry) in listing {
-                files.insert(path.clone(), crlf_to_lf(repository.read(entry)?.bytes));
+    ) -> Result<Result<bool, RulesError>, GitError> {
+        let mut touched = self.update_standing_files(repository, differences)?;
+        let has_new_rules = update_rule_files(&mut self.rule_files, repository, differences)?;
+        if has_new_rules {
+            match parse_rules(&self.rule_files, &self.rules.prefix) {
+                Ok(rules) => self.rules = rules,
+                Err(error) => return Ok(Err(error)),
             }
-            let change = files.get(CHANGE_FILE).and_then(|bytes| Change::parse(bytes).ok());
-            self.unused.insert(name.clone(), Unused { files, change, document: None });
+            // A key or a signature may have been revoked.
+            touched.extend(self.standing_files.keys().cloned());
         }
-        // What happens to a change also concerns the plans that it lists.
-        let changes = touched.iter().filter_map(|name| self.unused.get(name)?.change.as_ref());
-        let listed = changes.flat_map(|change| change.content().plans.keys());
-        touched.extend(Vec::from_iter(listed.map(ToString::to_string)));
-        self.open_documents(&touched);
-        let mut documents = touched.iter().filter_map(|name| self.unused.get(name)?.document.as_ref());
-        Ok(documents.any(|one| !one.edits.is_empty() && one.approval_ids().next().is_some()))
+        self.open_standing(touched);
+        Ok(Ok(has_new_rules))
     }
 
-    /// Drops the documents that have signed a merge.
-    pub(super) fn forget_documents(&mut self, signatures: &[Signature]) {
-        for signature in signatures.iter().filter(|signature| !signature.is_standing) {
-            let change = self.unused.remove(&signature.name).and_then(|used| used.change);
-            for plan in change.iter().flat_map(|change| change.content().plans.keys()) {
-                self.unused.remove(plan.as_str());
-            }
-        }
-    }
-
-    /// The unused documents that have a diff of a changed path.
-    pub(super) fn documents_about(&self, changes: &[PathChange]) -> Vec<&Document> {
-        let paths: BTreeSet<&String> = changes.iter().map(|change| &change.path).collect();
-        let documents = self.unused.values().filter_map(|unused| unused.document.as_ref());
-        documents.filter(|one| one.edits.iter().any(|edit| paths.contains(&edit.path))).collect()
-    }
-
-    /// The standing approvals with the signatures that are valid at a time. Invalid ones allow nothing.
+    /// The standing approvals with the signatures that are valid at a time.
     pub(super) fn standing_at(&self, time: Instant) -> Vec<SignedTerms> {
-        let Rules { settings, root, .. } = &self.rules;
-        let opened = self.standing.iter().filter_map(|(name, files)| {
-            let approvals = records::approval_files(files);
-            let terms = files.get(TERMS_FILE)?;
-            SignedTerms::open(name, terms, &approvals, &settings.name, root, Some(time)).ok()
-        });
-        opened.collect()
+        self.standing.values().map(|terms| terms.at(time)).collect()
     }
 
     /// Whether a path is a harmless record of another project. If two projects had to sign each
@@ -165,72 +92,50 @@ impl Project {
             && change.after.as_ref().is_none_or(|file| records::is_harmless(&change.path, file))
     }
 
-    /// Returns the names of the directories in `plans/` that change.
-    fn update_listings(&mut self, differences: &[Difference]) -> BTreeSet<String> {
-        let mut touched = BTreeSet::new();
-        for Difference { path, after, .. } in differences {
-            let Some((name, file)) = self.record_path(path).and_then(records::split_plan_path) else {
-                continue;
-            };
-            // A receipt comes after the merge, and must not make its document count as new.
-            if file.starts_with("receipts/") {
-                continue;
-            }
-            set_file(&mut self.listings, name, file, after.clone());
-            touched.insert(name.to_owned());
-        }
-        touched
-    }
-
-    fn update_standing(
+    /// Returns the names of the directories that change.
+    fn update_standing_files(
         &mut self,
         repository: &mut Repository,
         differences: &[Difference],
-    ) -> Result<(), GitError> {
+    ) -> Result<BTreeSet<String>, GitError> {
+        let mut touched = BTreeSet::new();
         for Difference { path, after, .. } in differences {
-            if let Some((name, file)) = self.record_path(path).and_then(records::split_standing_path) {
-                let version = after.as_ref().map(|entry| repository.read(entry)).transpose()?;
-                let bytes = version.map(|version| crlf_to_lf(version.bytes));
-                set_file(&mut self.standing, name, file, bytes);
-            }
+            let in_project = record_path(path, &self.rules.prefix);
+            let Some((name, file)) = in_project.and_then(records::split_standing_path) else {
+                continue;
+            };
+            let version = after.as_ref().map(|entry| repository.read(entry)).transpose()?;
+            let bytes = version.map(|version| crlf_to_lf(version.bytes));
+            set_file(&mut self.standing_files, name, file, bytes);
+            touched.insert(name.to_owned());
         }
-        Ok(())
+        Ok(touched)
     }
 
-    /// The path of one of this project's records, from the project's directory.
-    fn record_path<'p>(&self, path: &'p str) -> Option<&'p str> {
-        let prefix = &self.rules.prefix;
-        path.strip_prefix(prefix).filter(|_| records::is_record(prefix, path))
-    }
-
-    fn open_documents(&mut self, names: &BTreeSet<String>) {
+    /// Terms that cannot be read allow nothing, and are no error: anybody can add them.
+    fn open_standing(&mut self, names: BTreeSet<String>) {
+        let Rules { settings, root, .. } = &self.rules;
         for name in names {
-            let document = self.open_document(name);
-            if let Some(unused) = self.unused.get_mut(name) {
-                unused.document = document;
-            }
+            let opened = self.standing_files.get(&name).and_then(|files| {
+                let approvals = records::approval_files(files);
+                let terms = files.get(TERMS_FILE)?;
+                SignedTerms::open(&name, terms, &approvals, &settings.name, root, None).ok()
+            });
+            match opened {
+                Some(terms) => self.standing.insert(name, terms),
+                None => self.standing.remove(&name),
+            };
         }
-    }
-
-    fn open_document(&self, name: &str) -> Option<Document> {
-        let Unused { files, change, .. } = self.unused.get(name)?;
-        let mut approvals = records::approval_files(files);
-        if let Some(change) = change.as_ref().filter(|_| !files.contains_key(PLAN_FILE)) {
-            return Document::of_change(change, &approvals, &self.rules).ok();
-        }
-        let plan_name = name.parse().ok();
-        let listing = self.unused.values().find(|other| {
-            let plans = other.change.as_ref().map(|change| &change.content().plans);
-            plans.zip(plan_name.as_ref()).is_some_and(|(plans, name)| plans.contains_key(name))
-        });
-        approvals.extend(listing.iter().flat_map(|other| records::approval_files(&other.files)));
-        let change = listing.and_then(|other| other.change.as_ref());
-        Document::of_plan(name, files.get(PLAN_FILE)?, change, &approvals, &self.rules).ok()
     }
 }
 
+/// The path of one of a project's records, from the project's directory.
+pub(super) fn record_path<'p>(path: &'p str, prefix: &str) -> Option<&'p str> {
+    path.strip_prefix(prefix).filter(|_| records::is_record(prefix, path))
+}
+
 /// Puts a file into a directory, or takes it out. A directory without files is gone.
-fn set_file<T>(
+pub(super) fn set_file<T>(
     directories: &mut BTreeMap<String, BTreeMap<String, T>>,
     name: &str,
     file: &str,

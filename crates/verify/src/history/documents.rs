@@ -1,0 +1,260 @@
+//! Keeps the changes and plans that the waiting commits of a walk bring, and the approvals that are
+//! used up. An approval is for the merge that brings it, whether that merge needs it or not.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::ids::Digest;
+use countersign_core::document::statement::ApprovalId;
+use countersign_core::instant::Instant;
+
+use super::project::{record_path, set_file};
+use crate::approval::{self, CLOCK_SKEW_SECONDS};
+use crate::change::Change;
+use crate::document::{Circumstances, Document};
+use crate::git::{Commit, Difference, Entry, GitError, Repository};
+use crate::records::{self, CHANGE_FILE, PLAN_FILE, RecordFiles, crlf_to_lf};
+use crate::rules::Rules;
+
+/// The entries of one directory, by their paths in it.
+type Listing = BTreeMap<String, Entry>;
+
+/// The directory `plans/` at the newest commit of a walk.
+#[derive(Default)]
+pub(super) struct Documents {
+    /// Its directories, by name.
+    listings: BTreeMap<String, Listing>,
+    /// Those that the waiting commits have touched.
+    pending: BTreeMap<String, Pending>,
+    used: BTreeSet<ApprovalId>,
+}
+
+/// The files of a document, and what they say under the current rules.
+struct Pending {
+    files: RecordFiles,
+    /// `None` if it is a plan, or invalid.
+    change: Option<Change>,
+    /// The directory of the change that lists it; else its own.
+    group: String,
+    /// `None` if it is invalid.
+    document: Option<Document>,
+    /// Whether it passed in some environment when it was last touched. This only spares searches.
+    has_quorum: bool,
+}
+
+impl Documents {
+    /// Reads the directory at the pinned commit, and uses up the approvals that were merged until then.
+    /// Anybody can delete records, so it takes the earlier commits to find those. It goes back only as
+    /// far as an approval could still be valid at `time`.
+    pub(super) fn open(
+        repository: &mut Repository,
+        pinned: &Commit,
+        rules: &Rules,
+        time: Instant,
+    ) -> Result<Self, GitError> {
+        let longest = i64::from(rules.root.approval_max_hours()) * 3_600 + CLOCK_SKEW_SECONDS;
+        let commits = repository.commits_until(pinned)?;
+        // A commit with an earlier date than its parent must not end the search.
+        let old =
+            commits.iter().take_while(|commit| time.seconds_since(commit.time) > longest).count();
+        let mut documents = Self::default();
+        let mut previous = commits.iter().take(old).next_back();
+        if let Some(start) = previous {
+            documents.update_listings(&repository.all_files(&start.tree)?, rules);
+        }
+        for commit in commits.iter().skip(old) {
+            let differences = match previous.replace(commit) {
+                Some(parent) => repository.differences(&parent.tree, &commit.tree)?,
+                None => repository.all_files(&commit.tree)?,
+            };
+            for name in documents.update_listings(&differences, rules) {
+                documents.use_up_directory(repository, &name, rules)?;
+            }
+        }
+        Ok(documents)
+    }
+
+    /// Reads the documents that a commit adds or signs. Returns the groups of those that have diffs
+    /// and a quorum. If there is one, the commit may be the last of a pull request.
+    pub(super) fn follow(
+        &mut self,
+        repository: &mut Repository,
+        differences: &[Difference],
+        rules: &Rules,
+        time: Instant,
+    ) -> Result<BTreeSet<String>, GitError> {
+        let mut touched = self.update_listings(differences, rules);
+        self.read_directories(repository, &touched)?;
+        // What happens to a change also concerns the plans that it lists.
+        let changes = touched.iter().filter_map(|name| self.pending.get(name)?.change.as_ref());
+        let listed = changes.flat_map(|change| change.content().plans.keys());
+        let listed: BTreeSet<String> = listed.map(ToString::to_string).collect();
+        self.read_directories(repository, &(&listed - &touched))?;
+        touched.extend(listed);
+        self.open_documents(&touched, rules);
+
+        let circumstances =
+            Circumstances { time: Some(time), is_used: &|id| self.used.contains(id) };
+        let mut approved = BTreeSet::new();
+        for name in &touched {
+            let Some(pending) = self.pending.get_mut(name) else { continue };
+            let document = pending.document.as_ref();
+            pending.has_quorum = document.is_some_and(|new| may_sign(new, rules, circumstances));
+            if pending.has_quorum {
+                approved.insert(pending.group.clone());
+            }
+        }
+        Ok(approved)
+    }
+
+    /// Verifies the signatures of the pending documents again, under new rules.
+    pub(super) fn reopen(&mut self, rules: &Rules) {
+        self.open_documents(&self.pending.keys().cloned().collect(), rules);
+    }
+
+    /// Whether a pending document has diffs and a quorum.
+    pub(super) fn has_quorum(&self) -> bool {
+        self.pending.values().any(|pending| pending.has_quorum)
+    }
+
+    /// The pending documents whose files are among the differences. A change and its plans go together.
+    pub(super) fn brought_by(&self, differences: &[Difference], rules: &Rules) -> Vec<&Document> {
+        let names = differences.iter().filter_map(|change| split_path(&change.path, rules));
+        let touched = names.filter_map(|(name, _)| self.pending.get(name));
+        let groups: BTreeSet<&String> = touched.map(|pending| &pending.group).collect();
+        let brought = self.pending.values().filter(|pending| groups.contains(&pending.group));
+        brought.filter_map(|pending| pending.document.as_ref()).collect()
+    }
+
+    /// The pending documents that have a diff of one of the paths.
+    pub(super) fn about(&self, differences: &[Difference]) -> Vec<&Document> {
+        let paths: BTreeSet<&String> = differences.iter().map(|change| &change.path).collect();
+        let documents = self.pending.values().filter_map(|pending| pending.document.as_ref());
+        documents
+            .filter(|document| document.edits.iter().any(|edit| paths.contains(&edit.path)))
+            .collect()
+    }
+
+    pub(super) fn is_used(&self, id: &ApprovalId) -> bool {
+        self.used.contains(id)
+    }
+
+    pub(super) fn use_up(&mut self, ids: BTreeSet<ApprovalId>) {
+        self.used.extend(ids);
+    }
+
+    /// Ends the pending documents, because the commits that brought them are judged.
+    pub(super) fn use_up_pending(&mut self) {
+        let pending = std::mem::take(&mut self.pending);
+        for document in pending.into_values().filter_map(|pending| pending.document) {
+            self.used.extend(document.approval_ids().cloned());
+        }
+    }
+
+    fn use_up_directory(
+        &mut self,
+        repository: &mut Repository,
+        name: &str,
+        rules: &Rules,
+    ) -> Result<(), GitError> {
+        let entries = self.listings.get(name).into_iter().flatten();
+        let approvals = entries.filter(|(path, _)| path.starts_with("approvals/"));
+        for file in records::approval_files(&read_files(repository, approvals)?) {
+            if let Ok(statement) = approval::read_for_audit(&file, &rules.root) {
+                self.used.insert(statement.predicate.approval_id);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the names of the directories that change.
+    fn update_listings(&mut self, differences: &[Difference], rules: &Rules) -> BTreeSet<String> {
+        let mut touched = BTreeSet::new();
+        for Difference { path, after, .. } in differences {
+            if let Some((name, file)) = split_path(path, rules) {
+                set_file(&mut self.listings, name, file, after.clone());
+                touched.insert(name.to_owned());
+            }
+        }
+        touched
+    }
+
+    fn read_directories(
+        &mut self,
+        repository: &mut Repository,
+        names: &BTreeSet<String>,
+    ) -> Result<(), GitError> {
+        for name in names {
+            let files = read_files(repository, self.listings.get(name).into_iter().flatten())?;
+            let change = files.get(CHANGE_FILE).and_then(|bytes| Change::parse(bytes).ok());
+            let pending =
+                Pending { files, change, group: name.clone(), document: None, has_quorum: false };
+            self.pending.insert(name.clone(), pending);
+        }
+        Ok(())
+    }
+
+    fn open_documents(&mut self, names: &BTreeSet<String>, rules: &Rules) {
+        // Changes come first, because their plans take over their decisions.
+        for name in names {
+            if let Some(Pending { files, change: Some(change), document, .. }) =
+                self.pending.get_mut(name)
+            {
+                let opened = Document::of_change(change, &records::approval_files(files), rules);
+                // The report names the directory, whatever the change calls itself.
+                *document = opened.ok().map(|opened| opened.renamed(name));
+            }
+        }
+        for name in names {
+            if let Some((plan, group)) = self.open_plan(name, rules)
+                && let Some(pending) = self.pending.get_mut(name)
+            {
+                pending.document = Some(plan);
+                pending.group = group;
+            }
+        }
+    }
+
+    /// The plan in a directory, and its group.
+    fn open_plan(&self, name: &str, rules: &Rules) -> Option<(Document, String)> {
+        let Pending { files, change: None, .. } = self.pending.get(name)? else { return None };
+        let bytes = files.get(PLAN_FILE)?;
+        let digest = Digest::of(bytes);
+        let listing = self.pending.values().find_map(|other| {
+            let change = other.change.as_ref()?;
+            let entry = change.content().plans.get(&name.parse().ok()?)?;
+            (entry.digest == digest).then_some((change, other.document.as_ref()?))
+        });
+        let approvals = records::approval_files(files);
+        let change = listing.map(|(change, _)| change);
+        let mut plan = Document::of_plan(name, bytes, change, &approvals, rules).ok()?;
+        let Some((_, change)) = listing else { return Some((plan, name.to_owned())) };
+        plan.adopt_decisions(change);
+        Some((plan, change.name.clone()))
+    }
+}
+
+/// The directory in `plans/` that a path belongs to, and its path in there. A receipt comes after the
+/// merge, and is no part of what signs it.
+fn split_path<'p>(path: &'p str, rules: &Rules) -> Option<(&'p str, &'p str)> {
+    let (name, file) = records::split_plan_path(record_path(path, &rules.prefix)?)?;
+    (!file.starts_with("receipts/")).then_some((name, file))
+}
+
+fn read_files<'l>(
+    repository: &mut Repository,
+    entries: impl Iterator<Item = (&'l String, &'l Entry)>,
+) -> Result<RecordFiles, GitError> {
+    let mut files = RecordFiles::new();
+    for (path, entry) in entries {
+        files.insert(path.clone(), crlf_to_lf(repository.read(entry)?.bytes));
+    }
+    Ok(files)
+}
+
+fn may_sign(document: &Document, rules: &Rules, circumstances: Circumstances<'_>) -> bool {
+    !document.edits.is_empty()
+        && document.environments.keys().any(|environment| {
+            document.signers(environment, &rules.root, circumstances).is_ok()
+                || document.highest_signers(environment, &rules.root, circumstances).is_ok()
+        })
+}

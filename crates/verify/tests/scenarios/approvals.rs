@@ -1,0 +1,298 @@
+//! Which decisions count.
+
+use countersign_core::document::statement::{Approval, Purpose};
+use serde_json::json;
+
+use crate::support::history::{HOUR, History, PROD, SHARED, STAGING};
+use crate::support::people::{DEVELOPER, Key, OPERATORS, SshKey, label};
+use crate::support::records::Record;
+
+fn propose_scaling(history: &mut History) -> Record {
+    let edit = history.scale(PROD);
+    history.propose("scale", &["prod"], &[edit])
+}
+
+/// Commits a change with bob's approval, and one by alice that `adjust` changes.
+fn merge_adjusted(history: &mut History, adjust: impl FnOnce(&mut Approval)) -> usize {
+    let change = propose_scaling(history);
+    history.approve(&change, &["bob"]);
+    history.decide(&change, "alice", Purpose::Apply, adjust);
+    history.commit()
+}
+
+fn merge_emergency(
+    history: &mut History,
+    person: &str,
+    adjust: impl FnOnce(&mut Approval),
+) -> usize {
+    let change = propose_scaling(history);
+    history.decide(&change, person, Purpose::Emergency, adjust);
+    history.commit()
+}
+
+/// Commits a change with an SSH signature of alice's only key, and bob's approval.
+fn merge_by_ssh(history: &mut History, is_p256: bool, device_flags: Option<u8>) -> usize {
+    let key = SshKey { owner: "alice", is_p256, device_flags };
+    history.edit_trust(|trust| trust["principals"][0]["keys"] = json!([key.line()]));
+    history.pin();
+    let change = propose_scaling(history);
+    history.approve(&change, &["bob"]);
+    history.approve_by_ssh(&change, key);
+    history.commit()
+}
+
+scenarios! {
+    fn a_quorum_signs_a_change(history) {
+        merge_adjusted(history, |_| {});
+        vec![]
+    }
+
+    fn one_signer_twice_is_one_approval(history) {
+        let edit = history.scale(PROD);
+        vec![history.merge(&["prod"], &[edit], &["alice", "alice"])]
+    }
+
+    fn strangers_machines_and_other_roles_do_not_count(history) {
+        let edit = history.scale(PROD);
+        vec![history.merge(&["prod"], &[edit], &["alice", "stranger", "robot", "dave"])]
+    }
+
+    fn a_person_fills_one_place_of_the_quorum(history) {
+        let edit = history.scale(PROD);
+        let change = history.propose_with("scale", &["prod"], &[edit], |change| {
+            change["environments"]["prod"]["class"] = "data-loss".into();
+        });
+        history.approve(&change, &["alice", "carol"]);
+        vec![history.commit()]
+    }
+
+    fn nobody_signs_in_the_name_of_another(history) {
+        vec![merge_adjusted(history, |approval| approval.principal = label("carol"))]
+    }
+
+    fn an_approval_of_another_change_does_not_count(history) {
+        let edit = history.replace(PROD, "replicas: 2", "replicas: 4");
+        let approved = history.propose("scale", &["prod"], &[edit]);
+        history.approve(&approved, OPERATORS);
+        history.replace(PROD, "replicas: 4", "replicas: 2");
+        propose_scaling(history);
+        vec![history.commit()]
+    }
+
+    fn an_approval_counts_only_in_the_environments_that_are_named(history) {
+        let edit = history.scale(PROD);
+        vec![history.merge(&["staging"], &[edit], OPERATORS)]
+    }
+
+    fn a_change_of_another_project_does_not_count(history) {
+        let members = [("project", "other", PROD), ("directory", "other/", "prod/db.yaml")];
+        members.map(|(member, value, path)| {
+            let edit = history.write(path, "a: 1\n");
+            let change = history.propose_with(member, &["prod"], &[edit], |change| {
+                change[member] = value.into();
+            });
+            history.approve(&change, OPERATORS);
+            history.commit()
+        }).to_vec()
+    }
+
+    fn an_approval_ends_when_it_expires(history) {
+        let now = history.now;
+        vec![merge_adjusted(history, |approval| approval.expires_at = now)]
+    }
+
+    fn a_clock_may_be_five_minutes_ahead(history) {
+        merge_adjusted(history, |approval| approval.approved_at = approval.approved_at.plus_seconds(300));
+        vec![]
+    }
+
+    fn an_approval_from_the_future_does_not_count(history) {
+        vec![merge_adjusted(history, |approval| approval.approved_at = approval.approved_at.plus_seconds(301))]
+    }
+
+    fn an_approval_lasts_no_longer_than_trust_json_allows(history) {
+        vec![merge_adjusted(history, |approval| approval.expires_at = approval.expires_at.plus_seconds(1))]
+    }
+
+    fn an_approval_under_a_newer_trust_json_does_not_count(history) {
+        vec![merge_adjusted(history, |approval| approval.trust_version = "2".to_owned())]
+    }
+
+    fn a_revoked_approval_does_not_count(history) {
+        let id = "000000000000000000000000000000bb";
+        history.edit_trust(|trust| trust["revoked"]["approvals"] = json!([id]));
+        history.pin();
+        vec![merge_adjusted(history, |approval| approval.approval_id = id.parse().unwrap())]
+    }
+
+    fn a_revoked_key_does_not_count(history) {
+        history.edit_trust(|trust| {
+            let keys = ["alice", "spare"].map(|name| Key::of(name).public.to_openssh());
+            trust["principals"][0]["keys"] = json!(keys);
+            trust["revoked"]["keys"] = json!([Key::of("alice").public.fingerprint()]);
+        });
+        history.pin();
+        vec![merge_adjusted(history, |_| {})]
+    }
+
+    fn a_signature_for_another_purpose_does_not_count(history) {
+        let change = propose_scaling(history);
+        history.approve(&change, &["bob"]);
+        history.decide(&change, "alice", Purpose::Review, |_| {});
+        vec![history.commit()]
+    }
+
+    fn a_rejection_stops_a_quorum(history) {
+        let change = propose_scaling(history);
+        history.reject(&change, "carol");
+        history.wait(48 * HOUR);
+        history.approve(&change, OPERATORS);
+        vec![history.commit()]
+    }
+
+    fn a_later_approval_withdraws_a_rejection_even_after_it_has_expired(history) {
+        let change = propose_scaling(history);
+        history.reject(&change, "carol");
+        history.reject(&change, "dave");
+        history.wait(1);
+        history.approve(&change, &["carol"]);
+        history.wait(48 * HOUR);
+        history.approve(&change, OPERATORS);
+        history.commit();
+        vec![]
+    }
+
+    fn approvals_of_a_plan_and_of_its_change_add_up(history) {
+        let edit = history.scale(PROD);
+        let [change, plan] = history.propose_with_plan("web", &[edit]);
+        history.approve(&change, &["alice"]);
+        history.approve(&plan, &["bob"]);
+        history.commit();
+        vec![]
+    }
+
+    fn a_plan_in_a_change_needs_at_least_the_mutating_quorum(history) {
+        let edit = history.scale(PROD);
+        let [change, _] = history.propose_with_plan("web", &[edit]);
+        history.approve(&change, &["alice"]);
+        vec![history.commit()]
+    }
+
+    fn a_plan_by_itself_needs_the_quorum_of_its_class(history) {
+        let edit = history.scale(PROD);
+        let plan = history.plan("additive", "additive", &[edit]);
+        history.approve(&plan, &["alice"]);
+        history.commit();
+        let edit = history.replace(PROD, "1Gi", "2Gi");
+        let plan = history.plan("outage", "outage", &[edit]);
+        history.approve(&plan, &["alice"]);
+        vec![history.commit()]
+    }
+
+    fn the_scope_of_a_plan_raises_its_class(history) {
+        [("edits", &["alice"][..]), ("unbuilt", OPERATORS)].map(|(scope, people)| {
+            let edit = history.write(&format!("prod/{scope}.yaml"), "a: 1\n");
+            let plan = history.plan_with(scope, "none", &[edit], |plan| {
+                plan["effect"]["target"]["scope"] = scope.into();
+            });
+            history.approve(&plan, people);
+            history.commit()
+        }).to_vec()
+    }
+
+    fn ed25519_makes_ssh_signatures(history) {
+        merge_by_ssh(history, false, None);
+        vec![]
+    }
+
+    fn ed25519_signs_on_a_security_key(history) {
+        merge_by_ssh(history, false, Some(1));
+        vec![]
+    }
+
+    fn p256_makes_ssh_signatures(history) {
+        merge_by_ssh(history, true, None);
+        vec![]
+    }
+
+    fn p256_signs_on_a_security_key(history) {
+        merge_by_ssh(history, true, Some(5));
+        vec![]
+    }
+
+    fn a_security_key_must_be_touched(history) {
+        vec![merge_by_ssh(history, true, Some(4))]
+    }
+
+    fn a_statement_without_its_signature_does_not_count(history) {
+        let change = propose_scaling(history);
+        history.approve(&change, &["bob"]);
+        history.prepare(&change, "alice");
+        vec![history.commit()]
+    }
+
+    fn one_person_is_enough_in_an_emergency(history) {
+        merge_emergency(history, "bob", |_| {});
+        vec![]
+    }
+
+    fn an_emergency_needs_its_role(history) {
+        vec![merge_emergency(history, "carol", |_| {})]
+    }
+
+    fn an_emergency_needs_a_reason(history) {
+        vec![merge_emergency(history, "bob", |approval| approval.reason = " - ".to_owned())]
+    }
+
+    fn an_emergency_lasts_an_hour(history) {
+        vec![merge_emergency(history, "bob", |approval| approval.expires_at = approval.expires_at.plus_seconds(1))]
+    }
+
+    fn an_emergency_overrides_no_rejection(history) {
+        let change = propose_scaling(history);
+        history.reject(&change, "carol");
+        history.decide(&change, "bob", Purpose::Emergency, |_| {});
+        vec![history.commit()]
+    }
+
+    fn a_later_rejection_by_its_signer_ends_an_emergency(history) {
+        // Only the emergency rule names erin's role, so the rejection does not count as such.
+        history.edit_trust(|trust| {
+            let erin = crate::support::people::person("erin", &["oncall"]);
+            trust["principals"].as_array_mut().unwrap().push(erin);
+        });
+        history.pin();
+        let change = propose_scaling(history);
+        history.reject(&change, "erin");
+        history.wait(1);
+        history.decide(&change, "erin", Purpose::Emergency, |_| {});
+        history.reject(&change, "dave");
+        history.commit();
+        let edit = history.replace(PROD, "1Gi", "2Gi");
+        let change = history.propose("memory", &["prod"], &[edit]);
+        history.decide(&change, "erin", Purpose::Emergency, |_| {});
+        history.reject(&change, "erin");
+        vec![history.commit()]
+    }
+
+    fn an_emergency_in_a_shared_file_needs_the_role_of_each_environment(history) {
+        for (person, memory) in [("alice", ["1Gi", "2Gi"]), ("bob", ["2Gi", "3Gi"])] {
+            let edit = history.replace(SHARED, memory[0], memory[1]);
+            let change = history.propose(person, &["prod", "staging"], &[edit]);
+            history.decide(&change, person, Purpose::Emergency, |_| {});
+            history.commit();
+        }
+        vec![2]
+    }
+
+    fn one_signature_counts_in_all_environments_of_its_signer(history) {
+        let edits = [history.scale(PROD), history.scale(STAGING), history.scale(SHARED)];
+        history.merge(&["prod", "staging"], &edits, OPERATORS);
+        vec![]
+    }
+
+    fn a_shared_file_needs_every_quorum(history) {
+        let edit = history.scale(SHARED);
+        vec![history.merge(&["prod", "staging"], &[edit], DEVELOPER)]
+    }
+}
