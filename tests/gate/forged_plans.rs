@@ -179,7 +179,7 @@ fn another_target_planner_or_version_is_refused() {
         ("/proposal/planner", json!("nobody"), Code::PlanIntegrity, "who is not a `planner`"),
         ("/effect/target/path", json!("other"), Code::PlanStale, "the plan was made against"),
         ("/effect/target/project", json!("mart"), Code::PlanStale, "the plan was made against"),
-        ("/rules", json!(4), Code::PlanIntegrity, "by version 4 of the rules"),
+        ("/rules", json!(5), Code::PlanIntegrity, "by version 5 of the rules"),
         ("/rules", json!(0), Code::PlanIntegrity, "by version 0 of the rules"),
         ("/rules", json!("1"), Code::PlanIntegrity, "of the rules"),
         ("/apiVersion", json!("countersign/v2"), Code::PlanIntegrity, "canonical plan document"),
@@ -192,7 +192,7 @@ fn another_target_planner_or_version_is_refused() {
         project.assert_apply_refused(code, what);
     }
     let project = Project::planned();
-    put(&project, &with(&honest, "/rules", json!(4)));
+    put(&project, &with(&honest, "/rules", json!(5)));
     project.assert_apply_refused(Code::PlanIntegrity, "plan again with this version");
 }
 

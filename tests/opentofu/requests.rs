@@ -278,7 +278,7 @@ fn each_module_of_a_request_has_a_plan_of_its_own() {
     }
     requests.allow(&requests.push("Both", "more")).exits(0);
     let plans = requests.world.shop.names("shop/plans");
-    assert_eq!(plans, ["more-prod-eu-db", "more-prod-eu-db-2"]);
+    assert_eq!(plans, ["more-change", "more-prod-eu-db", "more-prod-eu-db-2"]);
 
     // What fails keeps no other plan back, and the job fails.
     requests.pull();

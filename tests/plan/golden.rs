@@ -60,7 +60,7 @@ fn plan(bytes: Vec<u8>, name: Option<&str>) -> Plan {
 
 #[test]
 fn plan_digests_match_the_pinned_values() {
-    assert_eq!(RULES, 3);
+    assert_eq!(RULES, 4);
     let file = |name: &str| {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/proposals");
         std::fs::read(folder.join(name)).unwrap()

@@ -318,8 +318,8 @@ fn a_document_that_contradicts_itself_is_refused() {
 fn another_version_of_the_rules_and_another_shape_are_refused_by_name() {
     let open = |plan: &Value| Plan::open(canonical::to_bytes(plan).unwrap());
     let mut plan = sample();
-    plan["rules"] = json!(4);
-    assert!(matches!(open(&plan), Err(OpenError::Rules { found }) if found == "4"));
+    plan["rules"] = json!(5);
+    assert!(matches!(open(&plan), Err(OpenError::Rules { found }) if found == "5"));
     for (at, value) in [
         ("/extra", json!(1)),
         ("/effect/extra", json!(1)),

@@ -89,7 +89,7 @@ fn nor_does_it_pass_beside_an_edit_of_a_plain_folder_that_the_new_overlay_reads(
 fn an_edit_of_a_shared_base_is_assessed_in_both_clusters() {
     let team = two_clusters();
     team.ok("sed -i s/1.0/1.1/ apps/base/web/all.yaml; check || true");
-    assert_eq!(team.ok("ls plans"), "one-eu\none-us\n");
+    assert_eq!(team.ok("ls plans"), "one-change\none-eu\none-us\n");
     team.says("cs review plans/one-us", 0, "web: 1.0 -> 1.1");
     team.says("cs review plans/*", 0, "Deployment shop/web eu, us");
     team.says("approve bob; check", 0, "may be merged");
@@ -120,7 +120,7 @@ fn breaking_the_build_of_a_new_overlay_lowers_nothing() {
 fn an_overlay_that_never_built_stays_out_of_other_edits() {
     let team = with_overlay("namePrefix: us-\nresources: [gone.yaml]\n");
     team.ok("sed -i s/one/two/ manifests/a.yaml; echo on > switch; check || true");
-    assert_eq!(team.ok("ls plans"), "one\none-other-files\n");
+    assert_eq!(team.ok("ls plans"), "one\none-change\n");
     team.says("approve bob; check", 0, "may be merged");
 }
 

@@ -24,7 +24,7 @@ fn a_request_passes_with_the_change_that_was_approved_and_no_other() {
     // One more line, and one more file.
     shop.write(FLAGS, &format!("{}# more\n", shop.read(FLAGS)));
     shop.commit("More");
-    shop.verify().assert_message(Code::PlanStale, "it differs from plan");
+    shop.verify().assert_message(Code::PlanStale, "is not that of the pull request");
     shop.git(&["reset", "--quiet", "--hard", "HEAD^"]);
     shop.write("manifests/notes/README", "Read me.\n");
     shop.commit("Notes");

@@ -93,10 +93,10 @@ fn beyond_standing(deployed: &str) -> String {
     lines.join("\n")
 }
 
-struct Random(u64);
+pub(super) struct Random(pub(super) u64);
 
 impl Random {
-    fn below(&mut self, limit: usize) -> usize {
+    pub(super) fn below(&mut self, limit: usize) -> usize {
         self.0 =
             self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from(self.0 >> 33).unwrap() % limit
@@ -273,7 +273,7 @@ fn run(seed: u64, broken_base: bool) {
     );
 }
 
-fn seed() -> u64 {
+pub(super) fn seed() -> u64 {
     std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap())
 }
 

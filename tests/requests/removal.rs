@@ -25,14 +25,14 @@ fn only_one_of_two_open_requests_removes_a_plan_so_both_merge() {
     assert!(!third.contains("Removed"), "{third}");
     team.ok("land; git switch -q two; land");
     // The overlay `staging` has no target, and is built from the edited base too.
-    assert_eq!(plans(&team), "three-overlay three-staging two-overlay");
+    assert_eq!(plans(&team), "three-change three-overlay three-staging two-change two-overlay");
     team.says("cs audit", 0, "one-overlay");
     team.says("cs log", 0, "one-overlay");
 
     // The name of a removed plan is not used again.
     propose(&team, "one", "sed -i s/a3/a4/ overlay/kustomization.yaml");
     team.ok("land");
-    assert_eq!(plans(&team), "one-overlay-2");
+    assert_eq!(plans(&team), "one-2-change one-overlay-2");
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn undo_drift_and_reverts_work_without_the_folder() {
     team.ok("land");
     propose(&team, "two", "sed -i s/one/two/ manifests/b.yaml");
     team.ok("land");
-    assert_eq!(plans(&team), "two");
+    assert_eq!(plans(&team), "two two-change");
 
     // Without the stored record, only the plans say what was applied.
     team.ok("rm -r ~/.local/state/countersign/ledgers/*/applied");
@@ -77,5 +77,5 @@ fn undo_drift_and_reverts_work_without_the_folder() {
     team.ok("git checkout -q .");
     propose(&team, "revert", "git revert --no-edit -m 1 main");
     team.says("land; cs audit", 0, "revert");
-    assert_eq!(plans(&team), "revert");
+    assert_eq!(plans(&team), "revert revert-change");
 }

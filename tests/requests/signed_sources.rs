@@ -35,7 +35,7 @@ pub(crate) fn rewrite_rules(team: &Team, edit: &str) {
     team.ok(&REWRITE_RULES.replace("$EDIT", edit));
 }
 
-fn with_staging() -> Team {
+pub(super) fn with_staging() -> Team {
     let team = shop(STAGING);
     rewrite_rules(&team, "cs trust quorum staging --require approver=1");
     team
@@ -48,12 +48,12 @@ fn a_file_that_no_target_reads_needs_the_ordinary_quorum_and_no_acknowledgement(
     team.says(
         "mkdir hooks; echo 'rm -r /data' > hooks/sync; check",
         11,
-        "hooks/sync: plan one-other-files is not approved",
+        "hooks/sync: plan one-change is not approved",
     );
-    team.says("cs review plans/one-other-files", 0, "read the diff of hooks/sync");
-    team.says("cs review plans/one-other-files", 0, "+rm -r /data");
-    team.says("approve bob outage; check", 0, "hooks/sync as approved in plans/one-other-files");
-    team.says("land; cs audit", 0, "one-other-files");
+    team.says("cs review plans/one-change", 0, "read the diff of hooks/sync");
+    team.says("cs review plans/one-change", 0, "+rm -r /data");
+    team.says("approve bob outage; check", 0, "hooks/sync as approved in plans/one-change");
+    team.says("land; cs audit", 0, "one-change");
 
     team.says(
         "branch two; echo more >> hooks/sync; merge; cs audit",
@@ -92,7 +92,7 @@ fn an_edit_after_the_approval_is_refused_although_the_objects_are_the_same() {
         ("chmod +x overlay/kustomization.yaml", 13, "it differs from plan one-overlay"),
         ("ln -s /etc link", 11, "link: no plan of prod has its diff"),
         (
-            "echo '{\"apiVersion\": \"v1\", \"kind\": \"Pod\"}' > plans/one-overlay/approvals/x.json",
+            "echo '{\"apiVersion\": \"v1\", \"kind\": \"Pod\"}' > plans/one-change/approvals/x.json",
             11,
             "it is a manifest",
         ),
@@ -149,18 +149,18 @@ fn every_environment_that_reads_a_file_signs_even_if_its_build_is_equal() {
     team.says(
         "branch two; echo '# note' >> staging/kustomization.yaml; check || ls plans",
         0,
-        "two-other-files-staging",
+        "two-change",
     );
-    assert!(!team.path("plans/two-other-files-prod").exists());
+    assert!(!team.read("plans/two-change/change.json").contains("\"prod\""));
 }
 
 #[test]
 fn one_approve_signs_a_file_for_all_environments() {
     let team = with_staging();
-    team.says("echo '*.yaml' > notes.ignore; check", 11, "one-other-files-staging");
-    team.ok("digests=$(for plan in plans/*/plan.json; do echo --digest $(sha256sum $plan | cut -c 1-64); done)
+    team.says("echo '*.yaml' > notes.ignore; check", 11, "notes.ignore: plan one-change is not");
+    team.ok("digests=$(for plan in plans/*/*.json; do echo --digest $(sha256sum $plan | cut -c 1-64); done)
         cs approve --request one --key ../bob $digests; git pull -q origin one");
-    team.says("check; land; cs audit", 0, "one-other-files-prod");
+    team.says("check; land; cs audit", 0, "one-change");
 }
 
 #[test]
@@ -188,13 +188,13 @@ fn a_plan_without_its_sources_covers_nothing() {
         "it lacks the diff of the edited files",
     );
     team.says("check || approve bob; check", 0, "may be merged");
-    assert!(team.read("plans/one-overlay/plan.json").contains("\"rules\":3"));
+    assert!(team.read("plans/one-overlay/plan.json").contains("\"rules\":4"));
 }
 
 #[test]
 fn the_pipeline_deletes_a_plan_of_other_files_that_no_longer_fits() {
     let team = shop("");
-    team.says("echo '# why' >> overlay/kustomization.yaml; check", 11, "one-other-files");
+    team.says("echo '# why' >> overlay/kustomization.yaml; cs plan; check", 11, "one-other-files");
     team.says(
         "sed -i s/w1/w2/ overlay/kustomization.yaml; check",
         11,
@@ -283,7 +283,7 @@ fn gitmodules_cannot_hide_the_change_of_a_submodule() {
             "printf '[submodule \"lib\"]\\npath = lib\\nurl = ../lib\\nignore = all\\n' > .gitmodules; digit=1; {point}"
         ),
     );
-    team.says(&format!("digit=2; {point}; check"), 11, "lib: plan one-other-files is not approved");
+    team.says(&format!("digit=2; {point}; check"), 11, "lib: plan one-change is not approved");
     team.says("approve bob; check", 0, "may be merged");
 }
 

@@ -43,7 +43,7 @@ fn nothing_can_be_added_to_a_covered_edit() {
         ),
         ("chmod +x base/web.yaml", "base/web.yaml has more edits"),
         ("echo x > overlay/.argocd-source.yaml", "overlay/.argocd-source.yaml"),
-        ("echo x > hook", "hook: plan one-other-files is not approved"),
+        ("echo x > hook", "hook: plan one-change is not approved"),
     ] {
         team.says(&format!("branch one; {NEW_TAG}; {edit}; check"), 11, reason);
     }

@@ -47,7 +47,7 @@ fn only_what_is_not_covered_gets_a_plan() {
         11,
         "manifests/web.yaml: plan one-manifests is not approved",
     );
-    assert_eq!(office.ok("ls plans"), "one-manifests\n");
+    assert_eq!(office.ok("ls plans"), "one-change\none-manifests\n");
     office.ok("approve bob; check; land");
     assert_eq!(office.kinds(""), "approved standing");
 

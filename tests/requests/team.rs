@@ -4,21 +4,27 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
+use countersign_verify::git::Repository;
+use countersign_verify::history::{self, Range};
+use countersign_verify::report::Report;
 use serde_json::Value;
 
 pub(crate) const MODULE: &str =
     "[environments.prod.targets.infra]\nkind = \"opentofu\"\npath = \"infra\"\n";
 pub(crate) const OVERLAY: &str = "[environments.prod.targets.overlay]\nkind = \"directory\"\npath = \"overlay\"\nrender = \"kustomize\"\n";
 
-/// `approve PERSON` signs each plan of the branch, with the option in `$ACCEPT`. `land` merges the branch and runs `ci merged`.
+/// `approve PERSON` signs the change of the branch, and each plan outside it, with the option in `$ACCEPT`. `land` merges the branch and runs `ci merged`.
 const FUNCTIONS: &str = r#"
 cs() { "$PROGRAM" "$@"; }
 save() { git add -A; git commit -q --allow-empty -m Change; }
+documents() { git diff --name-only --diff-filter=d main... -- 'plans/*/plan.json' 'plans/*/change.json'; }
 approve() {
   save
-  for plan in $(git diff --name-only --diff-filter=d main... -- 'plans/*/plan.json'); do
-    cs -q approve "$plan" --key "../$1" --digest "$(sha256sum "$plan" | cut -c 1-64)" \
-      --acknowledge "${2:-$ACKNOWLEDGE}" ${ACCEPT:-} || return
+  digests=$(for file in $(documents); do sha256sum "$file" | cut -c 1-64; done | paste -sd,)
+  changes=$(documents | grep /change.json || true)
+  for file in $(documents); do
+    case $file in */plan.json) [ -n "$changes" ] && grep -q "$(sha256sum "$file" | cut -c 1-64)" $changes && continue;; esac
+    cs -q approve "$file" --key "../$1" --digest "$digests" --acknowledge "${2:-$ACKNOWLEDGE}" ${ACCEPT:-} || return
   done
   save
 }
@@ -107,6 +113,13 @@ impl Team {
     #[track_caller]
     pub(crate) fn ok(&self, script: &str) -> String {
         self.says(script, 0, "")
+    }
+
+    /// What the verifier's own program says about `main` since a commit, and then about a pull request.
+    pub(crate) fn verify(&self, pinned: &str, pull_request: Option<&str>) -> Report {
+        let now = std::time::SystemTime::now().into();
+        let range = Range { pinned, tip: "main", pull_request, prefix: "", now };
+        history::verify(&mut Repository::open(&self.path("")).unwrap(), range).unwrap()
     }
 
     #[track_caller]

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
-use countersign_manifest::document::effect::{SourceScope, TargetIdentity};
+use countersign_manifest::document::effect::TargetIdentity;
 use countersign_manifest::document::operation::{Action, EditBody, Operation};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_risk::objects::validate::DeriveError;
@@ -33,7 +33,7 @@ impl Plan {
     pub(super) fn of_change(change: Change) -> Result<Self, OpenError> {
         let observed = Observed {
             proposal: proposal_of(&change).ok_or(DeriveError::Target)?,
-            target: TargetIdentity::Source { scope: SourceScope::Edits, reason: String::new() },
+            target: TargetIdentity::of_edits(),
             changes: Vec::new(),
             content: Content::Files(FileTexts::Edited(Vec::new())),
             masking: String::new(),

@@ -9,6 +9,7 @@ use countersign_manifest::object;
 use countersign_plan::Plan;
 use countersign_policy::verdict::{Finding, Verdict};
 use countersign_risk::objects::assessment::Assessment;
+use countersign_verify::change::Change as ChangeDocument;
 
 use super::approvals::{self, ApprovalsView};
 use super::change::{self, ChangeItem};
@@ -26,6 +27,8 @@ const MAX_QUOTE_LINES: usize = 20;
 pub struct Page<'a> {
     /// The plan.
     pub plan: &'a PlanDocument,
+    /// Present if it stands for the paths that a change signs outside its plans.
+    pub change: Option<&'a ChangeDocument>,
     /// SHA-256 of its bytes.
     pub digest: Digest,
     /// The assessment of each change, in plan order; derived from the plan alone. If empty,
@@ -50,6 +53,7 @@ impl<'a> Page<'a> {
     pub fn new(plan: &'a Plan, place: Option<&'a str>) -> Self {
         Self {
             plan: plan.document(),
+            change: plan.as_change().map(AsRef::as_ref),
             digest: plan.digest(),
             assessments: plan.assessments(),
             verdict: None,
@@ -59,6 +63,12 @@ impl<'a> Page<'a> {
             draft: None,
             notes: plan.risk_notes(),
         }
+    }
+
+    /// Where a signature of it counts.
+    fn environments(&self) -> String {
+        let Some(change) = self.change else { return self.plan.proposal.environment.to_string() };
+        Vec::from_iter(change.content().environments.keys().map(ToString::to_string)).join(", ")
     }
 }
 
@@ -157,7 +167,7 @@ impl Page<'_> {
         known_or_beside.extend(notes.iter().map(|note| vec![Span::text(note)]));
         StatusSummary {
             name: plan.proposal.name.to_string(),
-            environment: plan.proposal.environment.to_string(),
+            environment: self.environments(),
             status_lines: known,
             extra_lines: beside,
             next: self.folder.and_then(|place| {

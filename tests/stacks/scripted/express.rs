@@ -64,6 +64,7 @@ fn who_approves_is_told_that_nobody_waits_and_that_nothing_is_rolled_back() {
     let plan = script.plan(&queue("3600")).unwrap();
     let page = Page {
         plan: plan.document(),
+        change: None,
         digest: plan.digest(),
         assessments: &[],
         verdict: None,

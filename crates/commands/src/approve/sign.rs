@@ -1,9 +1,12 @@
 //! Writes the signature of a decision beside the plan or the change that it is about.
 
+use std::path::Path;
+
 use countersign_core::document::statement::{Decision, Statement};
 use countersign_core::trust::sshsig;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
 use countersign_verify::change::Change;
 
 use super::signature::{file_name, signature_files};
@@ -41,7 +44,7 @@ pub(super) fn sign(
     let (file, sign, next) = if prepare {
         let name = format!("{}.json", file_name(person, &id));
         let written = folder.add_file("approvals", &name, &bytes)?;
-        let shown = countersign_review::shell_quote(&written);
+        let shown = shell_quote(&written);
         let command = format!("ssh-keygen -Y sign -n {} -f KEY {shown}", sshsig::NAMESPACE);
         (written, Some(command), String::new())
     } else {
@@ -73,9 +76,14 @@ fn next_step(signed: &PlanFolder, person: &Person, decision: Decision) -> String
         Ok(Some(_)) => {
             let name = folder.path().file_name().unwrap_or_default().to_string_lossy();
             let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+            // The plans of a change may not be committed yet either.
+            let plans =
+                Path::new(&signed.raw_path).parent().filter(|_| Change::is_meant(&signed.bytes));
+            let added =
+                plans.map_or(shown.clone(), |plans| shell_quote(&plans.display().to_string()));
             format!(
                 "Next: commit your signature, so that it counts for others too:\n  \
-                 git add {shown} && git commit -m \"{word} {name}\"\n"
+                 git add {added} && git commit -m \"{word} {name}\"\n"
             )
         }
         Ok(None) | Err(_) if decision == Decision::Reject => String::new(),

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::TextChange;
+use countersign_change::request::{TextChange, config_at, protected_tip};
 use countersign_core::document::ids::Label;
-use countersign_core::document::source_edit::SourceEdit;
+use countersign_core::document::source_edit::{SourceContent, SourceEdit};
 use countersign_gate::policy::live_text::StorablePlan;
 use countersign_gate::request::whole_paths;
 use countersign_gate::{is_shared_planner, quorum_class};
@@ -43,6 +43,31 @@ impl EditsToPlan {
 }
 
 impl PlanningContext<'_> {
+    /// Whether the plans of all these edits go into a change.
+    pub(super) fn makes_change(&self, found: &EditsToPlan) -> Result<bool, WorkflowError> {
+        let (args, EditsToPlan { tree, changes, taken, .. }) = (self.args, found);
+        let is_pull_request = args.base.is_some() && args.env.is_none() && args.target.is_none();
+        if !is_pull_request || !self.trusted.config.signs_changes() {
+            return Ok(false);
+        }
+        // The check goes by the rules of the base, and may run a release that knows no later ones.
+        if !config_at(tree, &changes.before)?.is_some_and(|earlier| earlier.signs_changes()) {
+            return Ok(false);
+        }
+        if args.request_author.is_some() || !self.unmerged_changes(found).is_empty() {
+            return Ok(true);
+        }
+        // Plans that were made one by one keep their bytes, and so their approvals.
+        if args.locked || !write::names_in_use(&self.root, false).is_subset(taken) {
+            return Ok(false);
+        }
+        // Edits that are merged already belong to no pull request.
+        let Some(tip) = protected_tip(tree)? else { return Ok(true) };
+        let repository = tree.repository();
+        let left_at = tree.base(Some(tip.as_str())).unwrap_or_else(|_| changes.before.clone());
+        Ok(repository.merge_base(&left_at, &changes.before)?.is_none_or(|common| common == left_at))
+    }
+
     /// Writes the change of the `planned` plans and the `other_files`. One that still fits stays as it is,
     /// with its approvals.
     pub(super) fn update_change(
@@ -58,14 +83,15 @@ impl PlanningContext<'_> {
         }
         let wanted = self.change_content(found, planned, other_files, done, session)?;
         let mut earlier = self.unmerged_changes(found);
+        let before = BTreeSet::from_iter(earlier.iter().map(Change::digest));
         let mut update = ChangeUpdate::default();
         if !wanted.environments.is_empty() {
             let fitting =
                 earlier.extract_if(.., |change| still_fits(change, &wanted, found)).next();
-            let is_new = fitting.is_none();
             let change =
                 fitting.map_or_else(|| Change::new(wanted), Ok).map_err(WorkflowError::general)?;
             let name = &change.content().name;
+            let is_new = !before.contains(&change.digest());
             earlier.retain(|other| other.content().name != *name);
             if is_new {
                 self.write_change(&change, session)?;
@@ -104,11 +130,12 @@ impl PlanningContext<'_> {
         let mut known = found.taken.clone();
         known.extend(plans.iter().map(|plan| plan.document().proposal.name.to_string()));
         let mut kept = existing::valid_plans(&known, self, session);
-        // Another job may have planned a root module.
+        // Another job may have planned a root module. Even a stale plan of one stays, because it takes
+        // a maintainer to make it again.
         kept.retain(|(name, plan)| {
-            planned.contains(name)
-                || (plan.document().effect.module().is_some()
-                    && found.changes.have_same_sources(&[plan.document()], &[]))
+            let mut diffs = plan.document().proposal.sources.iter().map(SourceEdit::diff);
+            let has_diffs = !diffs.any(|diff| matches!(diff, SourceContent::InChange(_)));
+            has_diffs && (planned.contains(name) || plan.document().effect.module().is_some())
         });
         plans.extend(kept.iter().map(|(_, plan)| plan));
 

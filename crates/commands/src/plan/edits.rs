@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use countersign_change::request::{
     ChangeSet, OTHER_FILES_TARGET, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree,
-    config_at, edit_proposal, object_proposal, protected_tip, removed_plans, taken_names,
+    edit_proposal, object_proposal, protected_tip, removed_plans, taken_names,
 };
 use countersign_core::document::ids::{Digest, Label};
 use countersign_gate::observe::{self, PlanError, Preview};
@@ -95,17 +95,12 @@ pub fn find(
     let mut other_files =
         if has_all_other_files { changes.other_files(config) } else { Vec::new() };
     other_files.retain(|text| args.env.as_ref().is_none_or(|wanted| *wanted == text.environment));
-    // The check goes by the rules of the base, and may run a release that knows no later ones.
-    let makes_change = config.signs_changes()
-        && is_whole_change
-        && (args.base.is_some() && args.env.is_none() && args.target.is_none())
-        && config_at(&tree, &base)?.is_some_and(|earlier| earlier.signs_changes());
     let mut found = EditsToPlan {
         targets: changes.edits(config, &wanted)?,
         unbuilt,
         other_files,
         has_all_other_files,
-        makes_change,
+        makes_change: false,
         name: tree.branch()?.and_then(|branch| distinct_label(&branch, &tree)),
         taken: taken_names(&tree, args.base.as_deref())?,
         changes,
@@ -120,6 +115,7 @@ pub fn find(
         let removed = removed_plans(&found.tree, tip.as_ref().unwrap_or(&base))?;
         found.taken.extend(removed.into_iter().map(|plan| plan.name));
     }
+    found.makes_change = is_whole_change && context.makes_change(&found)?;
     if !args.source.files().is_empty() {
         let named: Vec<PathBuf> =
             args.source.files().iter().map(|typed| session.path(typed)).collect();

@@ -63,6 +63,13 @@ pub(crate) fn remove_brought_back(
     }
     let applied = applied_plans(trusted, session)?;
     names.retain(|name| applied.contains(name) || is_relanded(name, changes, trusted, session));
+    let project = files::open_folder(&session.project()?)?;
+    for (_, change) in changes_in(&project.folder("plans")?) {
+        let mut listed = change.content().plans.keys();
+        if !change.has_other_paths() && listed.all(|plan| names.contains(&plan.to_string())) {
+            names.push(change.content().name.to_string());
+        }
+    }
     remove_folders(&names, session)?;
     Ok(names)
 }

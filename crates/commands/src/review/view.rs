@@ -65,6 +65,7 @@ impl<'e> PageData<'e> {
         let plan = self.examined.plan();
         Page {
             plan: plan.document(),
+            change: plan.as_change().map(AsRef::as_ref),
             digest: plan.digest(),
             assessments: plan.assessments(),
             verdict: self.examined.verdict(),

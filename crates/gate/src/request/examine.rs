@@ -269,6 +269,7 @@ pub fn examine_signed_again(
     let files = surroundings.plan_files(name)?;
     // A plan that keeps a direct push came without edits. Whoever pushed them does not count.
     if let (Some(before), Ok(plan)) = (&before, Plan::open(files.bytes.clone())) {
+        let plan = plan.with_diffs_of(files.attestations.change.as_deref());
         let merged = ChangeSet::between(tree, before, &merge, trusted)?;
         if let Some(kept) = kept_change(name, &plan, &merged, inputs, surroundings)? {
             editors = kept.editors;

@@ -158,9 +158,10 @@ fn record(
             for name in plans {
                 // A plan that covers something must be known as such, to be recorded as used.
                 let is_known = coverage.covered.iter().any(|one| one.plan.as_deref() == Some(name));
-                if is_listed || !is_known {
-                    let plan = Some(name.to_owned());
-                    coverage.covered.push(CoveredFile { path: shown.clone(), plan });
+                let file = CoveredFile { path: shown.clone(), plan: Some(name.to_owned()) };
+                // A change signs the same path for several environments.
+                if (is_listed || !is_known) && coverage.covered.last() != Some(&file) {
+                    coverage.covered.push(file);
                 }
             }
             return;
@@ -171,7 +172,10 @@ fn record(
         Binding::Missing => (missing.because, missing.stale_plan, false),
     };
     coverage.raise([path], PathState::Uncovered);
-    coverage.uncovered.push(UncoveredFile { path: shown, because, plan, planned });
+    let file = UncoveredFile { path: shown, because, plan, planned };
+    if coverage.uncovered.last() != Some(&file) {
+        coverage.uncovered.push(file);
+    }
 }
 
 impl<'p> Signed<'p> {

@@ -133,6 +133,11 @@ impl TargetIdentity {
         self.source_scope() == Some(SourceScope::Rules)
     }
 
+    /// What a plan of edits outside all targets is made against.
+    pub fn of_edits() -> Self {
+        Self::Source { scope: SourceScope::Edits, reason: String::new() }
+    }
+
     /// Whether the plan is about edits that no plan of a target binds.
     pub fn is_edits(&self) -> bool {
         self.source_scope() == Some(SourceScope::Edits)
