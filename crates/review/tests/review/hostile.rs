@@ -65,6 +65,7 @@ pub(super) fn with<T>(check: impl Fn(&Page<'_>) -> T) -> T {
     );
     let notes = ["a note\n\u{1b}[31mwith colour".to_owned()];
     check(&Page {
+        change: None,
         plan: &plan,
         digest: Digest::of(b"hostile"),
         assessments: &[],

@@ -43,6 +43,7 @@ fn shown(plan: &PlanDocument, verdict: &Verdict, detail: Detail) -> [String; 2] 
     let standing = standing();
     let view = ApprovalsView { standing: &standing, expires: None, ignored: &[], reasons: &[] };
     let page = Page {
+        change: None,
         plan,
         digest: Digest::of(b"plan"),
         assessments: &[],
@@ -176,6 +177,7 @@ fn a_comment_is_never_too_long() {
     let (few, plan) = (plan(wide[..2].to_vec()), plan(wide));
     let verdict = verdict(json!([]), json!(warn), json!([]));
     let page = Page {
+        change: None,
         plan: &plan,
         digest: Digest::of(b"plan"),
         assessments: &[],

@@ -18,6 +18,7 @@ fn plan(before: Value, after: Value, file: [Option<String>; 2]) -> PlanDocument 
 
 fn shown(plan: &PlanDocument, detail: Detail) -> TerminalPage {
     let page = Page {
+        change: None,
         plan,
         digest: Digest::of(b"plan"),
         assessments: &[],

@@ -19,6 +19,7 @@ pub(super) fn label(text: &str) -> countersign_core::document::ids::Label {
 /// The page of just a plan.
 pub(super) fn page(plan: &PlanDocument) -> Page<'_> {
     Page {
+        change: None,
         plan,
         digest: Digest::of(b"plan"),
         assessments: &[],

@@ -43,6 +43,7 @@ fn a_stack_says_what_is_replaced_what_may_be_and_who_depends_on_it() {
     let plan = trial().plan();
     assert!(plan.document().effect.changes.iter().all(|change| change.id.namespace == NAME));
     let page = Page {
+        change: None,
         plan: plan.document(),
         digest: plan.digest(),
         assessments: plan.assessments(),

@@ -33,6 +33,7 @@ fn plan(changes: &[(&str, bool)], edges: &[(&str, &str, &str)]) -> PlanDocument 
 
 fn text(plan: &PlanDocument) -> String {
     let page = Page {
+        change: None,
         plan,
         digest: Digest::of(b"plan"),
         assessments: &[],
@@ -79,6 +80,7 @@ fn the_way_to_the_farthest_dependent_is_told_step_by_step() {
     assert_eq!(ways(&plan), ["Ingress shop/web -> Service shop/web -> 3 Deployments."]);
     assert_snapshot!(text(&plan));
     let page = Page {
+        change: None,
         plan: &plan,
         digest: Digest::of(b"plan"),
         assessments: &[],
