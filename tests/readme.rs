@@ -1,18 +1,21 @@
-//! Runs the tutorial and the sessions in `tests/readme/`: every command of their `console` blocks, in order,
-//! in a scratch folder. Compares the output with the page; what differs from run to run (digests, ids, keys,
-//! times, the scratch folder) is compared by shape.
+//! Runs the examples of the manual: every command of a page's `console` blocks, in order, in a scratch
+//! directory. Compares the output with the page; what differs from run to run (digests, ids, keys, times,
+//! the scratch directory) is compared by shape. A line `<!-- hidden: COMMAND -->` sets the scene, with
+//! the functions of `tests/readme/scenes.sh`.
 //!
 //! After a change of what is printed: `COUNTERSIGN_README=write tests/run readme`.
 
+mod guides;
 mod picture;
+mod shape;
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use countersign_core::instant::Instant;
 use similar::TextDiff;
 
+use self::shape::shape;
 use crate::ask::server::Server;
 use crate::support::cluster::{cluster, rights};
 use crate::support::git::git;
@@ -28,6 +31,15 @@ struct Shown {
     output: String,
     /// Lines of the file that the output takes.
     lines: std::ops::Range<usize>,
+    /// Readers see neither the command nor its output. It only has to succeed.
+    is_hidden: bool,
+}
+
+impl Shown {
+    fn new(command: &str, line: usize) -> Self {
+        let lines = line + 1..line + 1;
+        Self { command: command.to_owned(), output: String::new(), lines, is_hidden: false }
+    }
 }
 
 /// Begins the part of a page whose commands are run.
@@ -48,11 +60,15 @@ fn commands(page: &str) -> Vec<Shown> {
             END => walking = false,
             "```console" if walking => inside = true,
             "```" => inside = false,
-            _ if !inside => {}
+            _ if !inside => {
+                let hidden = line.strip_prefix("<!-- hidden: ").filter(|_| walking);
+                if let Some(command) = hidden.and_then(|rest| rest.strip_suffix(" -->")) {
+                    found.push(Shown { is_hidden: true, ..Shown::new(command, at) });
+                }
+            }
             _ => {
                 if let Some(command) = line.strip_prefix("$ ") {
-                    let lines = at + 1..at + 1;
-                    found.push(Shown { command: command.to_owned(), output: String::new(), lines });
+                    found.push(Shown::new(command, at));
                     continue;
                 }
                 let last = found.last_mut().expect("a block begins with a command");
@@ -72,85 +88,6 @@ fn commands(page: &str) -> Vec<Shown> {
         }
     }
     found
-}
-
-/// What differs from run to run, by shape.
-fn shape(text: &str) -> String {
-    let mut out = String::new();
-    let mut word = String::new();
-    for c in text.chars().chain(['\n']) {
-        if c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | ':' | '-' | '_' | '.' | '=') {
-            word.push(c);
-            continue;
-        }
-        out.push_str(&shape_word(&word));
-        word.clear();
-        out.push(c);
-    }
-    // YAML quotes the ids that could be numbers.
-    let out = out.replace("\"<uid>\"", "<uid>");
-    // The padding that follows lengths says nothing, nor does how long an apply took.
-    // On a busy machine any work is long enough to be told about.
-    let lines = out.lines().filter(|line| !line.ends_with(" ..."));
-    lines.map(|line| took(&counts(line.trim_end())) + "\n").collect()
-}
-
-/// `of 25 rules` and `Sending 2240 tokens` without the number: another built-in rule or another word in the
-/// evidence must not change the pages.
-fn counts(line: &str) -> String {
-    let digit = |c: char| c.is_ascii_digit();
-    let noun = [" rules", " tokens of evidence"].into_iter().find(|noun| line.contains(noun));
-    match noun.and_then(|noun| Some((noun, line.split_once(noun)?))) {
-        Some((noun, (before, after))) => {
-            format!("{}<number>{noun}{after}", before.trim_end_matches(digit))
-        }
-        None => line.to_owned(),
-    }
-}
-
-/// `2 written in 0 s` without the number of seconds.
-fn took(line: &str) -> String {
-    let seconds = line.split_once(" written in ").and_then(|(before, after)| {
-        let (seconds, rest) = after.split_once(" s ")?;
-        seconds.parse::<u64>().ok()?;
-        Some(format!("{before} written in <seconds> s {rest}"))
-    });
-    seconds.unwrap_or_else(|| line.to_owned())
-}
-
-fn shape_word(word: &str) -> String {
-    let hex = |text: &str| text.len() >= 8 && text.bytes().all(|c| c.is_ascii_hexdigit());
-    // A server of the tests, on whatever port was free.
-    if let Some((before, port)) = word.split_once("127.0.0.1:")
-        && port.bytes().all(|c| c.is_ascii_digit())
-    {
-        return format!("{before}127.0.0.1:<port>");
-    }
-    // The cluster gives each Service another one.
-    if word.starts_with("10.0.") && word.split('.').count() == 4 {
-        return "<cluster address>".to_owned();
-    }
-    let lengths: Vec<usize> = word.split('-').map(str::len).collect();
-    if lengths == [8, 4, 4, 4, 12] && word.bytes().all(|c| c == b'-' || c.is_ascii_hexdigit()) {
-        return "<uid>".to_owned();
-    }
-    if let Some((before, _)) = word.split_once("SHA256:") {
-        return format!("{before}SHA256:<key>");
-    }
-    if word.starts_with("AAAA") && word.len() > 40 {
-        return "<public key>".to_owned();
-    }
-    let bare = word.trim_end_matches([':', '.']);
-    let time = bare.len() == 20 && bare.ends_with('Z') && bare.parse::<Instant>().is_ok();
-    if time {
-        return "<time>".to_owned();
-    }
-    let parts = word.split_inclusive(['/', '-', '.', ':', '=', '_']);
-    let shaped = parts.map(|part| {
-        let end = part.trim_end_matches(['/', '-', '.', ':', '=', '_']);
-        if hex(end) { part.replacen(end, "<hex>", 1) } else { part.to_owned() }
-    });
-    shaped.collect()
 }
 
 /// A folder with the manifests of the shop, a home with one key and an empty repository, and the
@@ -182,7 +119,7 @@ fn scratch() -> (tempfile::TempDir, PathBuf) {
 /// further programs; where one is called `environment`, it says what else is set.
 fn run(command: &str, home: &Path, tools: &Path) -> String {
     let program = Path::new(env!("CARGO_BIN_EXE_countersign")).parent().unwrap();
-    let (tools_folder, tools_environment) = (tools, tools.join("environment"));
+    let (root, tools_folder) = (Path::new(env!("CARGO_MANIFEST_DIR")), tools);
     let (program, tools) = (program.display(), tools.display());
     let path = format!("{program}:{tools}:{}", std::env::var("PATH").unwrap());
     let command = match command.contains(LOCALSTACK) {
@@ -198,15 +135,17 @@ fn run(command: &str, home: &Path, tools: &Path) -> String {
         .env_clear()
         .env("HOME", home)
         .env("PATH", path)
-        .env("BASH_ENV", tools_environment)
+        .env("BASH_ENV", root.join("tests/readme/scenes.sh"))
+        .env("REPOSITORY", root)
+        .env("TOOLS", tools_folder)
+        .env("PYTHON", crate::support::trust::python())
         .stdin(std::process::Stdio::null())
         .output()
         .unwrap();
-    let mut text = String::from_utf8(output.stdout).unwrap();
     // On a busy machine any work is long enough to be told about.
     let progress = |line: &&str| !line.ends_with(" ...\n");
-    let told = String::from_utf8(output.stderr).unwrap();
-    text.extend(told.split_inclusive('\n').filter(progress));
+    let told = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    let mut text: String = told.split_inclusive('\n').filter(progress).collect();
     if let Some(code) = output.status.code().filter(|code| *code != 0) {
         text.push_str(&format!("[exit {code}]\n"));
     }
@@ -223,7 +162,13 @@ fn walk_through(page: &str, least: usize, home: &Path, tools: &Path) {
     let text = std::fs::read_to_string(&file).unwrap();
     let shown = commands(&text);
     assert!(shown.len() >= least, "{page}: only {} commands were found", shown.len());
-    let printed: Vec<String> = shown.iter().map(|one| run(&one.command, home, tools)).collect();
+    let mut printed = Vec::new();
+    for step in &shown {
+        let output = run(&step.command, home, tools);
+        let has_failed = step.is_hidden && output.contains("[exit ");
+        assert!(!has_failed, "{page}: {}\n{output}", step.command);
+        printed.push(if step.is_hidden { String::new() } else { output });
+    }
     if std::env::var("COUNTERSIGN_README").is_ok_and(|value| value == "write") {
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
         for (one, text) in shown.iter().zip(&printed).rev() {
@@ -242,11 +187,7 @@ fn walk_through(page: &str, least: usize, home: &Path, tools: &Path) {
 #[test]
 fn the_commands_of_the_tutorial_print_what_it_shows() {
     let (_folder, home) = scratch();
-    // Its reader has only the manifests.
-    for name in ["answer.md", "drop-db.yaml", "new-worker.yaml", "bob.pub"] {
-        std::fs::remove_file(home.join("shop").join(name)).unwrap();
-    }
-    walk_through("docs/tutorial.md", 15, &home, Path::new("/nonexistent"));
+    walk_through("docs/tutorial.md", 12, &home, Path::new("/nonexistent"));
 }
 
 #[test]
@@ -277,22 +218,14 @@ fn the_commands_on_a_cluster_print_what_the_page_shows() {
     alice.client().wait_for(secrets, "a right", serde_json::Value::is_null);
     let written = alice.kubeconfig(&kube);
     std::fs::rename(written, kube.join("config")).unwrap();
-    let (shop, fixtures) =
-        (home.join("shop"), Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures"));
-    std::fs::remove_dir_all(shop.join("manifests")).unwrap();
-    std::fs::copy(fixtures.join("proposals/on-a-cluster.yaml"), shop.join("answer.yaml")).unwrap();
-    std::fs::write(shop.join("mailer-token"), "correct horse battery staple\n").unwrap();
-    walk_through("tests/readme/cluster.md", 11, &home, &programs::kubectl());
+    std::fs::remove_dir_all(home.join("shop/manifests")).unwrap();
+    walk_through("docs/guides/cluster.md", 8, &home, &programs::kubectl());
 }
 
 #[test]
 fn the_commands_on_a_stack_print_what_the_page_shows() {
     let (_folder, home) = scratch();
-    let (shop, fixtures) =
-        (home.join("shop"), Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures"));
-    std::fs::remove_dir_all(shop.join("manifests")).unwrap();
-    std::fs::copy(fixtures.join("stacks/edge.yaml"), shop.join("edge.yaml")).unwrap();
-    std::fs::write(shop.join("login"), "correct horse battery staple\n").unwrap();
+    std::fs::remove_dir_all(home.join("shop/manifests")).unwrap();
     std::fs::create_dir(home.join(".aws")).unwrap();
     let credentials =
         "[default]\naws_access_key_id = 123456789012\naws_secret_access_key = secret\n";
@@ -301,13 +234,13 @@ fn the_commands_on_a_stack_print_what_the_page_shows() {
     let account = Account("123456789012".to_owned());
     account.request("DeleteStack", &[("StackName", "shop-edge")]);
     account.wait_until_stable("shop-edge");
-    walk_through("tests/readme/stack.md", 9, &home, Path::new("/nonexistent"));
+    walk_through("docs/reference/cloudformation.md", 5, &home, Path::new("/nonexistent"));
 }
 
 #[test]
 fn the_commands_on_an_overlay_print_what_the_page_shows() {
     let (_folder, home) = scratch();
-    walk_through("tests/readme/overlay.md", 7, &home, &programs::kubectl());
+    walk_through("docs/reference/kustomize-and-helm.md", 2, &home, &programs::kubectl());
 }
 
 #[test]
@@ -317,7 +250,7 @@ fn the_commands_on_a_root_module_print_what_the_page_shows() {
         (home.join("shop"), Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures"));
     std::fs::remove_dir_all(shop.join("manifests")).unwrap();
     std::fs::copy(fixtures.join("opentofu/main.tf"), shop.join("main.tf")).unwrap();
-    walk_through("tests/readme/root-module.md", 7, &home, &crate::opentofu::harness::tofu());
+    walk_through("docs/guides/terraform.md", 7, &home, &crate::opentofu::harness::tofu());
 }
 
 #[test]
@@ -351,7 +284,7 @@ fn the_commands_of_an_agent_and_of_people_print_what_the_page_shows() {
     let mut lock = Command::new("ssh-keygen");
     lock.args(["-q", "-p", "-P", "", "-N", "secret", "-f"]).arg(home.join(".ssh/id_ed25519"));
     crate::support::trust::run(&mut lock);
-    walk_through("tests/readme/agent.md", 8, &home, &tools);
+    walk_through("docs/guides/agents.md", 6, &home, &tools);
 }
 
 #[test]
@@ -365,10 +298,6 @@ fn the_commands_that_ask_a_model_print_what_the_page_shows() {
     let server = Server::answering([
         "All three replicas of web request 250m CPU and have no autoscaler (deployment/shop/web). If the load\ndoubles at noon, they are the limit. The evidence has no measured load.",
         &proposal(
-            "drop-db",
-            "id: db\n  reason: the managed database replaces it\n  delete: {apiVersion: apps/v1, kind: StatefulSet, namespace: shop, name: db}",
-        ),
-        &proposal(
             "more-web",
             "id: web\n  reason: three replicas are the limit at noon\n  patch:\n    resource: {apiVersion: apps/v1, kind: Deployment, namespace: shop, name: web}\n    merge: {spec: {replicas: 5}}",
         ),
@@ -376,7 +305,7 @@ fn the_commands_that_ask_a_model_print_what_the_page_shows() {
     let tools = home.join("tools");
     std::fs::create_dir(&tools).unwrap();
     std::fs::write(tools.join("model"), server.url().trim_start_matches("http://")).unwrap();
-    walk_through("tests/readme/model.md", 7, &home, &tools);
+    walk_through("docs/reference/ask.md", 3, &home, &tools);
 }
 
 /// The commands of README.md are run as they stand there, on a terminal, in a repository with manifests.
@@ -433,19 +362,10 @@ fn on_terminal(command: &str, home: &Path, folder: &Path) -> std::process::Outpu
 
 #[test]
 fn the_page_of_exit_codes_has_those_of_the_program() {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/exit-codes.md");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/exit-codes.md");
     let page = std::fs::read_to_string(file).unwrap();
     for code in countersign_core::document::exit_code::Code::ALL {
         let row = format!("| {} | `{}` |", code.number(), code.name());
-        assert!(page.contains(&row), "docs/exit-codes.md lacks the row {row}");
+        assert!(page.contains(&row), "docs/reference/exit-codes.md lacks the row {row}");
     }
-}
-
-#[test]
-fn shapes_differ_only_where_runs_do() {
-    let a = "sha256 93cfa3baebff3c78a0e15712f58b1b454bebc8f1a259dad6d8245f3b5e89cb32\nalice-05ef0e13d649.intoto.json until 2026-11-25T21:54:11Z: x\n";
-    let b = "sha256 00cfa3baebff3c78a0e15712f58b1b454bebc8f1a259dad6d8245f3b5e89cb32\nalice-15ef0e13d649.intoto.json until 2027-11-25T21:54:11Z: x\n";
-    assert_eq!(shape(a), shape(b));
-    assert_ne!(shape("replicas 3 -> 5"), shape("replicas 3 -> 6"));
-    assert_ne!(shape("alice"), shape("bob"));
 }

@@ -21,12 +21,13 @@ const EXPIRES_IN: &str = "How long the approval is valid, such as `30m` or `2d`.
 /// Example: countersign approve plans/scale-web --expires-in 4h --reason "reviewed with bob"
 #[derive(Debug, Args)]
 pub(super) struct ApproveArgs {
-    /// The plan's folder, or its plan.json; defaults to all plans awaiting your approval
+    /// The plan's directory, or its plan.json; defaults to all plans awaiting your approval
     #[arg(value_name = "PLAN")]
     plan: Option<PathBuf>,
-    /// Approve a pull request: fetch it, sign under the protected branch's rules, and push. Your
-    /// checkout stays as it is
-    #[arg(long, alias = "pr", value_name = "NUMBER|BRANCH", conflicts_with_all = ["plan", "prepare"])]
+    /// Approve a pull request: fetch it, show its review, and push your signature. Your checkout
+    /// stays as it is
+    #[arg(long, visible_alias = "pr", value_name = "NUMBER|BRANCH")]
+    #[arg(conflicts_with_all = ["plan", "prepare"])]
     request: Option<String>,
     /// Commit the plan with your signature and push it to the current branch
     #[arg(long, conflicts_with = "prepare")]
@@ -57,7 +58,7 @@ pub(super) struct ApproveArgs {
     /// afterwards
     #[arg(long, requires = "reason")]
     emergency: bool,
-    /// Also show noise, and the whole text of new and deleted objects
+    /// Show everything, including checksums, chart labels and whole new or deleted objects
     #[arg(long)]
     full: bool,
 }
@@ -67,12 +68,12 @@ pub(super) struct ApproveArgs {
 /// Example: countersign reject plans/drop-db --reason "the orders are in there"
 #[derive(Debug, Args)]
 pub(super) struct RejectArgs {
-    /// The plan's folder, or its plan.json
+    /// The plan's directory, or its plan.json
     #[arg(value_name = "PLAN", required_unless_present = "request")]
     plan: Option<PathBuf>,
-    /// Reject a pull request, even one that a standing approval covers, and push that. Your checkout
-    /// stays as it is
-    #[arg(long, alias = "pr", value_name = "NUMBER|BRANCH", conflicts_with = "plan")]
+    /// Reject a pull request, even one that an auto-approval rule covers, and push that. Your
+    /// checkout stays as it is
+    #[arg(long, visible_alias = "pr", value_name = "NUMBER|BRANCH", conflicts_with = "plan")]
     request: Option<String>,
     /// The reason to record in the rejection
     #[arg(long)]

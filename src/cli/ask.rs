@@ -38,7 +38,7 @@ pub(super) struct AskArgs {
     /// A model in countersign.toml; defaults to the only one
     #[arg(long, value_name = "NAME")]
     model: Option<Label>,
-    /// Write evidence, prompts and answers to this folder
+    /// Write evidence, prompts and answers to this directory
     #[arg(long, value_name = "DIR")]
     save: Option<PathBuf>,
     /// Print the exact bytes of the first API call, and send nothing

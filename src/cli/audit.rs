@@ -35,9 +35,9 @@ const COLUMNS: [&str; 15] = [
 
 /// List every change of the protected branch, and whether it was approved
 ///
-/// Judges each change and each apply by the rules of its time. Reads the branch and a Git ledger as
-/// they were last fetched. Fails if a change was not approved, or if the follow-up approvals of an
-/// emergency are overdue.
+/// Judges each change and each apply by the configuration of its time. Reads the branch and a Git
+/// ledger as they were last fetched. Fails if a change was not approved, or if the follow-up
+/// approvals of an emergency are overdue.
 ///
 /// Example: countersign audit --since 2027-01-01 --until 2027-03-31 -o csv
 #[derive(Debug, Args)]
@@ -51,10 +51,10 @@ pub(super) struct AuditArgs {
     /// The protected branch; defaults to that of `origin`
     #[arg(long, value_name = "REV")]
     branch: Option<String>,
-    /// Build manifests again, also for commits that have a receipt
+    /// Render manifests again, also for commits that have a receipt
     #[arg(long)]
     rebuild: bool,
-    /// Judge later changes by the rules of this commit, although their quorum did not approve them
+    /// Judge later changes by the configuration of this commit, although no quorum approved it
     #[arg(long, value_name = "COMMIT")]
     rules_since: Option<String>,
 }

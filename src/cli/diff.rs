@@ -33,15 +33,15 @@ use report::Report;
 #[derive(Debug, Args)]
 pub(super) struct DiffArgs {
     /// A commit, `A..B` or `A...B`; the old one of two CloudFormation templates, or of two files or
-    /// folders of rendered manifests; or the output of `terraform show -json`, or a folder of such
-    /// files. `-` is standard input. Default: the uncommitted edits,
-    /// or else this branch against the default branch. On another branch, `main` means `--base main`
+    /// directories of rendered manifests; or the output of `terraform show -json`, or a directory
+    /// of such files. `-` is standard input. Default: the uncommitted edits, or else this branch
+    /// against the default branch. On another branch, `main` means `--base main`
     #[arg(value_name = "COMMIT|RANGE|FILE")]
     first: Option<PathBuf>,
-    /// The new one of two files or folders, or further Terraform plans
+    /// The new one of two files or directories, or further Terraform plans
     #[arg(value_name = "NEW")]
     second: Vec<PathBuf>,
-    /// Look only at the changes of these files and folders
+    /// Look only at the changes of these files and directories
     #[arg(last = true, value_name = "PATH", conflicts_with = "history")]
     paths: Vec<PathBuf>,
     /// Review the commits and edits of the checkout since it left this branch
@@ -60,17 +60,18 @@ pub(super) struct DiffArgs {
     /// Download the dependencies of --render with this command first, in the sandbox with network
     #[arg(long, value_name = "COMMAND", requires = "render")]
     fetch: Option<String>,
-    /// A file or folder that --render reads; it sees no others (repeatable). Default: all files
+    /// A file or directory that --render reads; it sees no others (repeatable). Default: all files
     #[arg(long = "input", value_name = "PATH", requires = "render")]
     inputs: Vec<PathBuf>,
     /// If this machine has no sandbox, run render commands anyway, without asking
     #[arg(long)]
     allow_unsandboxed: bool,
-    /// Also evaluate the policies in this folder, which may be conftest's (repeatable)
-    #[arg(long = "policy", value_name = "FOLDER")]
+    /// Also evaluate the policies in this directory, which may be conftest's (repeatable)
+    #[arg(long = "policy", value_name = "DIR")]
     policies: Vec<PathBuf>,
-    /// Validate custom kinds against the JSON Schemas in this folder, named GROUP/kind_VERSION.json
-    #[arg(long, value_name = "FOLDER")]
+    /// Validate custom kinds against the JSON Schemas in this directory, named
+    /// GROUP/kind_VERSION.json
+    #[arg(long, value_name = "DIR")]
     schemas: Option<PathBuf>,
     /// Look only at this environment; for files, the one that policies see
     #[arg(long, value_name = "ENVIRONMENT")]
@@ -79,7 +80,7 @@ pub(super) struct DiffArgs {
     /// part that could not be reviewed (repeatable)
     #[arg(long, value_name = "CLASS|deny", value_delimiter = ',', value_parser = parse_threshold)]
     fail_on: Vec<Threshold>,
-    /// Also show noise, and the whole text of new and deleted objects
+    /// Show everything, including checksums, chart labels and whole new or deleted objects
     #[arg(long)]
     full: bool,
     /// Whether `kubectl diff` runs this, which expects 1 for a difference and more for an error.

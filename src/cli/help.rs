@@ -1,9 +1,21 @@
-//! The top-level help, which groups the commands by who needs them. Clap has only one list.
+//! The help texts. `--help` shows only what most people need, and `help --all` shows the rest.
+
+use std::ffi::OsString;
 
 use clap::Command;
 
-/// The headings with their commands, the everyday ones first.
-const GROUPS: [(&str, &[&str]); 6] = [
+/// A heading and its commands.
+type Group = (&'static str, &'static [&'static str]);
+
+/// The commands that `--help` shows.
+const COMMON_GROUPS: [Group; 3] = [
+    ("Every day", &["diff", "plan", "status", "approve", "reject"]),
+    ("To set up a project", &["init", "ci", "trust", "doctor"]),
+    ("To apply and audit", &["apply", "audit"]),
+];
+
+/// The commands that `help --all` shows before "Other commands".
+const ALL_GROUPS: [Group; 6] = [
     ("To make a change", &["diff", "plan", "status"]),
     ("To approve a change", &["review", "approve", "reject", "web"]),
     ("To set up a project", &["demo", "init", "ci", "doctor", "trust", "policy", "standing"]),
@@ -12,20 +24,84 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("To work with models and agents", &["ask", "evidence", "mcp", "hook"]),
 ];
 
-/// Gives the program a help text with grouped commands.
-pub(super) fn with_grouped_commands(program: Command) -> Command {
-    let mut groups = String::new();
-    for (heading, names) in GROUPS {
+const INTRODUCTION: &str = "{about-with-newline}\n{usage-heading} {usage}\n\n";
+
+const WHERE_TO_GO_ON: &str = "\
+Start with `countersign diff` in a repository with manifests, or with `countersign demo`.
+`countersign COMMAND --help` explains one command.
+`countersign help --all` lists all commands, global options, variables and exit codes.";
+
+/// Ends the help of each command, in place of the global options.
+const GLOBAL_OPTIONS: &str =
+    "`countersign help --all` lists the global options, such as -o json and --trusted DIR.";
+
+/// The help text on environment variables and exit codes.
+const ENVIRONMENT: &str = "\
+Environment:
+  COUNTERSIGN_KEY          key of approve and reject: a file, or agent:SHA256:...
+  COUNTERSIGN_PLANNER_KEY  key of plan, in a pipeline: a file, or its text
+  COUNTERSIGN_APPLIER_KEY  key of apply, in a pipeline: a file, or its text
+  COUNTERSIGN_MASKING_KEY  masks the secrets of a plan, in a pipeline: 64 hexadecimal digits
+  COUNTERSIGN_API_TOKEN    lets a job comment on its pull request
+  COUNTERSIGN_FORGE_TOKEN  lets doctor read the settings of the repository
+  COUNTERSIGN_FORGE_URL    web address of the repository, if its remote does not tell
+  KUBECONFIG               kubeconfig files of Kubernetes targets, instead of ~/.kube/config
+  COUNTERSIGN_STATE        keys and ledgers, instead of ~/.local/state/countersign
+  HOME, XDG_STATE_HOME     where that directory and ~/.ssh are
+  SSH_AUTH_SOCK            the ssh-agent
+  SSH_CONNECTION           set in an SSH session, where the agent may be forwarded
+  COUNTERSIGN_PAGER, PAGER  shows long pages on a terminal, instead of less; `cat` for none
+  NO_COLOR                 if set, disables colour unless --color always is given
+
+Exit codes: 0 done, 1 error, 2 changes (drift, plan --detailed-exitcode, diff --fail-on), 10 to 19
+refused and nothing changed, 20 to 25 apply did not succeed, 64 wrong usage, 130 interrupted.";
+
+/// Whether the command line is `help --all`. Clap's own `help` command takes no options.
+pub(super) fn asks_for_everything(arguments: &[OsString]) -> bool {
+    matches!(arguments, [_, help, all] if (help == "help" || help == "--help") && all == "--all")
+}
+
+/// The text of `help --all`.
+pub(super) fn everything(program: Command) -> String {
+    let is_grouped = |name: &str| ALL_GROUPS.iter().any(|(_, names)| names.contains(&name));
+    let others = program.get_subcommands().filter(|command| !is_grouped(command.get_name()));
+    let commands = list_groups(&program, &ALL_GROUPS) + &list("Other commands", others);
+    let template = format!("{INTRODUCTION}{commands}Global options:\n{{options}}{{after-help}}");
+    with_environment(program).help_template(template).render_help().to_string()
+}
+
+/// Ends the program's help with the environment variables and exit codes.
+pub(super) fn with_environment(program: Command) -> Command {
+    program.after_help(ENVIRONMENT)
+}
+
+/// Shortens the help of the program and of each command. Hidden options are still accepted.
+pub(super) fn shortened(program: Command) -> Command {
+    let commands = list_groups(&program, &COMMON_GROUPS);
+    program
+        .help_template(format!("{INTRODUCTION}{commands}{NEXT_STEPS}"))
+        .mut_args(|global_option| global_option.hide(true))
+        .mut_subcommands(shorten_command)
+}
+
+/// Moves a command's explanation and example below its options. With a long description above them,
+/// clap would spread each option over three lines.
+fn shorten_command(command: Command) -> Command {
+    let description = command.get_long_about().map(ToString::to_string).unwrap_or_default();
+    let ending = match description.split_once("\n\n") {
+        Some((_summary, details)) => format!("{details}\n\n{GLOBAL_OPTIONS}"),
+        None => GLOBAL_OPTIONS.to_owned(),
+    };
+    command.long_about(None).after_help(ending).mut_subcommands(shorten_command)
+}
+
+fn list_groups(program: &Command, groups: &[Group]) -> String {
+    let mut text = String::new();
+    for (heading, names) in groups {
         let commands = names.iter().filter_map(|name| program.find_subcommand(name));
-        groups.push_str(&list(heading, commands));
+        text.push_str(&list(heading, commands));
     }
-    let has_group = |name: &str| GROUPS.iter().any(|(_, names)| names.contains(&name));
-    let others = program.get_subcommands().filter(|command| !has_group(command.get_name()));
-    groups.push_str(&list("Other commands", others));
-    program.help_template(format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{groups}\
-         Options of every command:\n{{options}}{{after-help}}"
-    ))
+    text
 }
 
 fn list<'a>(heading: &str, commands: impl Iterator<Item = &'a Command>) -> String {

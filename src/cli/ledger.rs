@@ -18,15 +18,15 @@ use serde_json::json;
 pub(super) enum LedgerCommand {
     /// Create an empty ledger for the project, an environment or a target; never overwrites
     ///
-    /// Uses the folder, branch, bucket or namespace in countersign.toml, and creates the namespace
-    /// if you have permission. A bucket or cluster must first pass a test of conditional writes:
-    /// one of two conflicting writes must fail.
+    /// Uses the directory, branch, bucket or namespace in countersign.toml, and creates the
+    /// namespace if you have permission. A bucket or cluster must first pass a test of conditional
+    /// writes: one of two conflicting writes must fail.
     ///
     /// Example: countersign ledger create
     Create(LedgerSelection),
-    /// Record the pushed rules as the first ones, which need no approval; works only once
+    /// Record the pushed configuration as the first, which needs no approval; works only once
     ///
-    /// Earlier commits of the rules then need no approval, unless a team had merged a plan before
+    /// Earlier configurations then need no approval, unless a team had merged a plan before
     /// them. `ledger create` and the script of `ci setup` do this if the project is pushed.
     ///
     /// Example: countersign ledger start
@@ -35,7 +35,7 @@ pub(super) enum LedgerCommand {
     ///
     /// Example: countersign ledger show
     Show(LedgerSelection),
-    /// Write the plan of a standing or emergency approval from the ledger to plans/
+    /// Write the plan of an automatic or emergency approval from the ledger to plans/
     ///
     /// Example: countersign ledger restore 4f1c09…
     Restore {

@@ -9,12 +9,12 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
 use serde_json::json;
 
-/// Write the man pages of all commands into a folder
+/// Write the man pages of all commands into a directory
 ///
 /// Example: countersign man ~/.local/share/man/man1
 #[derive(Debug, Args)]
 pub(super) struct ManArgs {
-    /// The folder, which is created if it is missing
+    /// The directory, which is created if it is missing
     #[arg(value_name = "DIR")]
     folder: PathBuf,
 }

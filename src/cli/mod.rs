@@ -49,33 +49,10 @@ use countersign_terminal::options::{GlobalOptions, OutputFormat};
 use countersign_terminal::process::ProcessContext;
 use countersign_terminal::session::Session;
 
-/// The help text on environment variables and exit codes.
-const ENVIRONMENT: &str = "\
-Environment:
-  COUNTERSIGN_KEY          key of approve and reject: a file, or agent:SHA256:...
-  COUNTERSIGN_PLANNER_KEY  key of plan, in a pipeline: a file, or its text
-  COUNTERSIGN_APPLIER_KEY  key of apply, in a pipeline: a file, or its text
-  COUNTERSIGN_MASKING_KEY  masks the secrets of a plan, in a pipeline: 64 hexadecimal digits
-  COUNTERSIGN_API_TOKEN    lets a job comment on its pull request
-  COUNTERSIGN_FORGE_TOKEN  lets doctor read the settings of the repository
-  COUNTERSIGN_FORGE_URL    web address of the repository, if its remote does not tell
-  KUBECONFIG               kubeconfig files of Kubernetes targets, instead of ~/.kube/config
-  COUNTERSIGN_STATE        folder of keys and ledgers, instead of ~/.local/state/countersign
-  HOME, XDG_STATE_HOME     where that folder and ~/.ssh are
-  SSH_AUTH_SOCK            the ssh-agent
-  SSH_CONNECTION           set in an SSH session, where the agent may be forwarded
-  COUNTERSIGN_PAGER, PAGER  shows long pages on a terminal, instead of less; `cat` for none
-  NO_COLOR                 if set, disables colour unless --color always is given
-
-Exit codes: 0 done, 1 error, 2 changes (drift, plan --detailed-exitcode, diff --fail-on), 10 to 19
-refused and nothing changed, 20 to 25 apply did not succeed, 64 wrong usage, 130 interrupted.";
-
 /// Shows what an infrastructure change would do, collects signed approvals for it, and lets exactly
 /// that change be merged or applied
-///
-/// Start with `countersign diff` in a repository with manifests, or with `countersign demo`.
 #[derive(Debug, Parser)]
-#[command(name = "countersign", version, max_term_width = 100, after_help = ENVIRONMENT)]
+#[command(name = "countersign", version, max_term_width = 100)]
 struct Cli {
     #[command(flatten)]
     options: GlobalOptions,
@@ -145,7 +122,11 @@ pub fn run(
 ) -> Code {
     let mut arguments: Vec<OsString> = arguments.into_iter().collect();
     let is_under_kubectl = diff::reorder_for_kubectl(&mut arguments);
-    let matches = help::with_grouped_commands(Cli::command()).try_get_matches_from(&arguments);
+    if help::asks_for_everything(&arguments) {
+        output::write_best_effort(process.stdout, &help::everything(Cli::command()));
+        return Code::Ok;
+    }
+    let matches = help::shortened(Cli::command()).try_get_matches_from(&arguments);
     let mut line = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(line) => line,
         Err(error) => return usage::show(&error, &arguments, process),
@@ -294,6 +275,6 @@ fn dispatch(command: Command, session: &mut Session<'_, '_>) -> Result<Code, Wor
         Command::Schema(args) => schema::run(&args, session),
         Command::DebugBundle(args) => debug_bundle::run(&args, session),
         Command::Completion(args) => completion::run(&args, &mut Cli::command(), session),
-        Command::Man(args) => man::run(&args, Cli::command(), session),
+        Command::Man(args) => man::run(&args, help::with_environment(Cli::command()), session),
     }
 }

@@ -20,8 +20,8 @@ use serde_json::json;
 /// Example: countersign plan --base main
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct PlanArgs {
-    /// A proposal, manifests, a folder of them, or a model's answer (`-` for standard input);
-    /// defaults to the uncommitted edits in the targets' folders
+    /// A proposal, manifests, a directory of them, or a model's answer (`-` for standard input);
+    /// defaults to the uncommitted edits in the targets' directories
     #[arg(help_heading = "What to plan", short, long = "file", value_name = "FILE|DIR|-")]
     file: Vec<PathBuf>,
     /// Plan the edits since the current branch diverged from this branch, tag or commit
@@ -36,7 +36,7 @@ pub(super) struct PlanArgs {
     /// Also write the edits of an answer or of --undo to the work tree, for a pull request
     #[arg(help_heading = "What to plan", long, conflicts_with = "locked")]
     edit: bool,
-    /// Confirm an answer's block, or say which reading is meant; the question lists the values
+    /// Confirm a snippet of a chat answer, or say what it means; the question lists the values
     #[arg(help_heading = "What to plan", long, value_name = "LINE=READING", requires = "file")]
     choose: Vec<String>,
     /// Name of the plan, if the proposal has none; by default that of the branch or the stack
@@ -66,7 +66,7 @@ pub(super) struct PlanArgs {
     /// Readiness timeout per object, unless the proposal sets one; 0 skips the wait [default: 600]
     #[arg(help_heading = "Kubernetes objects", long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(..=86_400), conflicts_with = "stack")]
     wait: Option<u32>,
-    /// Treat the manifests as all members of this set in a cluster, and delete its other members
+    /// Treat the manifests as the whole of this named set in a cluster; delete its other objects
     #[arg(
         help_heading = "Kubernetes objects",
         long,
@@ -114,7 +114,7 @@ pub(super) struct PlanArgs {
     /// Require the plan to equal the committed one, and write nothing
     #[arg(help_heading = "Result", long)]
     locked: bool,
-    /// Also show noise, and the whole text of new and deleted objects
+    /// Show everything, including checksums, chart labels and whole new or deleted objects
     #[arg(help_heading = "Result", long)]
     full: bool,
     /// Exit with 2 if the plan changes something

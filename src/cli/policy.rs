@@ -32,7 +32,7 @@ pub(super) enum PolicyCommand {
 /// Example: countersign policy check plans/scale-web
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
-    /// The plans' folders, or their plan.json
+    /// The plans' directories, or their plan.json
     #[arg(value_name = "PLAN", required = true)]
     plan: Vec<PathBuf>,
 }

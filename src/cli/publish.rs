@@ -26,8 +26,9 @@ const ALARM_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Copy what was approved to a second repository, from which Flux or Argo CD deploys
 ///
-/// Runs where the forge has no rights, and believes only signatures. Holds at the first change that no
-/// approval covers. Exits with 0 if it is up to date, 2 if it has published, and 11 if it holds.
+/// Runs where the Git host has no rights, and believes only signatures. Holds at the first change
+/// that no approval covers. Exits with 0 if it is up to date, 2 if it has published, and 11 if it
+/// holds.
 ///
 /// Example: countersign publish --from git@git.example:a/ops --to git@cd.example:ops --every 1m
 #[derive(Debug, Args)]
@@ -53,7 +54,7 @@ pub(super) struct PublishArgs {
     /// With --start: confirm the keys by the sha256 that `countersign trust show` prints
     #[arg(long, value_name = "SHA256", requires = "start")]
     trust_digest: Option<Digest>,
-    /// With --start: the project's folder, if it is not the root of the repository
+    /// With --start: the project's directory, if it is not the root of the repository
     #[arg(long, value_name = "DIR", requires = "start")]
     project: Option<String>,
 }

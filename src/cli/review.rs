@@ -17,10 +17,10 @@ use countersign_terminal::session::Session;
 /// Example: countersign review plans/scale-web -o markdown
 #[derive(Debug, Args)]
 pub(super) struct ReviewArgs {
-    /// The plans' folders, or their plan.json
+    /// The plans' directories, or their plan.json
     #[arg(value_name = "PLAN", required = true)]
     plan: Vec<PathBuf>,
-    /// Also show noise, and the whole text of new and deleted objects
+    /// Show everything, including checksums, chart labels and whole new or deleted objects
     #[arg(long)]
     full: bool,
 }

@@ -21,19 +21,19 @@ use serde_json::{Value, json};
 #[derive(Debug, Subcommand)]
 pub(super) enum StandingCommand {
     Create(Box<CreateArgs>),
-    /// Read and sign a standing approval
+    /// Read and sign an auto-approval rule
     ///
     /// Example: countersign standing sign images
     Sign {
         /// Its name
         name: Label,
-        /// The full digest of its terms; skips the confirmation prompt
+        /// The full digest of the rule; skips the confirmation prompt
         #[arg(long, value_name = "HEX")]
         digest: Option<Digest>,
         #[command(flatten)]
         signer: KeyArgs,
     },
-    /// Propose the same terms with a new expiry and the current policies; the quorum signs again
+    /// Propose the same rule with a new expiry and the current policies; the quorum signs again
     ///
     /// Example: countersign standing renew images --until 2027-06-01
     Renew {
@@ -42,17 +42,17 @@ pub(super) enum StandingCommand {
         /// The day on which it no longer holds (UTC), or a time
         #[arg(long, value_name = "DATE", value_parser = parse_date)]
         until: Instant,
-        /// The full digest of its present terms; skips the confirmation prompt
+        /// The full digest of the current rule; skips the confirmation prompt
         #[arg(long, value_name = "HEX")]
         digest: Option<Digest>,
         #[command(flatten)]
         signer: KeyArgs,
     },
-    /// Show each standing approval, and whether it is in force
+    /// Show each auto-approval rule, and whether it is in force
     ///
     /// Example: countersign standing list
     List,
-    /// Delete a standing approval, and revoke it in trust.json so that it cannot come back
+    /// Delete an auto-approval rule, and revoke it in trust.json so that it cannot come back
     ///
     /// Example: countersign standing revoke images
     Revoke {
@@ -68,7 +68,7 @@ pub(super) struct KeyArgs {
     key: Option<String>,
 }
 
-/// Propose a standing approval and sign it; it is in force once the quorum has signed and it is merged
+/// Propose and sign an auto-approval rule; it applies once the quorum signs and it is merged
 ///
 /// Example: countersign standing create images --env staging --until 2027-03-01 --object 'apps/Deployment/shop/*' --image-tags --class disruptive --flag unpinned-image
 #[derive(Debug, Args)]

@@ -21,12 +21,13 @@ use serde_json::{Value, json};
 /// Show what each change does, and whom it waits for
 ///
 /// Without arguments, it has one line for each change. It also lists the open pull requests that wait
-/// for you, and the standing approvals that end within two weeks. Name a plan, or pass -v, for details.
+/// for you, and the auto-approval rules that end within two weeks. Name a plan, or pass -v, for
+/// details.
 ///
 /// Example: countersign status plans/scale-web
 #[derive(Debug, Args)]
 pub(super) struct StatusArgs {
-    /// The plans' folders; defaults to all plans in the project
+    /// The plans' directories; defaults to all plans in the project
     #[arg(value_name = "PLAN")]
     plan: Vec<PathBuf>,
     /// Only plans with this status

@@ -52,7 +52,7 @@ pub(super) enum TrustCommand {
     Renew(RenewArgs),
 }
 
-/// Enrol a person or a machine key, or give somebody another key or role
+/// Add a person or a machine key, or give somebody another key or role
 ///
 /// Example: countersign trust add bob --key bob.pub --role approver
 #[derive(Debug, Args)]
@@ -65,7 +65,7 @@ pub(super) struct AddArgs {
     /// A role to grant (repeatable)
     #[arg(long, required = true)]
     role: Vec<Label>,
-    /// Enrol a planner or applier key, which never counts as an approver
+    /// Add a planner or applier key, which never counts as an approver
     #[arg(long, requires = "owner")]
     machine: bool,
     /// The person responsible for the machine key

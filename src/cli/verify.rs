@@ -16,12 +16,12 @@ use super::request;
 /// Example: countersign verify plans/scale-web --trusted .
 #[derive(Debug, Args)]
 pub(super) struct VerifyArgs {
-    /// The plan's folder, or its plan.json
+    /// The plan's directory, or its plan.json
     #[arg(value_name = "PLAN", required_unless_present = "request")]
     plan: Option<PathBuf>,
     /// Check the checked-out pull request: each changed file of a target must match exactly one
     /// approved plan. `--trusted` must name a checkout of the protected branch
-    #[arg(long, alias = "pr", conflicts_with_all = ["plan", "live", "approvals"])]
+    #[arg(long, visible_alias = "pr", conflicts_with_all = ["plan", "live", "approvals"])]
     request: bool,
     /// Report problems with the pull request but exit successfully
     #[arg(long, requires = "request")]
@@ -29,7 +29,7 @@ pub(super) struct VerifyArgs {
     /// Also observe the live target and compare
     #[arg(long)]
     live: bool,
-    /// An additional folder of approvals
+    /// An additional directory of approvals
     #[arg(long, value_name = "DIR")]
     approvals: Vec<PathBuf>,
 }

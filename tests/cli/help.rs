@@ -54,11 +54,16 @@ fn every_command_shows_one_real_example() {
 }
 
 #[test]
-fn the_help_of_the_program_names_every_command_and_every_variable() {
+fn the_help_shows_the_common_commands_and_no_global_options() {
     let shop = Shop::bare();
     shop.run(&["--help"]).exits(0);
+    shop.run(&["reject", "--help"]).exits(0);
     assert_snapshot!(shop.told());
-    let long = shop.run(&["help"]).exits(0).stdout;
+}
+
+#[test]
+fn the_whole_help_names_every_command_and_every_variable() {
+    let long = Shop::bare().run(&["help", "--all"]).exits(0).stdout;
     assert!(long.lines().all(|line| line.chars().count() <= 100), "{long}");
     for variable in [
         "COUNTERSIGN_KEY",

@@ -1,5 +1,5 @@
 //! A project whose target is one namespace of the test cluster, made by the program's own commands,
-//! by a user with exactly the rights that docs/kubernetes.md lists. Commands are runs of the built program.
+//! by a user with exactly the rights that docs/reference/kubernetes.md lists. Commands are runs of the built program.
 
 use std::process::Child;
 use std::sync::Arc;

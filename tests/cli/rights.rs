@@ -450,7 +450,7 @@ fn without_any_part_of_its_rights_the_applier_is_told_which_one_lacks() {
         let run = if number % 8 == 0 { stage.apply(&[]) } else { stage.live() };
         let told = run.code == Some(1)
             && run.stderr.contains(&cut.named)
-            && run.stderr.contains("docs/kubernetes.md#rights");
+            && run.stderr.contains("docs/reference/kubernetes.md#rights");
         if !told || !cluster.writes(user.name(), mark).is_empty() {
             wrong.push((&cut.named, run));
         }

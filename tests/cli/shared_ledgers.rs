@@ -180,5 +180,7 @@ fn a_namespace_ledger_is_created_shown_reported_missing_and_forgotten() {
     assert_eq!(admin.delete(&path, &serde_json::Value::Null).0, 200);
     admin.wait_for(&path, "the namespace is gone", serde_json::Value::is_null);
     run(&APPLY, "newcomer").exits(18).says(&["gone with it if that was deleted"]);
-    run(&["ledger", "create"], "").exits(18).says(&["may not get configmaps", "docs/ledgers.md"]);
+    run(&["ledger", "create"], "")
+        .exits(18)
+        .says(&["may not get configmaps", "docs/reference/ledgers.md"]);
 }

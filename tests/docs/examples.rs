@@ -22,7 +22,7 @@ fn every_example_of_a_configuration_loads() {
     for name in super::names() {
         for block in blocks(&page(&name), "toml") {
             // The tests of risk rules load that page's example.
-            if name == "risk-rules.md" {
+            if name == "reference/risk-rules.md" {
                 continue;
             }
             examples += 1;
@@ -40,7 +40,7 @@ fn every_example_of_a_configuration_loads() {
 
 #[test]
 fn the_example_of_a_proposal_can_be_read() {
-    let text = blocks(&page("document-formats.md"), "yaml").remove(0);
+    let text = blocks(&page("reference/document-formats.md"), "yaml").remove(0);
     let source = Source { name: "example".to_owned(), bytes: text.into_bytes() };
     let defaults = crate::support::proposal::defaults("shop");
     let read = proposal::read(&[source], &defaults, &Limits::default()).unwrap();

@@ -14,7 +14,7 @@ const MOST_README_BYTES: usize = 9_000;
 /// Paths of all pages, relative to the repository.
 fn pages() -> Vec<PathBuf> {
     let mut found: Vec<PathBuf> =
-        ["README.md", "CONTRIBUTING.md", "SECURITY.md", "plans/README.md"]
+        ["README.md", "CONTRIBUTING.md", "SECURITY.md", "CHANGELOG.md", "plans/README.md"]
             .iter()
             .map(PathBuf::from)
             .collect();
@@ -116,22 +116,30 @@ fn every_link_of_the_pages_leads_somewhere() {
 fn a_link_to_a_missing_page_file_or_heading_is_found() {
     let mut all = all();
     let text = "# A `b` c\n[a](#a-b-c) [b](#b) [c](nothing.md) [d](exit-codes.md#exit-codes) \
-                [e](exit-codes.md#nothing) [f](../src/main.rs) [g](../src/nothing.rs)";
-    let path = PathBuf::from("docs/made-up.md");
+                [e](exit-codes.md#nothing) [f](../../src) [g](../src/nothing.rs)";
+    let path = PathBuf::from("docs/reference/made-up.md");
     all.insert(path.clone(), read(text));
     let wanted = ["#b", "nothing.md", "exit-codes.md#nothing", "../src/nothing.rs"];
     assert_eq!(broken(&path, &all), wanted);
 }
 
 #[test]
-fn the_readme_is_short_and_leads_to_every_page() {
+fn the_readme_is_short_and_leads_to_every_guide() {
     let text = std::fs::read_to_string(root().join("README.md")).unwrap();
     assert!(text.lines().count() <= MOST_README_LINES, "README.md: move text to docs/");
     assert!(text.len() <= MOST_README_BYTES, "README.md: move text to docs/");
     let links = read(&text).links;
-    for page in pages().iter().filter(|page| page.starts_with("docs")) {
-        let page = page.to_str().unwrap();
-        assert!(links.iter().any(|link| link == page), "README.md does not lead to {page}");
+    for name in super::names().iter().filter(|name| !name.starts_with("reference/")) {
+        assert!(links.contains(&format!("docs/{name}")), "README.md does not lead to {name}");
+    }
+}
+
+#[test]
+fn the_index_of_the_reference_leads_to_every_page() {
+    let links = read(&super::page("reference/README.md")).links;
+    for name in super::names().iter().filter_map(|name| name.strip_prefix("reference/")) {
+        let is_listed = name == "README.md" || links.iter().any(|link| link == name);
+        assert!(is_listed, "docs/reference/README.md does not lead to {name}");
     }
 }
 

@@ -6,14 +6,16 @@ use super::{names, page};
 
 /// The help of each command, by its name, from the generated page.
 fn helps() -> BTreeMap<String, String> {
-    let reference = page("commands.md");
+    let reference = page("reference/commands.md");
     let sections = reference.split("\n## ").skip(1).map(|text| text.split_once('\n').unwrap());
     sections.map(|(name, help)| (name.to_owned(), help.to_owned())).collect()
 }
 
 /// The arguments of each `countersign` command line in a text.
 fn command_lines(text: &str) -> Vec<Vec<String>> {
-    let text = text.replace("\\\n", " ");
+    let text = text.replace("\\\n> ", " ").replace("\\\n", " ");
+    let is_shown = |line: &&str| !line.starts_with("<!--");
+    let text = text.lines().filter(is_shown).collect::<Vec<_>>().join("\n");
     let mut lines = Vec::new();
     for (at, program) in text.match_indices("countersign ") {
         // It may be the end of a path or of an address.
@@ -34,11 +36,12 @@ fn unknown_words(arguments: &[String], helps: &BTreeMap<String, String>) -> Vec<
         Some(name.clone())
     });
     let Some(help) = candidates.find_map(|name| helps.get(&name)) else {
-        return if arguments == ["--version"] { Vec::new() } else { arguments.to_vec() };
+        let is_about_the_program = arguments == ["--version"] || arguments == ["help", "--all"];
+        return if is_about_the_program { Vec::new() } else { arguments.to_vec() };
     };
     let is_known = |option: &str| {
         let mut words = help.split_whitespace().chain(helps["countersign"].split_whitespace());
-        words.any(|word| word.trim_end_matches(',') == option)
+        words.any(|word| word.trim_end_matches([',', ']']) == option)
     };
     let options = arguments
         .iter()
@@ -50,7 +53,7 @@ fn unknown_words(arguments: &[String], helps: &BTreeMap<String, String>) -> Vec<
 fn every_command_line_in_the_pages_has_a_real_command_and_real_options() {
     let helps = helps();
     let mut pages = names();
-    pages.retain(|name| name != "commands.md");
+    pages.retain(|name| name != "reference/commands.md");
     pages.push("../README.md".to_owned());
     let mut checked = 0;
     for name in pages {

@@ -12,11 +12,16 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Names of the pages in `docs/`; the folders beside them have pictures.
+/// Paths of the pages, relative to `docs/`.
 fn names() -> Vec<String> {
-    let entries = std::fs::read_dir(root().join("docs")).unwrap();
-    let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    names.filter(|name| name.ends_with(".md")).collect()
+    let mut names = Vec::new();
+    for directory in ["", "guides/", "reference/"] {
+        for entry in std::fs::read_dir(root().join("docs").join(directory)).unwrap() {
+            names.push(format!("{directory}{}", entry.unwrap().file_name().display()));
+        }
+    }
+    names.retain(|name| name.ends_with(".md"));
+    names
 }
 
 /// The text of a page in `docs/`.

@@ -48,24 +48,25 @@ fn every_configuration_key_is_documented() {
     let mut keys = BTreeSet::new();
     members(&schema::config(), &mut keys);
     assert!(keys.len() > 40, "{keys:?}");
-    let missing: Vec<_> = keys.difference(&code_words("configuration.md")).cloned().collect();
-    assert_eq!(missing, [""; 0], "docs/configuration.md lacks these keys");
+    let missing: Vec<_> =
+        keys.difference(&code_words("reference/configuration.md")).cloned().collect();
+    assert_eq!(missing, [""; 0], "docs/reference/configuration.md lacks these keys");
 }
 
 #[test]
 fn every_setting_of_the_builtin_policies_is_documented() {
     let text = std::fs::read_to_string(root().join("policies/settings.json")).unwrap();
     let settings: Value = serde_json::from_str(&text).unwrap();
-    let documented = code_words("policies.md");
+    let documented = code_words("reference/policies.md");
     for setting in settings["settings"].as_object().unwrap().keys() {
-        assert!(documented.contains(setting), "docs/policies.md lacks {setting}");
+        assert!(documented.contains(setting), "docs/reference/policies.md lacks {setting}");
     }
 }
 
-/// What `countersign ... --help` prints.
-fn help(command: &[&str]) -> String {
+/// What the program prints for a command line that asks for help.
+fn help(arguments: &[&str]) -> String {
     let mut program = Command::new(env!("CARGO_BIN_EXE_countersign"));
-    let output = program.args(command).arg("--help").output().unwrap();
+    let output = program.args(arguments).env_clear().output().unwrap();
     assert!(output.status.success());
     String::from_utf8(output.stdout).unwrap()
 }
@@ -80,12 +81,12 @@ fn listed(help: &str, heading: &str) -> Vec<String> {
 
 #[test]
 fn every_environment_variable_is_documented() {
-    let documented = code_words("configuration.md");
-    let lines = listed(&help(&[]), "Environment:");
+    let documented = code_words("reference/configuration.md");
+    let lines = listed(&help(&["help", "--all"]), "Environment:");
     let variables: Vec<_> = lines.iter().flat_map(|line| line.split(", ")).collect();
     assert!(variables.len() > 8, "{variables:?}");
     for variable in variables {
-        assert!(documented.contains(variable), "docs/configuration.md lacks {variable}");
+        assert!(documented.contains(variable), "docs/reference/configuration.md lacks {variable}");
     }
 }
 
@@ -103,7 +104,7 @@ fn one_table_has_every_flag() {
     let schema = schemars::schema_for!(countersign_manifest::document::effect::Flag).to_value();
     let flags =
         schema["oneOf"].as_array().unwrap().iter().map(|one| one["const"].as_str().unwrap());
-    let page = page("document-formats.md");
+    let page = page("reference/document-formats.md");
     let table = page.lines().skip_while(|line| !line.starts_with("| flag")).skip(2);
     let rows = table.map_while(|line| Some(line.strip_prefix("| `")?.split_once('`')?.0));
     assert_eq!(rows.collect::<BTreeSet<_>>(), flags.collect());
@@ -125,42 +126,31 @@ fn the_files_and_tests_that_auditors_are_sent_to_exist() {
     }
 }
 
-/// The help of a command and its subcommands, without the options that every command takes.
-fn reference(command: &[&str], global: &[String], text: &mut String) {
-    let help = short_help(command);
+/// The help of a command and its subcommands, without the last line, which is the same for all.
+fn reference(command: &[&str], text: &mut String) {
+    let help = help(&[command, &["-h"]].concat());
     let inner = listed(&help, "Commands:");
     if inner.is_empty() {
-        let own =
-            help.split("\n\n").filter(|part| !global.iter().any(|one| one == part.trim_end()));
-        let own = own.collect::<Vec<_>>().join("\n\n");
-        text.push_str(&format!("\n## {}\n\n```text\n{}\n```\n", command.join(" "), own.trim_end()));
+        let (own, _) = help.rsplit_once("\n\n").unwrap();
+        text.push_str(&format!("\n## {}\n\n```text\n{own}\n```\n", command.join(" ")));
     }
     for name in inner.iter().filter(|name| *name != "help") {
-        reference(&[command, &[name]].concat(), global, text);
+        reference(&[command, &[name]].concat(), text);
     }
-}
-
-fn short_help(command: &[&str]) -> String {
-    let mut program = Command::new(env!("CARGO_BIN_EXE_countersign"));
-    let output = program.args(command).arg("-h").env_clear().output().unwrap();
-    String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
 fn the_page_of_commands_is_the_help() {
     let mut text = "# Commands\n\nGenerated from `--help`.\n".to_owned();
-    let demo = short_help(&["demo"]);
-    let global = demo.split("\n\n").filter(|part| part.contains("--trusted"));
-    let global: Vec<String> = global.map(|part| part.trim_end().to_owned()).collect();
-    let overview = short_help(&[]);
+    let overview = help(&["help", "--all"]);
     text.push_str(&format!("\n## countersign\n\n```text\n{}\n```\n", overview.trim_end()));
     let groups =
         overview.lines().filter(|line| line.starts_with("To ") || *line == "Other commands:");
     for command in groups.flat_map(|heading| listed(&overview, heading)) {
-        reference(&[&command], &global, &mut text);
+        reference(&[&command], &mut text);
     }
     if std::env::var("COUNTERSIGN_README").is_ok_and(|value| value == "write") {
-        std::fs::write(root().join("docs/commands.md"), &text).unwrap();
+        std::fs::write(root().join("docs/reference/commands.md"), &text).unwrap();
     }
-    assert_eq!(page("commands.md"), text, "run it with COUNTERSIGN_README=write");
+    assert_eq!(page("reference/commands.md"), text, "run it with COUNTERSIGN_README=write");
 }

@@ -9,7 +9,7 @@ from mcp import Client, StdioServerParameters
 
 tool, arguments = sys.argv[1:]
 server = StdioServerParameters(
-    command="countersign", args=["mcp", "--apply", "--trusted", "."], env=dict(os.environ)
+    command="countersign", args=["mcp", "--apply", "--edit", "--trusted", "."], env=dict(os.environ)
 )
 
 

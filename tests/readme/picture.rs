@@ -9,10 +9,9 @@ use crate::support::programs;
 
 /// A chart in a repository, and an edit of one value.
 const SET_UP: &str = "rm -r manifests *.md *.yaml *.pub && cp -r FIXTURES/chart chart \
-    && countersign init --person alice --manifests chart >/dev/null \
     && git init -q -b main && git add -A && git commit -qm Shop \
-    && git switch -qc rename && sed -i 's/name: shop/name: store/' chart/values.yaml";
-const COMMANDS: [&str; 2] = ["git diff -U0 | tail -n 2", "countersign plan --requested-by alice"];
+    && sed -i 's/name: shop/name: store/' chart/values.yaml";
+const COMMANDS: [&str; 2] = ["git diff -U0 | tail -n 2", "countersign diff"];
 /// Both programs colour their output as they do on a terminal.
 const ENVIRONMENT: &str = "countersign() { command countersign --color always \"$@\" 2>/dev/null; }\n\
                            git() { command git -c color.ui=always \"$@\"; }\n";

@@ -8,7 +8,7 @@ const FILE: &str = "policies/shop.risk.toml";
 
 /// The example in the manual.
 fn example() -> &'static str {
-    let page = include_str!("../../docs/risk-rules.md");
+    let page = include_str!("../../docs/reference/risk-rules.md");
     page.split_once("```toml\n").unwrap().1.split_once("```").unwrap().0
 }
 

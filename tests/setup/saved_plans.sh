@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The workflow for saved plans in docs/opentofu.md.
+# The workflow for saved plans in docs/reference/opentofu.md.
 
 the_workflow_of_the_manual_plans_in_the_request_and_applies_after_the_merge() {
   git init -q --bare -b main "$ROOT/remote.git"
@@ -12,7 +12,7 @@ the_workflow_of_the_manual_plans_in_the_request_and_applies_after_the_merge() {
   sed -i '/^kind = "opentofu"/a allow = ["saved-plan"]' countersign.toml
   enrol
   set_up -q github
-  sed -n '/^on:$/,/^```$/p' "$TESTS/../../docs/opentofu.md" | sed '$d' >.github/workflows/infra.yml
+  sed -n '/^on:$/,/^```$/p' "$TESTS/../../docs/reference/opentofu.md" | sed '$d' >.github/workflows/infra.yml
   actionlint .github/workflows/infra.yml
   push
   git -C "$ROOT/bob/shop" pull -q

@@ -43,7 +43,7 @@ fn the_workflow_can_be_completed_by_mouse() {
     std::fs::create_dir(&pictures).unwrap();
     browse("mouse", &shop, &["--apply"], &pictures);
     assert_eq!(shop.names("shop/plans/spring-release/receipts").len(), 1);
-    // Those of docs/reviews.md are made here.
+    // Those of docs/reference/reviews.md are made here.
     if std::env::var("COUNTERSIGN_README").is_ok_and(|value| value == "write") {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/web");
         std::fs::create_dir_all(&folder).unwrap();

@@ -26,6 +26,6 @@ fn ten_thousand_changes_share_rows_and_can_be_searched() {
         .exits(0);
     let told = browse("large", &shop, &[], &shop.path("."));
     println!("{told}");
-    // Times are only printed, for `docs/performance.md`. The script fails unless the search finds one row.
+    // Times are only printed, for `docs/reference/performance.md`. The script fails unless the search finds one row.
     assert!(serde_json::from_str::<Value>(&told).is_ok(), "{told}");
 }

@@ -466,7 +466,7 @@ fn select_model(
     let found = found.map(|(name, entry)| (name.clone(), entry.clone()));
     found.ok_or_else(|| match (names.is_empty(), &args.model) {
         (true, _) => WorkflowError::new(Code::Error, "countersign.toml names no model to ask")
-            .hint("add one to countersign.toml, as docs/ask.md shows: `[models.main]` with wire, url, model and key"),
+            .hint("add one to countersign.toml, as docs/reference/ask.md shows: `[models.main]` with wire, url, model and key"),
         (false, Some(name)) => WorkflowError::new(Code::Error, format!("countersign.toml has no model {name}"))
             .hint(format!("it has {}", names.join(", "))),
         (false, None) => WorkflowError::new(Code::Error, "countersign.toml has several models")

@@ -405,7 +405,7 @@ impl Refusal {
             }
             Self::Unobservable(_) => "fix what cannot be read; nothing was changed",
             Self::Unreadable(_) => {
-                "fix that, then apply again; the approvals still hold. docs/kubernetes.md#rights lists the permissions that applying needs"
+                "fix that, then apply again; the approvals still hold. docs/reference/kubernetes.md#rights lists the permissions that applying needs"
             }
             Self::NotApplier { .. } => {
                 "use the key of an applier (`--key`), or add this one with `countersign trust add` and merge that first"

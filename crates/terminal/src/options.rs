@@ -8,7 +8,7 @@ const GLOBAL_HEADING: &str = "Global options";
 /// Options that every command takes.
 #[derive(Clone, Debug, Args)]
 pub struct GlobalOptions {
-    /// Work as if started in this folder
+    /// Work as if started in this directory
     #[arg(short = 'C', value_name = "DIR", global = true, help_heading = GLOBAL_HEADING)]
     pub directory: Option<std::path::PathBuf>,
     /// The output format
@@ -29,7 +29,7 @@ pub struct GlobalOptions {
     /// Do not use a pager
     #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
     pub no_pager: bool,
-    /// Read the rules (countersign.toml, trust.json, policies) from this folder, usually a checkout
+    /// Read countersign.toml, trust.json and the policies from this directory, usually a checkout
     /// of the protected branch
     #[arg(long, value_name = "DIR", global = true, help_heading = GLOBAL_HEADING)]
     pub trusted: Option<std::path::PathBuf>,

@@ -57,7 +57,7 @@ pub(super) fn post(
         return Ok(());
     };
     let api = Api::of_job(session.context()).ok_or_else(|| {
-        WorkflowError::new(Code::Error, "this job does not say where the forge's API is").hint(
+        WorkflowError::new(Code::Error, "this job does not say where the Git host's API is").hint(
             format!(
                 "leave {JOB_TOKEN} unset, and post the file of `ci request --comment` yourself"
             ),

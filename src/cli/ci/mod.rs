@@ -89,8 +89,8 @@ pub(super) struct RequestArgs {
     /// Report problems but exit successfully, so that merges are not blocked
     #[arg(long)]
     report_only: bool,
-    /// Allow running code from this commit: modules and providers in a sandbox, and manifest builds
-    /// from a fork. Review the commit first
+    /// Allow running code from this commit: modules and providers in a sandbox, and rendering
+    /// manifests from a fork. Review the commit first
     #[arg(long, value_name = "COMMIT", alias = "build")]
     allow: Option<String>,
 }
@@ -115,7 +115,7 @@ pub(super) struct MergedArgs {
     /// The branch to commit to when HEAD is detached
     #[arg(long, value_name = "NAME", requires = "commit")]
     branch: Option<String>,
-    /// Accept the rules of this commit without approval, after their quorum has lost its keys
+    /// Accept the configuration of this commit without approval, after too many keys were lost
     #[arg(long, value_name = "COMMIT")]
     rules_since: Option<String>,
 }

@@ -19,12 +19,12 @@ use countersign_terminal::session::Session;
 
 use runner::DemoRunner;
 
-/// Show the workflow on a sample project, in a scratch folder
+/// Show the workflow on a sample project, in a scratch directory
 ///
 /// Example: countersign demo
 #[derive(Debug, Args)]
 pub(super) struct DemoArgs {
-    /// The folder to create for the demo; defaults to a new temporary folder
+    /// The directory to create for the demo; defaults to a new temporary directory
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
 }

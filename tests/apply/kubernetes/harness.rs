@@ -150,7 +150,7 @@ impl Stage {
         stage
     }
 
-    /// Gives the user the rights that docs/kubernetes.md lists, and those for kinds of these tests' own.
+    /// Gives the user the rights that docs/reference/kubernetes.md lists, and those for kinds of these tests' own.
     /// Waits until they are in force.
     pub(super) fn granted(&self) {
         self.cluster.apply_all(&rights::target(self.name(), self.user.name()));

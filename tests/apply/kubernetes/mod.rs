@@ -1,5 +1,5 @@
 //! The cluster executor against a real cluster, through the library, with the permissions that
-//! docs/kubernetes.md lists for applying.
+//! docs/reference/kubernetes.md lists for applying.
 
 mod deferred_changes;
 mod crash;

@@ -1,4 +1,4 @@
-//! Read-only previews on a cluster. The user has the planning permissions from docs/kubernetes.md,
+//! Read-only previews on a cluster. The user has the planning permissions from docs/reference/kubernetes.md,
 //! plus those for pods.
 
 mod related_objects;

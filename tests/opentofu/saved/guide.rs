@@ -4,7 +4,7 @@ use std::process::Command;
 
 use super::Team;
 
-const GUIDE: &str = include_str!("../../../docs/opentofu.md");
+const GUIDE: &str = include_str!("../../../docs/reference/opentofu.md");
 
 impl Team {
     /// Clones `main` and merges the branch into it, as Atlantis does for each new commit.

@@ -42,10 +42,10 @@ use crate::targets::connect::{self, ConnectOptions};
 /// Example: countersign apply plans/scale-web --trusted .
 #[derive(Clone, Debug, Default, Args)]
 pub struct ApplyRequest {
-    /// The plan's folder, or its plan.json
+    /// The plan's directory, or its plan.json
     #[arg(value_name = "PLAN")]
     pub plan: PathBuf,
-    /// An additional folder of approvals
+    /// An additional directory of approvals
     #[arg(long, value_name = "DIR")]
     pub approvals: Vec<PathBuf>,
     /// Apply the plan only if it has this digest

@@ -1,4 +1,4 @@
-//! The exit codes, shared by the CLI, its JSON output and docs/exit-codes.md.
+//! The exit codes, shared by the CLI, its JSON output and docs/reference/exit-codes.md.
 
 use serde::{Serialize, Serializer};
 

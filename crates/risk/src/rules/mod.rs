@@ -1,5 +1,5 @@
 //! What is known about the risks of resource types: rule files, and the checks of cloud resources
-//! that need code. `docs/risk-rules.md` describes the format.
+//! that need code. `docs/reference/risk-rules.md` describes the format.
 
 pub(crate) mod baseline;
 mod builtin;

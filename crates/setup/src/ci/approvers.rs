@@ -164,7 +164,7 @@ fn identify(
     }
     keys.retain(|key| root.holder_of(key).is_none() && !root.is_revoked_key(key));
     if keys.is_empty() {
-        let message = format!("{login} has no Ed25519 key on the forge, and only those sign");
+        let message = format!("{login} has no Ed25519 key on the Git host, and only those sign");
         return Err(WorkflowError::new(Code::Error, message).hint(format!(
             "they make one with `ssh-keygen -t ed25519` and add it to their account, {by_hand}"
         )));
@@ -208,7 +208,7 @@ fn confirm(
         "each person sees theirs with `ssh-add -l` or `ssh-keygen -lf ~/.ssh/id_ed25519.pub`";
     if confirmed.is_empty() && session.workflow().can_prompt() {
         session.print_stderr(&format!(
-            "The forge has these keys; {compare}.\n  {}\n",
+            "The Git host has these keys; {compare}.\n  {}\n",
             lines.join("\n  ")
         ));
         let answer = session.workflow().ask("Let them approve? [y/N]", "--fingerprint")?;

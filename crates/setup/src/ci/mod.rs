@@ -47,13 +47,14 @@ use crate::pipeline::{self, Forge, Needs, Pipeline, Secrets, read_text as read};
 #[derive(Debug, Args)]
 pub struct SetupArgs {
     /// Where the repository is hosted; `forgejo` is the same as `gitea`
+    #[arg(value_name = "HOST")]
     forge: Forge,
     /// Write only a workflow that comments the review on each pull request; it needs no project,
     /// key, secret or ledger
     #[arg(long, conflicts_with_all = ["drift", "bots", "owner", "approvers"])]
     comment_only: bool,
     /// The logins of those who approve, yours too, each as LOGIN or NAME=LOGIN; new people are
-    /// enrolled with the keys that the forge has for them
+    /// added with the keys that the Git host has for them
     #[arg(long = "approver", value_name = "LOGIN", value_delimiter = ',')]
     approvers: Vec<approvers::Approver>,
     /// Confirm a new approver's key without being asked (repeatable)

@@ -34,7 +34,7 @@ impl Remote {
     pub(super) fn ask(session: &mut Session<'_, '_>) -> Result<Self, WorkflowError> {
         let fault = |error: RequestError| {
             WorkflowError::from_error(Code::Error, &error)
-                .hint("run this in a clone of the repository on the forge; among several remotes, call it `origin` or name it in `checkout.defaultRemote`")
+                .hint("run this in a clone of the repository on the Git host; among several remotes, call it `origin` or name it in `checkout.defaultRemote`")
         };
         let environment = git_environment(GIT_TIMEOUT, &session.workflow());
         let tree = WorkTree::discover(&session.directory, &environment).map_err(fault)?;

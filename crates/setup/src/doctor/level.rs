@@ -100,16 +100,18 @@ pub(super) fn report(directory: &Path, findings: &mut Findings) {
         ),
         Some(State::Ok) => (
             State::Ok,
-            "required check, which administrators and edits of the workflow get past; docs/enforcement.md has the next level",
+            "required check, which administrators and edits of the workflow get past; docs/reference/enforcement.md has the next level",
         ),
-        _ if is_unasked => (State::Advice, "comment, or required check if the forge requires it"),
+        _ if is_unasked => {
+            (State::Advice, "comment, or required check if the Git host requires it")
+        }
         _ if has_workflow(&top) => (State::Advice, "comment, which stops no merge"),
         _ => (State::Advice, "none, because no pipeline examines requests"),
     };
     let fix = if is_unasked {
-        "to find out, let `doctor` ask the forge, as said above"
+        "to find out, let `doctor` ask the Git host, as said above"
     } else {
-        "make the check a required one: see docs/pipelines.md"
+        "make the check a required one: see docs/guides/require-approvals.md"
     };
     findings.add(state, format!("level: {level}"), fix);
 }

@@ -20,10 +20,10 @@ use countersign_terminal::session::Session;
 use crate::GIT_TIMEOUT;
 use serde::Serialize;
 
-/// Check the set-up of the project, its pipeline and its forge, and name each fix
+/// Check the set-up of the project, its pipeline and its Git host, and name each fix
 ///
-/// Changes nothing. Exits with 1 if there is a problem. The forge's settings are read with `gh` on
-/// GitHub, and with COUNTERSIGN_FORGE_TOKEN on GitLab and Gitea.
+/// Changes nothing. Exits with 1 if there is a problem. The Git host's settings are read with `gh`
+/// on GitHub, and with COUNTERSIGN_FORGE_TOKEN on GitLab and Gitea.
 ///
 /// Example: countersign doctor
 #[derive(Debug, Args)]

@@ -74,7 +74,7 @@ pub(super) fn check_logins(
     } else if is_answered {
         findings.add(State::Ok, check, "");
     } else {
-        let found = "the forge did not say whether everybody's login works on this repository";
+        let found = "the Git host did not say whether everybody's login works on this repository";
         let fix = "sign in to `gh`, or set COUNTERSIGN_FORGE_TOKEN";
         findings.fail(State::Unknown, check, found, fix);
     }

@@ -180,8 +180,8 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         };
         findings.fail(
             State::Unknown,
-            "the forge protects the branches and the secrets",
-            "the forge was not asked whether it protects the branches and the secrets",
+            "the Git host protects the branches and the secrets",
+            "the Git host was not asked whether it protects the branches and the secrets",
             why,
         );
     }

@@ -101,7 +101,7 @@ fn check_saved_plans(config: &Config, findings: &mut Findings) {
             findings.add(
                 State::Advice,
                 format!("{environment}/{name} allows saved plans: where planning shares credentials or keys with applying, that stops mistakes and not a hostile author"),
-                "give the job that plans only read credentials and the planner's key, and keep the applier's key from code that is not approved; see docs/opentofu.md#saved-plans",
+                "give the job that plans only read credentials and the planner's key, and keep the applier's key from code that is not approved; see docs/reference/opentofu.md#saved-plans",
             );
         }
     }

@@ -46,19 +46,19 @@ pub enum ApiError {
         message: String,
     },
     /// The token's rate limit lasts for this many seconds.
-    #[error("the forge's rate limit is reached: try again in {0} seconds")]
+    #[error("the Git host's rate limit is reached: try again in {0} seconds")]
     RateLimited(u64),
     /// The server redirects to this other one, which gets no token.
-    #[error("the forge redirects to another server, {0}")]
+    #[error("the Git host redirects to another server, {0}")]
     Redirected(String),
     /// The answer for this path is no JSON, or an endless list.
-    #[error("{0} does not answer as the API of the forge does")]
+    #[error("{0} does not answer as the API of the Git host does")]
     Malformed(String),
 }
 
 impl From<ApiError> for WorkflowError {
     fn from(error: ApiError) -> Self {
-        let message = "a request to the forge's API has failed";
+        let message = "a request to the Git host's API has failed";
         let hint = if matches!(error, ApiError::Refused { status: 401 | 403 | 404, .. }) {
             "check that COUNTERSIGN_API_TOKEN has not expired, and has the permissions that `ci setup` gives it"
         } else {

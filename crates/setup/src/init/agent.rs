@@ -56,7 +56,7 @@ pub(super) fn write(
         }
     }
     session.note(
-        "Keep approval keys where the agent cannot read them: see Countersign's docs/agents.md.",
+        "Keep approval keys where the agent cannot read them: see Countersign's docs/reference/agents.md.",
     );
     Ok(Code::Ok)
 }

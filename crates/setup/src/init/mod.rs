@@ -45,14 +45,14 @@ use policies::Policies;
 /// no network for that.
 ///
 /// In an existing project, creates the keys that this machine lacks and prints the commands to
-/// enrol them, without changing the project. With --context, --stack or --opentofu, prints the
+/// add them, without changing the project. With --context, --stack or --opentofu, prints the
 /// configuration for the new target instead.
 #[derive(Debug, clap::Parser)]
 pub struct InitArgs {
-    /// The project's folder
+    /// The project's directory
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
-    /// The folder of manifests; detected by default
+    /// The directory of manifests; detected by default
     #[arg(long, value_name = "PATH")]
     manifests: Option<String>,
     /// Target the cluster of this kubeconfig context
@@ -76,17 +76,17 @@ pub struct InitArgs {
     /// A custom AWS endpoint
     #[arg(long, value_name = "URL", requires = "stacks")]
     endpoint: Option<String>,
-    /// Target only the OpenTofu or Terraform root modules in and below these folders, and pin the
-    /// states that can be reached
+    /// Target only the OpenTofu or Terraform root modules in and below these directories, and pin
+    /// the states that can be reached
     #[arg(long, value_name = "DIR", num_args = 1.., conflicts_with_all = ["manifests", "context", "stacks"])]
     opentofu: Vec<PathBuf>,
-    /// Target only the folders that this repository's Argo CD and Flux manifests deploy
+    /// Target only the directories that this repository's Argo CD and Flux manifests deploy
     #[arg(long, conflicts_with_all = ["manifests", "context", "stacks", "opentofu"])]
     gitops: bool,
-    /// Name of the project; by default the folder's
+    /// Name of the project; by default the directory's
     #[arg(long)]
     name: Option<Label>,
-    /// Your name in trust.json; by default the name of your home folder
+    /// Your name in trust.json; by default the name of your home directory
     #[arg(long)]
     person: Option<Label>,
     /// Your public key, as a `.pub` file or its contents; defaults to the only Ed25519 key in

@@ -53,7 +53,7 @@ pub enum NamespaceError {
     Aborted,
     /// The caller lacks permissions that every apply needs.
     #[error(
-        "the user of the context may not {lacking} in namespace {namespace}; docs/ledgers.md#a-namespace-of-a-cluster has the Role that a ledger needs"
+        "the user of the context may not {lacking} in namespace {namespace}; docs/reference/ledgers.md#a-namespace-of-a-cluster has the Role that a ledger needs"
     )]
     MissingPermissions {
         /// Verbs and resources.

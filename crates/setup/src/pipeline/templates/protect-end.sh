@@ -7,5 +7,5 @@ elif [ -n "${next_steps:-}" ]; then
   echo "The secrets are set and the branches are protected, but the check is not required yet:"
   echo "$next_steps"
 else
-  fail "the forge took the setting, and @BRANCH@ still does not require the check"
+  fail "the Git host took the setting, and @BRANCH@ still does not require the check"
 fi

@@ -11,7 +11,7 @@ keys=@KEYS@
 remote=@REMOTE@
 url=${COUNTERSIGN_FORGE_URL:-@URL@}
 url=${url%/}
-[ -n "$url" ] || refuse "the forge is not known" "set COUNTERSIGN_FORGE_URL to the web address of the repository"
+[ -n "$url" ] || refuse "the Git host is not known" "set COUNTERSIGN_FORGE_URL to the web address of the repository"
 ledgers=(@LEDGERS@)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

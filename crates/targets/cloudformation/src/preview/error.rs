@@ -157,7 +157,7 @@ impl TargetError for ObserveError {
             }
             Self::Failure(failure) => match failure.why {
                 AwsErrorKind::Denied => {
-                    "docs/cloudformation.md#iam-actions lists what planning and applying need"
+                    "docs/reference/cloudformation.md#iam-actions lists what planning and applying need"
                 }
                 AwsErrorKind::Credentials => "sign in again as you would for the AWS CLI",
                 AwsErrorKind::Throttled | AwsErrorKind::NoResponse => "try again",

@@ -139,7 +139,7 @@ impl TargetError for ObserveError {
                  other one with `countersign init --context`"
             }
             Self::Permissions(_) | Self::Forbidden { .. } => {
-                "docs/kubernetes.md#rights lists the rights that planning and applying need"
+                "docs/reference/kubernetes.md#rights lists the rights that planning and applying need"
             }
             Self::Scope { .. } => {
                 "to allow that, add the object's namespace to the target's `namespaces` in \

@@ -361,7 +361,7 @@ impl TargetError for ObserveError {
                     "apply the dependency first, then plan this unit"
                 }
                 ModuleRefusal::Format(_) => {
-                    "use a version of the program that docs/opentofu.md lists"
+                    "use a version of the program that docs/reference/opentofu.md lists"
                 }
             },
             Self::Failure(failure) if failure.why == TofuErrorKind::StateLocked => {
