@@ -26,7 +26,7 @@ const ALL_GROUPS: [Group; 6] = [
 
 const INTRODUCTION: &str = "{about-with-newline}\n{usage-heading} {usage}\n\n";
 
-const WHERE_TO_GO_ON: &str = "\
+const NEXT_STEPS: &str = "\
 Start with `countersign diff` in a repository with manifests, or with `countersign demo`.
 `countersign COMMAND --help` explains one command.
 `countersign help --all` lists all commands, global options, variables and exit codes.";
