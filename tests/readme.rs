@@ -335,7 +335,7 @@ fn the_quick_start_of_the_readme_works() {
         assert!(output.status.success(), "{line}\n{shown}");
     }
     let committed = git(&repository, &["show", "--stat=200", "--format=%s"]);
-    for part in ["More web", "manifests/shop/web.yaml", "plans/more-web/approvals/"] {
+    for part in ["More web", "manifests/shop/web.yaml", "plans/more-web-change/approvals/"] {
         assert!(committed.contains(part), "{committed}");
     }
     let check = "git worktree add -q --detach ../trusted HEAD^ && countersign verify --request --trusted ../trusted";

@@ -58,7 +58,7 @@ pub(super) enum TrustCommand {
 pub(super) struct AddArgs {
     /// The name of the person or machine key
     name: Label,
-    /// The public key: an OpenSSH Ed25519 `.pub` file or its contents
+    /// The public key: an OpenSSH `.pub` file (Ed25519 or ECDSA P-256) or its contents
     #[arg(long, value_name = "PUB")]
     key: PathBuf,
     /// A role to grant (repeatable)
