@@ -51,20 +51,20 @@ pub(super) enum TrustCommand {
     Renew(RenewArgs),
 }
 
-/// Enrol a person or a machine key, or give somebody another key or role
+/// Add a person or a machine key, or give somebody another key or role
 ///
 /// Example: countersign trust add bob --key bob.pub --role approver
 #[derive(Debug, Args)]
 pub(super) struct AddArgs {
     /// The name of the person or machine key
     name: Label,
-    /// The public key: an OpenSSH Ed25519 `.pub` file or its contents
+    /// The public key: an OpenSSH `.pub` file (Ed25519 or ECDSA P-256) or its contents
     #[arg(long, value_name = "PUB")]
     key: PathBuf,
     /// A role to grant (repeatable)
     #[arg(long, required = true)]
     role: Vec<Label>,
-    /// Enrol a planner or applier key, which never counts as an approver
+    /// Add a planner or applier key, which never counts as an approver
     #[arg(long, requires = "owner")]
     machine: bool,
     /// The person responsible for the machine key
