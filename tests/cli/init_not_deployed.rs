@@ -8,7 +8,7 @@ use super::shop::Shop;
 const MANIFEST: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: shop}\n";
 
 /// Each file with its text, and whether it may change unsigned.
-const FILES: [(&str, &str, bool); 34] = [
+const FILES: [(&str, &str, bool); 42] = [
     ("README.md", "", true),
     ("LICENSE", "", true),
     (".yamllint.yaml", "", true),
@@ -20,6 +20,14 @@ const FILES: [(&str, &str, bool); 34] = [
     ("cmd [new]/web/main.go", "", true),
     ("tests/lint.sh", "yamllint .\n", true),
     ("services/api/src/main.py", "", true),
+    ("services/web/uv.lock", "", true),
+    ("services/web/web.py", "", true),
+    ("services/web/skaffold.yaml", "apiVersion: skaffold/v4beta1\nkind: Config\n", false),
+    ("services/web/k8s/a.yaml", MANIFEST, false),
+    ("services/web/k8s/hook.py", "", false),
+    ("services/web/scripts/migrate.py", "", false),
+    ("infra/lambda/requirements.txt", "", false),
+    ("scripts/lint.py", "", false),
     ("k8s/README.md", "", true),
     ("k8s/diagram.png", "", true),
     ("k8s/a.yaml", MANIFEST, false),
@@ -107,4 +115,38 @@ fn doctor_prints_the_same_lines_for_an_earlier_project() {
     let completed = Config::parse(&format!("{}\n{head}{rest}", lines.join("\n"))).unwrap();
     assert!(completed.sign_sources);
     assert_eq!(completed.not_deployed, Config::parse(&written).unwrap().not_deployed);
+}
+
+#[test]
+fn a_generator_that_would_deploy_the_plans_is_named() {
+    for (directories, is_named) in [
+        ("[{path: '*'}]", true),
+        ("[{path: '*/*'}, {path: plans, exclude: true}]", true),
+        ("[{path: '*'}, {path: plans, exclude: true}]", false),
+        ("[{path: 'apps/*'}]", false),
+    ] {
+        let head = "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {name: all}";
+        let set = format!(
+            "{head}\nspec: {{generators: [{{matrix: {{generators: [{{git: {{directories: {directories}}}}}]}}}}]}}\n"
+        );
+        let shop = git_repository(&[("argocd/all.yaml", &set), ("web/a.yaml", MANIFEST)]);
+        let said = shop.run(&["init", "--manifests", "web"]).exits(0).stderr;
+        assert_eq!(said.contains("would deploy the plans"), is_named, "{directories}: {said}");
+    }
+}
+
+#[test]
+fn each_environment_gets_the_paths_that_only_it_has() {
+    let overlay = "resources: [../../base]\n";
+    let shop = git_repository(&[
+        ("base/a.yaml", MANIFEST),
+        ("base/kustomization.yaml", "resources: [a.yaml]\n"),
+        ("overlays/prod/kustomization.yaml", overlay),
+        ("overlays/staging/kustomization.yaml", overlay),
+        ("hooks/prod/sync", ""),
+    ]);
+    shop.run(&["init"]).exits(0);
+    let written = shop.text("shop/countersign.toml");
+    assert!(written.contains(r#"paths = ["/hooks/prod", "/overlays/prod"]"#), "{written}");
+    assert!(written.contains(r#"paths = ["/overlays/staging"]"#), "{written}");
 }

@@ -7,6 +7,8 @@ use countersign_core::document::ids::Label;
 use countersign_project::config::{Config, TargetPath};
 use countersign_render::discovery::repository::RepositoryFiles;
 
+use crate::targets::init::not_deployed::escape;
+
 use countersign_manifest::kustomization::resolve;
 
 /// Puts a table with `paths` before the targets of each environment, if there are several.
@@ -58,15 +60,4 @@ fn inputs_of(environment: &Label, config: &Config, files: &RepositoryFiles) -> B
         inputs.extend(paths.filter_map(|path| resolve(files.prefix(), path)));
     }
     inputs
-}
-
-fn escape(path: &str) -> String {
-    let mut pattern = String::new();
-    for character in path.chars() {
-        if "\\*?[]{} ".contains(character) {
-            pattern.push('\\');
-        }
-        pattern.push(character);
-    }
-    pattern
 }

@@ -5,6 +5,7 @@ mod attributes;
 mod detect;
 mod discovered;
 mod environment_paths;
+mod generators;
 mod join;
 mod newcomer;
 mod policies;
@@ -191,6 +192,7 @@ pub fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, Workf
     }
 
     warn_of_exposed_keys(&path, session);
+    generators::warnings(&files).iter().for_each(|warning| session.warn(warning));
 
     let next = first.next_command();
     if session.json() {

@@ -63,7 +63,7 @@ impl FileKind {
         let name = split(path).1.to_lowercase();
         let extension = extension(&name);
         let is_data = has_word(DATA, extension);
-        if has_word(BUILD_FILES, &name) {
+        if is_build_file(&name) {
             Self::Settings
         } else if has_word(DOCUMENTATION, extension) {
             Self::Documentation
@@ -93,6 +93,11 @@ impl FileKind {
 /// What follows the last dot of a name; empty if there is none.
 pub(super) fn extension(name: &str) -> &str {
     name.rsplit_once('.').map_or("", |(_, extension)| extension)
+}
+
+/// Whether a file builds an application or its image.
+pub(super) fn is_build_file(name: &str) -> bool {
+    has_word(BUILD_FILES, &name.to_lowercase())
 }
 
 /// Whether a file or folder has the name of a licence or of a tool's settings.

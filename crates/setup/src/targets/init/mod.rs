@@ -1,5 +1,6 @@
 //! What `countersign init` needs from each kind of target, and what it offers them.
 
+mod applications;
 pub(crate) mod downloads;
 mod file_kind;
 pub(crate) mod not_deployed;

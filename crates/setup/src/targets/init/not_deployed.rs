@@ -10,6 +10,7 @@ use countersign_manifest::kustomization::{is_within, split};
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors};
 use serde_json::json;
 
+use super::applications::{self, Application, SCRIPTS_FOLDER};
 use super::file_kind::{FileKind, extension, is_settings_name};
 
 /// Folders of rules and of plans, which are never listed as a whole.
@@ -58,8 +59,19 @@ impl NotDeployed {
                 patterns.insert(format!("/{}", escape(path)));
             }
         }
+        let mut exceptions = survey.exceptions(&patterns);
+        for (folder, Application { names, gated }) in applications::find(&survey.kinds, used) {
+            let is_settled = |above| folders.contains(above) || survey.is_rule_folder(above);
+            if !survey.is_top(folder) && !ancestors(folder).any(is_settled) {
+                let names = Vec::from_iter(names).join(",");
+                patterns.insert(format!("/{}/**/{{{names}}}", escape(folder)));
+                exceptions.extend(
+                    gated.into_iter().map(|inner| format!("!/{}/**/{{{names}}}", escape(inner))),
+                );
+            }
+        }
         Self {
-            exceptions: survey.exceptions(&patterns),
+            exceptions,
             files: patterns,
             folders: folders.iter().map(|folder| format!("/{}/", escape(folder))).collect(),
         }
@@ -151,6 +163,9 @@ impl<'f> Survey<'f> {
     /// A top-level folder itself, or else its subfolders with application code.
     fn listable(&self, top: &'f str) -> Vec<&'f str> {
         use FileKind::{Code, Data, Documentation, Script, Settings, Unknown};
+        if split(top).1 == SCRIPTS_FOLDER {
+            return Vec::new();
+        }
         if self.deployed.contains(&top.to_lowercase()) {
             let mut subfolders = self.code_folders(top, MAX_DEPTH);
             subfolders.sort_by_cached_key(|folder| std::cmp::Reverse(self.count(folder, &[Code])));
@@ -232,7 +247,7 @@ impl<'f> Survey<'f> {
 }
 
 /// A path as a pattern that matches only itself.
-fn escape(path: &str) -> String {
+pub(crate) fn escape(path: &str) -> String {
     let mut pattern = String::new();
     for letter in path.chars() {
         if "\\*?[]{} ".contains(letter) {
