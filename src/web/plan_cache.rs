@@ -126,10 +126,14 @@ impl Snapshot {
         self.plans.iter().map(|known| known.fingerprints).collect()
     }
 
-    /// This plan, and then the others that come from the same edits and wait for the same people.
+    /// This plan, and then the others of its `change.json`, or those that come from the same edits
+    /// and wait for the same people.
     pub(super) fn change_of<'s>(&'s self, plan: &'s CachedPlan) -> Change<'s> {
+        let signed_in = |one: &CachedPlan| Some(one.status.examined.as_ref()?.change()?.digest());
         let others = self.plans.iter().map(|other| &**other).filter(|other| {
-            other.name() != plan.name() && is_same_change(&plan.status, &other.status)
+            let is_listed_too = signed_in(plan).is_some() && signed_in(plan) == signed_in(other);
+            other.name() != plan.name()
+                && (is_listed_too || is_same_change(&plan.status, &other.status))
         });
         Change { plans: std::iter::once(plan).chain(others).collect() }
     }

@@ -30,7 +30,8 @@ fn an_unknown_effect_shows_its_edit_and_policies_see_its_manifests() {
     team.says("check", 11, "plans/two-other-files: policies deny the plan");
     // Leaving out the plan that has the objects does not get them past the policies.
     team.ok(
-        "git worktree add -q --detach ../trusted main; rm -r plans/two-other-files; approve bob",
+        "git worktree add -q --detach ../trusted main; rm -r plans/two-other-files
+        cs approve plans/two-apps --key ../bob --digest $(sha256sum plans/two-apps/plan.json | cut -c 1-64) --acknowledge $ACKNOWLEDGE; save",
     );
     team.says(
         "cs verify --request --trusted ../trusted",

@@ -5,6 +5,7 @@ use serde_json::json;
 
 use super::Shop;
 use super::pipeline::{ci, event};
+use super::team::Team;
 use crate::support::git::git;
 
 /// The event of a request that somebody else opened, from a fork: the request's own plan counts.
@@ -49,4 +50,20 @@ fn a_known_login_is_that_person() {
     let shop = Shop::approved();
     say_logins(&shop, "erin");
     ci(&shop, &shop.path(), &opened_by(&shop, "alice-smith"), &["request"]).assert_code(Code::Ok);
+}
+
+#[test]
+fn the_check_says_how_to_go_on_if_too_few_approvers_are_left() {
+    let team = Team::new("", &[]);
+    super::signed_sources::rewrite_rules(&team, "cs trust quorum prod --require approver=2");
+    team.ok("echo one > hook; save; echo two >> hook; git commit -qam Fix --author 'Bob <bob@example.com>'");
+    team.says("check", 11, "let one person open a new pull request");
+}
+
+#[test]
+fn the_author_can_be_named_as_in_trust_json_although_their_login_is_another() {
+    let team = Team::new("[requests]\nlogins.bob = \"bob-jones\"\n", &[]);
+    super::signed_sources::rewrite_rules(&team, "cs trust quorum prod --require approver=1");
+    team.ok("sed -i s/one/two/ manifests/a.yaml; check || approve bob");
+    team.says("check --requested-by bob", 11, "0 of 1 required");
 }

@@ -32,6 +32,7 @@ fn one_signature_covers_all_environments_and_plans_once() {
     assert_eq!(team.ok("ls plans"), "one-change\none-manifests\none-overlay\none-staging\n");
     assert_eq!(team.ok("grep -rlF '+  replicas: 3' plans"), "plans/one-change/change.json\n");
     assert!(!team.verify(start.trim(), Some("one")).passed);
+    assert_eq!(team.json("cs status plans/one-change").as_array().unwrap().len(), 4);
 
     let shown = team.says(&format!("{SIGN_REQUEST}sign bob"), 0, "echo synced");
     assert!(shown.contains("PLAN one-change   env prod, staging"), "{shown}");
@@ -222,4 +223,61 @@ fn without_the_edition_the_files_of_earlier_releases_are_written() {
     team.ok(&format!("{EDIT_ALL}; check || approve bob; check"));
     assert_eq!(team.ok("ls plans"), "one-manifests\none-other-files\none-overlay\none-staging\n");
     team.ok("! grep -rE 'placedHunks|inChange|\"rules\":4' plans");
+}
+
+#[test]
+fn a_change_that_lists_itself_hides_no_plan_from_its_signer() {
+    let team = Team::new("", &[]);
+    team.ok("sed -i s/one/two/ manifests/a.yaml; check || true");
+    let unseen = format!(
+        r#""one-change":{{"class":"mutating","digest":"{}","environment":"prod","target":"manifests"}}"#,
+        "1".repeat(64)
+    );
+    let forged = team
+        .read("plans/one-change/change.json")
+        .replace("}},\"project\"", &format!("}},{unseen}}},\"project\""));
+    assert!(forged.contains(&unseen));
+    team.write("plans/one-change/change.json", &forged);
+    team.run(&format!("{SIGN_REQUEST}save; git push -q origin HEAD; sign bob"));
+    assert_eq!(team.ok("git ls-files plans/one-change"), "plans/one-change/change.json\n");
+}
+
+#[test]
+fn whoever_plans_other_paths_with_their_own_key_is_their_author() {
+    let team = Team::new("", &[]);
+    rewrite_rules(&team, "cs trust quorum prod --require approver=1");
+    team.says("echo one > hook; cs plan --base main; approve alice", 1, "would not count");
+    team.says("rm plans/one-change/planner.intoto.json; approve alice", 14, "planner");
+}
+
+#[test]
+fn a_rejection_of_other_paths_outlasts_the_edit_of_a_target() {
+    let team = Team::new("", &[]);
+    team.ok("echo one > hook; check || cs reject --request one --key ../bob --reason No; git pull -q origin one");
+    team.says("sed -i s/one/two/ manifests/a.yaml; check", 12, "bob rejected");
+    team.says("sleep 1; approve bob; check", 0, "may be merged");
+}
+
+#[test]
+fn a_direct_apply_takes_no_further_edit_for_a_newer_base() {
+    let team = Team::new("", &[("manifests/web.yaml", &deployment("web"))]);
+    team.ok(
+        "sed -i 's/replicas: 2/replicas: 3/' manifests/web.yaml; cs plan --base main; approve bob",
+    );
+    team.says(
+        "sed -i s/web:1.0/evil:1/ manifests/web.yaml; cs apply plans/one --trusted .",
+        13,
+        "edited again",
+    );
+    team.says("cs apply plans/one-change --trusted .", 64, "name one of them: plans/one");
+}
+
+#[test]
+fn people_with_roles_in_different_environments_each_sign_once() {
+    let team = with_staging();
+    rewrite_rules(&team, "ssh-keygen -q -t ed25519 -N '' -f ../dave; cs trust add dave --key ../dave.pub --role developer
+        cs trust quorum staging --require developer=1");
+    team.says(&format!("{EDIT_ALL}; check || approve bob; check"), 11, "1 × developer");
+    team.says("approve dave; check", 0, "may be merged");
+    assert_eq!(signatures(&team), 2);
 }

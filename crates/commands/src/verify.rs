@@ -52,6 +52,7 @@ pub fn verify<T>(
 ) -> Result<VerifyOutcome<T>, WorkflowError> {
     let trusted = session.trusted(true)?;
     let folder = folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
+    folder.ensure_is_plan()?;
     let papers = folder.attestations(&args.approvals, session)?;
     // The other checks work without a ledger. Skipped checks are reported.
     let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
@@ -91,6 +92,7 @@ pub fn verify<T>(
                 &*target,
                 false,
             )
+            .and_then(countersign_gate::ensure_same_base)
             .err()
         }
     };

@@ -19,7 +19,7 @@ use countersign_ledger::{
 use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 
-use crate::drift::ensure_no_drift;
+use crate::drift::{ensure_no_drift, ensure_same_base};
 use crate::observe::Preview;
 use crate::refusal::Refusal;
 use crate::verify::ClearedPlan;
@@ -140,14 +140,24 @@ pub fn authorize(cleared: ClearedPlan, live: AuthorizeInputs<'_>) -> Result<Auth
     let (apply_id, lock_id) = live.ids;
     let lock = live.ledger.lock(&key, digest, lock_id.clone(), holder, live.resume);
     let lock = lock.map_err(refuse)?;
-    let ClearedPlan { plan, verdict, quorum: standing, basis, accepted, counted, surplus, trust } =
-        cleared;
+    let ClearedPlan {
+        plan,
+        verdict,
+        quorum: standing,
+        basis,
+        accepted,
+        counted,
+        surplus,
+        is_merged,
+        trust,
+    } = cleared;
     let rechecked = recheck_under_lock(plan, (&counted, trust.1), &live, &lock).and_then(|found| {
+        let (plan, now, expires_at) = found;
+        let plan = if is_merged { plan } else { ensure_same_base(plan)? };
         // Observing the target can take minutes, in which a freeze may have begun.
-        let (plan, now, _) = &found;
         let last_attempt = || rounds.last().cloned();
-        freeze::refusal(plan, basis.as_ref(), &live.trusted.config, *now, last_attempt)
-            .map_or(Ok(found), Err)
+        freeze::refusal(&plan, basis.as_ref(), &live.trusted.config, now, last_attempt)
+            .map_or(Ok((plan, now, expires_at)), Err)
     });
     let (plan, now, expires_at) = match rechecked {
         Ok(found) => found,

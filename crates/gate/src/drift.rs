@@ -85,6 +85,19 @@ pub fn ensure_no_drift(
     }
 }
 
+/// Refuses a plan that [`ensure_no_drift`] has carried over to a newer base. Only the check of a merge
+/// can tell such a base from an edit that nobody has signed.
+///
+/// # Errors
+/// [`Refusal::Stale`].
+pub fn ensure_same_base(plan: Plan) -> Result<Plan, Refusal> {
+    if !plan.is_carried_over() {
+        return Ok(plan);
+    }
+    let difference = "a file was edited again after it was planned; if a merge did that, `countersign ci merged` records the plan";
+    Err(stale(plan.digest(), vec![difference.to_owned()]))
+}
+
 /// Checks that a target's source files match the plan. Reads only files; [`ensure_no_drift`] checks
 /// whether the target would produce the same plan.
 ///

@@ -1,5 +1,6 @@
 //! Step 3: verifies that the plan was signed by the planner it names.
 
+use countersign_core::document::ids::Label;
 use countersign_core::document::statement::{PlannerPredicate, Statement};
 use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::principal::PLANNER;
@@ -18,7 +19,11 @@ pub fn verify_planner(
     attestations: &Attestations,
     root: &TrustRoot,
 ) -> Result<PlannerPredicate, Refusal> {
-    let planner = &plan.document().proposal.planner;
+    let signer = plan.as_change().and_then(|_| signer_of(attestations.planner.as_ref()?, root));
+    let planner = signer.as_ref().unwrap_or(&plan.document().proposal.planner);
+    if plan.as_change().is_some() && attestations.planner.is_none() {
+        return Err(Refusal::PlannerMissing);
+    }
     let version = root.version();
     let principal =
         root.principal(planner).filter(|found| found.roles().any(|role| role.as_str() == PLANNER));
@@ -41,4 +46,11 @@ pub fn verify_planner(
         return Err(Refusal::PlannerUnknown { planner: predicate.principal, version });
     }
     Ok(predicate)
+}
+
+/// A change does not name its planner, so that the same edits give the same bytes whoever plans them.
+fn signer_of(envelope: &[u8], root: &TrustRoot) -> Option<Label> {
+    let keys = root.all_keys();
+    let envelope = Envelope::parse(envelope).ok()?;
+    Some(root.holder_of(envelope.verify(&keys).ok()?.key())?.id().clone())
 }

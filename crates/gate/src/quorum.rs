@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::denial::Denial;
-use countersign_core::document::ids::Label;
+use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::source_edit::SourceContent;
 use countersign_core::document::statement::{
     Approval, ApprovalId, Decision, PlannerPredicate, Purpose,
@@ -12,11 +12,12 @@ use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{QuorumError, QuorumInputs, QuorumStatus, RoleRequirement};
 use countersign_manifest::document::effect::{Class, Flag, SourceScope};
 use countersign_plan::Plan;
+use countersign_plan::in_change::digest_of_other_paths;
 use countersign_policy::verdict::Verdict;
 use countersign_project::attestations::Attestations;
 use countersign_project::trusted::Trusted;
 
-use crate::approval::{self, ApprovalContext, ApprovalError};
+use crate::approval::{self, ApprovalContext, ApprovalError, ApprovalFile};
 use crate::refusal::Refusal;
 use crate::submission::{Author, Submission};
 use crate::verify::{CheckedApproval, UncountedApproval};
@@ -58,10 +59,12 @@ pub(super) fn check_approvals(
         (!plan.document().effect.target.is_rules()).then(|| trusted.bundle.accepted_digests());
     let against = ApprovalContext { policy, root: &trusted.root, now: Some(now), spent };
     let subject = attestations.subject(plan.digest(), &plan.document().proposal.environment);
+    let rejectable = plan.as_change().and_then(|change| digest_of_other_paths(change));
     let (mut checked, mut emergencies) = (Vec::<CheckedApproval>::new(), Vec::new());
     let (mut emergency_signers, mut set_aside) = (BTreeSet::new(), Vec::new());
     for paper in &attestations.approvals {
         let said = approval::authenticate(paper, subject, &trusted.root)
+            .or_else(|error| rejection_of_other_paths(paper, rejectable, trusted).ok_or(error))
             .and_then(|(purpose, said)| Ok((purpose, ensure_key_not_exposed(said, submission)?)));
         let (result, uncounted) = match said {
             Err(fault) => (Err(fault), None),
@@ -105,6 +108,15 @@ pub(super) fn check_approvals(
         }
     }
     Approvals { checked, emergencies, emergency_signers, set_aside }
+}
+
+fn rejection_of_other_paths(
+    file: &ApprovalFile,
+    digest: Option<Digest>,
+    trusted: &Trusted,
+) -> Option<(Purpose, Approval)> {
+    let authentic = approval::authenticate(file, digest?, &trusted.root).ok();
+    authentic.filter(|(_, said)| said.decision == Decision::Reject)
 }
 
 /// Refuses an approval that this process could have signed itself. Rejections are always kept.
@@ -178,7 +190,10 @@ pub(super) fn count_quorum(
         environment: &proposal.environment,
         worst: demands.class,
         raised: &demands.raised,
-        planner: Some(&proposal.planner).filter(|_| plan.as_change().is_none()),
+        planner: match plan.as_change() {
+            Some(_) => planned.map(|statement| &statement.principal),
+            None => Some(&proposal.planner),
+        },
         by_pipeline: crate::pipeline::is_by_pipeline(planned, &trusted.root, submission),
         requested_by: proposal.requested_by.as_ref(),
         author: match submission.author() {

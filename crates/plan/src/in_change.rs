@@ -7,7 +7,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign_core::document::ids::Label;
+use countersign_core::document::class::Class;
+use countersign_core::document::ids::{Digest, Label};
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
 use countersign_manifest::document::effect::TargetIdentity;
@@ -19,7 +20,7 @@ use countersign_verify::change::Change;
 use crate::check::{FileTexts, Observed};
 use crate::{MakeError, OpenError, Plan};
 
-/// Stands in for a planner. None signs a change, because every reader compares it with Git.
+/// Stands in for the planner, whom only the statement beside a change names.
 const NO_PLANNER: &str = "change";
 
 /// The environment and target under which ledgers know a change.
@@ -27,6 +28,20 @@ pub fn target_of_change(change: &Change) -> Option<(Label, Label)> {
     let mut environments =
         change.environments_with_other_paths().chain(change.content().environments.keys());
     Some((environments.next()?.clone(), OTHER_FILES_TARGET.parse().ok()?))
+}
+
+/// What a rejection of a change's other paths signs: the same change without its plans. So an edit of a
+/// target does not end that rejection. `None` if there are no other paths.
+pub fn digest_of_other_paths(change: &Change) -> Option<Digest> {
+    let mut content = change.content().clone();
+    content.plans.clear();
+    content.requested_by = None;
+    content.environments.retain(|_, entry| !entry.other_paths.is_empty());
+    content.environments.values_mut().for_each(|entry| entry.class = Class::Mutating);
+    let paths: BTreeSet<&String> =
+        content.environments.values().flat_map(|entry| &entry.other_paths).collect();
+    content.sources.retain(|edit| paths.contains(&edit.path));
+    Change::new(content).ok().filter(Change::has_other_paths).map(|alone| alone.digest())
 }
 
 impl Plan {
@@ -95,7 +110,13 @@ impl Plan {
     pub fn carried_over_to(self, mut fresh: Self) -> Self {
         fresh.bytes = self.bytes;
         fresh.digest = self.digest;
+        fresh.is_carried_over = true;
         fresh
+    }
+
+    /// Whether its objects are those of a newer base than its bytes have.
+    pub fn is_carried_over(&self) -> bool {
+        self.is_carried_over
     }
 }
 

@@ -75,13 +75,22 @@ pub fn beyond_whole_texts(plan: &PlanDocument) -> Vec<&SourceEdit> {
             None => (file.path.clone(), file),
         })
         .collect();
-    edits.retain(|edit| {
+    let file_of = |edit: &SourceEdit| {
         // The project may be in a directory of the repository, which the plan does not name.
         let below =
             edit.path.match_indices('/').filter_map(|(slash, _)| edit.path.get(slash + 1..));
         let mut candidates = [edit.path.as_str()].into_iter().chain(below);
-        !candidates.any(|path| files.get(path).is_some_and(|file| is_edit_of(edit, file)))
-    });
+        candidates
+            .find_map(|path| files.get_key_value(path).filter(|(_, file)| is_edit_of(edit, file)))
+    };
+    let matches: Vec<Option<&String>> = edits.iter().map(|edit| Some(file_of(edit)?.0)).collect();
+    let mut counts: HashMap<&String, usize> = HashMap::new();
+    for file in matches.iter().flatten() {
+        *counts.entry(file).or_default() += 1;
+    }
+    // If two paths end like one file, only one of them is that file.
+    let mut matches = matches.into_iter();
+    edits.retain(|_| matches.next().flatten().is_none_or(|file| counts.get(file) != Some(&1)));
     edits
 }
 

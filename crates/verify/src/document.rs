@@ -188,6 +188,7 @@ impl Document {
         }
         let mut document = Self::new(name, Digest::of(bytes), proposal.sources);
         if let Some(change) = change
+            && change.content().directory == rules.prefix
             && change.has_plan(document.digest, &proposal.environment)
         {
             let paths = change.content().sources.iter().map(|edit| edit.path.clone()).collect();

@@ -190,8 +190,13 @@ impl CiContext {
             tree.repository().note_default_branch(branch)?;
         }
         let resolve = |login: &str| Author::of_login(login, &trusted);
+        // The option takes a name in trust.json too, also of somebody whose login is another.
+        let named = requested_by.filter(|typed| trusted.person_for_login(typed).is_none());
+        let named = named.and_then(|name| trusted.root.principal(&name.parse().ok()?));
         let author = match requested_by.or(event.author.as_deref()) {
-            Some(login) => Some(resolve(login)),
+            Some(login) => Some(
+                named.map_or_else(|| resolve(login), |one| Author::Person(one.person().clone())),
+            ),
             // A login that nobody knows may be that of the author, whatever it pushed.
             None if event
                 .pusher

@@ -137,6 +137,7 @@ fn apply_once(
     let trusted = session.trusted(true)?;
     let project = session.project()?;
     let mut folder = folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
+    folder.ensure_is_plan()?;
     let digest = Digest::of(&folder.bytes);
     if let Some(wanted) = args.digest.filter(|wanted| *wanted != digest) {
         let message = format!("{} is not the requested plan", folder.display_path);

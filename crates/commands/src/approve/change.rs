@@ -2,25 +2,26 @@
 //! it is given only after all were shown, and only if the change says nothing else.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::sync::Arc;
 
 use countersign_core::document::denial::Denial;
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::{SourceEdit, SourceKind};
 use countersign_core::document::statement::Purpose;
 use countersign_gate::quorum_class;
 use countersign_gate::request::whole_paths;
 use countersign_manifest::document::effect::FileChange;
+use countersign_plan::source_diff::beyond_whole_texts;
 use countersign_project::secrets::manifest_files::has_placeholders;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_verify::change::{Change, NAME_SUFFIX};
+use countersign_verify::change::Change;
 use countersign_verify::path_change::{PathChange, Version};
-use countersign_verify::records::CHANGE_FILE;
 
 use super::branch::PendingApproval;
 use super::{ApproveRequest, PlanUnderReview, Unsigned};
 use crate::Session;
+use crate::plan_files::folder::may_name_change;
 
 /// What a person signs in one go.
 #[derive(Default)]
@@ -40,13 +41,8 @@ pub(super) struct Signing<'t> {
 }
 
 impl PlanUnderReview<'_> {
-    /// The change that this is, or that lists this very plan.
-    fn change(&self) -> Option<&Arc<Change>> {
-        let plan = self.examined.plan();
-        let lists_it = |change: &&Arc<Change>| {
-            change.has_plan(plan.digest(), &plan.document().proposal.environment)
-        };
-        plan.as_change().or(self.attestations.change.as_ref().filter(lists_it))
+    pub(super) fn change(&self) -> Option<&Arc<Change>> {
+        self.examined.change()
     }
 
     fn is_in(&self, change: &Change) -> bool {
@@ -65,12 +61,13 @@ impl<'t> Batch<'t> {
         let is_named =
             |desk: &PlanUnderReview<'_>| args.digest.contains(&desk.examined.plan().digest());
         self.beside.retain(|desk| args.digest.is_empty() || is_named(desk));
+        self.waiting.sort_by_key(|pending| pending.approval.purpose != Purpose::Review);
         let mut signings = Vec::new();
         let mut incomplete = None;
         while !self.waiting.is_empty() {
             let first = self.waiting.remove(0);
             // `approve PLAN` signs that plan, even if its change has no other.
-            let is_alone = args.plan.as_ref().is_some_and(|named| !is_change_folder(named));
+            let is_alone = args.plan.as_ref().is_some_and(|named| !may_name_change(named));
             let change = first
                 .desk
                 .change()
@@ -78,9 +75,7 @@ impl<'t> Batch<'t> {
                 .cloned();
             if let Some(change) = change {
                 signings.push(self.take_change(change, first)?);
-            } else if first.desk.examined.plan().as_change().is_some()
-                && first.approval.purpose != Purpose::Review
-            {
+            } else if first.desk.examined.plan().as_change().is_some() {
                 incomplete = Some(incomplete_error(&first.desk));
             } else {
                 signings.push(Signing {
@@ -99,14 +94,16 @@ impl<'t> Batch<'t> {
     }
 
     /// Whether this has all other parts of a change, to be signed for the same purpose as `first`.
+    /// The review of an emergency allows nothing, so it may also be about plans that need none.
     fn completes(&self, change: &Change, first: &PendingApproval<'_>) -> bool {
-        let alike =
-            self.waiting.iter().filter(|other| other.approval.purpose == first.approval.purpose);
-        let others =
-            alike.map(|other| &other.desk).chain(&self.beside).filter(|desk| desk.is_in(change));
-        let digests: BTreeSet<_> =
-            others.chain([&first.desk]).map(|desk| desk.examined.plan().digest()).collect();
-        digests.len() == change.content().plans.len() + usize::from(change.has_other_paths())
+        let purpose = first.approval.purpose;
+        let mut alike = Vec::from_iter(&self.waiting);
+        alike.retain(|other| other.approval.purpose == purpose || purpose == Purpose::Review);
+        let others = alike.into_iter().map(|other| &other.desk).chain(&self.beside);
+        let shown = others.filter(|desk| desk.is_in(change)).chain([&first.desk]);
+        let shown: BTreeSet<Digest> = shown.map(|desk| desk.examined.plan().digest()).collect();
+        let listed = change.content().plans.values().map(|plan| plan.digest);
+        shown == listed.chain(change.has_other_paths().then(|| change.digest())).collect()
     }
 
     fn take_change(
@@ -134,11 +131,6 @@ impl<'t> Batch<'t> {
         ensure_all_is_shown(&change, &plans)?;
         Ok(Signing { change: Some(change), plans, unsigned })
     }
-}
-
-fn is_change_folder(named: &Path) -> bool {
-    let folder = if named.ends_with(CHANGE_FILE) { named.parent().unwrap_or(named) } else { named };
-    folder.file_name().is_some_and(|name| name.to_string_lossy().ends_with(NAME_SUFFIX))
 }
 
 fn incomplete_error(desk: &PlanUnderReview<'_>) -> WorkflowError {
@@ -177,7 +169,17 @@ fn ensure_all_is_shown(
         }
         let whole = whole_paths(plan, &content.directory, &desk.trusted.config);
         let own: BTreeSet<&String> = proposal.sources.iter().map(|edit| &edit.path).collect();
-        for (path, file) in desk.texts(&content.directory) {
+        let texts = desk.texts(&content.directory);
+        // The review leaves out the diffs that these texts stand for.
+        let diffs_shown = BTreeSet::from_iter(
+            beyond_whole_texts(plan.document()).into_iter().map(|edit| &edit.path),
+        );
+        let is_shown =
+            |path: &String| diffs_shown.contains(path) || texts.iter().any(|(own, _)| own == path);
+        if let Some(path) = own.iter().find(|path| !is_shown(path)) {
+            return refuse(format!("plan {} does not show its diff of {path}", proposal.name));
+        }
+        for (path, file) in texts {
             let edits = Vec::from_iter(change.edits_of(&path));
             if !edits.is_empty() && !give_text(&edits, file) {
                 return refuse(format!(

@@ -24,10 +24,9 @@ use countersign_core::instant::Instant;
 use countersign_gate::approval::ApprovalError;
 use countersign_gate::{OfflineChecks, Refusal, Submission};
 use countersign_manifest::document::effect::Class;
-use countersign_project::attestations::{Attestations, read_change};
+use countersign_project::attestations::Attestations;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_verify::change::Change;
 
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
@@ -141,8 +140,9 @@ pub fn approve(
     session.warn_of_expiry(&trusted.root);
     let mut named: Vec<NamedPlan> =
         args.shown.iter().map(|(plan, digest)| (plan.clone(), Some(*digest))).collect();
-    named.extend(args.plan.iter().map(|plan| (plan.clone(), None)));
-    let named = with_plans_of_changes(named, &trusted, session)?;
+    let limit = trusted.config.limits.max_plan_bytes;
+    let typed = folder::with_plans_of_changes(args.plan.as_slice(), limit, session)?;
+    named.extend(typed.into_iter().map(|plan| (plan, None)));
     let (folders, signed) = if named.is_empty() {
         branch::approve_pending(args, &trusted, session)?
     } else {
@@ -154,32 +154,6 @@ pub fn approve(
 
 /// A plan's folder, and the digest that the person has reviewed elsewhere.
 type NamedPlan = (PathBuf, Option<Digest>);
-
-/// A change that is named stands for all of its plans, and for itself if it signs other paths.
-fn with_plans_of_changes(
-    named: Vec<NamedPlan>,
-    trusted: &Trusted,
-    session: &Session<'_>,
-) -> Result<Vec<NamedPlan>, WorkflowError> {
-    let limit = trusted.config.limits.max_plan_bytes;
-    let mut plans = Vec::new();
-    for (path, shown) in named {
-        // What was reviewed elsewhere is signed just as it is named.
-        let folder = shown.is_none().then(|| folder::open(&path, limit, session)).transpose()?;
-        let change =
-            folder.as_ref().and_then(|folder| Some((folder, read_change(&folder.folder)?)));
-        let Some((folder, change)) = change.filter(|(folder, _)| Change::is_meant(&folder.bytes))
-        else {
-            plans.push((path, shown));
-            continue;
-        };
-        for name in change.content().plans.keys() {
-            plans.push((folder.sibling(name.as_str(), limit, session)?.raw_path.into(), None));
-        }
-        plans.extend(change.has_other_paths().then_some((path, None)));
-    }
-    Ok(plans)
-}
 
 /// Signs all of these plans or none. Returns their folders and the new signatures.
 fn approve_named(
@@ -202,10 +176,22 @@ fn approve_named(
     let person = keys::load_person(args.key.as_deref(), args.prepare, rules, session)?;
     let folders = desks.iter().map(|desk| session.path(Path::new(&desk.folder.raw_path))).collect();
     let mut batch = change::Batch::default();
+    let mut first_refusal = None;
     for desk in desks {
-        let approval = build_approval(args, &desk, &person, session)?;
-        ensure_approval_counts(&desk, &approval)?;
-        batch.waiting.push(branch::PendingApproval { desk, approval });
+        let approval = build_approval(args, &desk, &person, session)
+            .and_then(|approval| ensure_approval_counts(&desk, &approval).map(|()| approval));
+        match approval {
+            Ok(approval) => batch.waiting.push(branch::PendingApproval { desk, approval }),
+            // A person may count in only some of the environments of a change.
+            Err(refusal) if desk.change().is_some() && !args.emergency => {
+                first_refusal.get_or_insert(refusal);
+                batch.beside.push(desk);
+            }
+            Err(refusal) => return Err(refusal),
+        }
+    }
+    if let Some(refusal) = first_refusal.filter(|_| batch.waiting.is_empty()) {
+        return Err(refusal);
     }
     Ok((folders, branch::confirm_and_sign(args, batch, &person, session)?))
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use countersign_core::document::statement::{Decision, Statement};
 use countersign_core::trust::sshsig;
+use countersign_plan::in_change::digest_of_other_paths;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
@@ -34,7 +35,8 @@ pub(super) fn sign(
         .map(|change| reviewed.folder.sibling(change.content().name.as_str(), limit, session));
     let of_change = of_change.transpose()?;
     let folder = of_change.as_ref().unwrap_or(&reviewed.folder);
-    let plan = change.map_or(reviewed.examined.plan().digest(), Change::digest);
+    let rejected = change.filter(|_| decision == Decision::Reject).and_then(digest_of_other_paths);
+    let plan = rejected.or(change.map(Change::digest)).unwrap_or(reviewed.examined.plan().digest());
     let statement = Statement { plan, predicate: approval };
     let bytes = match change {
         Some(_) => statement.to_bytes_for_change(purpose),

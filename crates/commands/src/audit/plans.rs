@@ -89,7 +89,7 @@ pub(super) fn changed_plans(
                 continue;
             };
             listing.retain(|file, _| !file.starts_with(APPROVALS_OF_CHANGE));
-            for (file, id) in &of_change {
+            for (file, id) in of_change.iter().filter(|(file, _)| *file != "planner.intoto.json") {
                 listing.insert(file.replacen("approvals/", APPROVALS_OF_CHANGE, 1), id.clone());
             }
             found.insert(name.to_owned(), listing);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::exit_code::Code;
+use countersign_core::trust::quorum::QuorumStatus;
 use countersign_gate::Refusal;
 use countersign_gate::request::{
     AuthorDoubt, ExaminedPlan, Mergeable, Objection, PlanObjection, UncoveredFile,
@@ -30,6 +31,11 @@ pub(crate) fn has_uncounted_approval(plan: &ExaminedPlan) -> bool {
         && checks.quorum().is_some_and(|quorum| quorum.counted.len() < checks.approvals().len())
 }
 
+/// Whether the people who could still approve are fewer than the approvals that are missing.
+fn is_out_of_reach(quorum: &QuorumStatus) -> bool {
+    quorum.missing.iter().any(|role| role.could.len() < role.count as usize)
+}
+
 impl PullRequestCheck {
     /// The gate's verdict.
     ///
@@ -55,6 +61,14 @@ impl PullRequestCheck {
         let is_of_edits = proposal.is_some_and(|proposal| proposal.edit().is_some());
         let saved = proposal.filter(|proposal| proposal.is_saved_plan());
         let explain = |objection| match objection {
+            PlanObjection::Refused(refusal @ Refusal::BelowQuorum(quorum))
+                if is_out_of_reach(quorum) =>
+            {
+                let error = WorkflowError::from_error(refusal.code(), refusal);
+                error.because(format!("too few approvers are left, because {AUTHORS_DO_NOT_COUNT}")).hint(
+                    "let one person open a new pull request with all of the edits as their own, so that the others count again; or enrol another approver with `countersign trust add`",
+                )
+            }
             PlanObjection::Refused(refusal @ Refusal::BelowQuorum(_))
                 if has_uncounted_approval(plan) =>
             {

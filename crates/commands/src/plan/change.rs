@@ -7,10 +7,11 @@ use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::{SourceContent, SourceEdit};
 use countersign_gate::policy::live_text::StorablePlan;
 use countersign_gate::request::whole_paths;
-use countersign_gate::{is_shared_planner, quorum_class};
+use countersign_gate::{quorum_class, verify_planner};
 use countersign_manifest::document::effect::Class;
 use countersign_plan::Plan;
-use countersign_project::attestations::changes_in;
+use countersign_plan::in_change::digest_of_other_paths;
+use countersign_project::attestations::{Attestations, changes_in};
 use countersign_project::files::Mode;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::change::{Change, ChangeContent, EnvironmentEntry, NAME_SUFFIX, PlanEntry};
@@ -20,6 +21,8 @@ use super::edits::{EditsToPlan, branch_label};
 use super::{PlanOutcome, PlanningContext, existing, write};
 use crate::Session;
 use crate::plan_files::receipts::was_applied;
+
+const STATEMENT_FILE: &str = "planner.intoto.json";
 
 /// What has become of the changes in `plans/`.
 #[derive(Default)]
@@ -99,6 +102,7 @@ impl PlanningContext<'_> {
             if change.has_other_paths() {
                 update.name = Some(name.to_string());
                 let plan = Plan::open(change.bytes().to_vec()).map_err(WorkflowError::general)?;
+                self.ensure_statement(&plan, session)?;
                 self.evaluate(StorablePlan { plan, verdict: None }, &[], true, done, session)?;
             }
         }
@@ -143,7 +147,7 @@ impl PlanningContext<'_> {
             project: self.trusted.config.name.clone(),
             directory: found.changes.prefix.clone(),
             name: self.name_for_change(found)?,
-            requested_by: self.args.requested_by.clone().or_else(|| self.owner_of_planner()),
+            requested_by: self.args.requested_by.clone(),
             environments: BTreeMap::new(),
             plans: BTreeMap::new(),
             sources: Vec::new(),
@@ -176,13 +180,6 @@ impl PlanningContext<'_> {
         sources.iter().map(SourceEdit::written_out).chain(of_texts).collect()
     }
 
-    /// Whoever plans with their own key is the author, as for a plan.
-    fn owner_of_planner(&self) -> Option<Label> {
-        let (root, planner) = (&self.trusted.root, &self.planner.principal);
-        let owner = root.principal(planner).filter(|_| !is_shared_planner(root, planner))?.person();
-        (owner != planner).then(|| owner.clone())
-    }
-
     fn name_for_change(&self, found: &EditsToPlan) -> Result<Label, WorkflowError> {
         let start = self.args.name.as_ref().or(found.name.as_ref());
         let start = start.and_then(|start| branch_label(start.as_str()));
@@ -199,6 +196,17 @@ impl PlanningContext<'_> {
         name.unwrap_or_default().parse().map_err(WorkflowError::general)
     }
 
+    /// Without the planner's statement, whoever plans with their own key could approve the other paths.
+    fn ensure_statement(&self, change: &Plan, session: &Session<'_>) -> Result<(), WorkflowError> {
+        let folder = self.root.folder(&format!("plans/{}", change.document().proposal.name))?;
+        let attestations = Attestations::read(&folder).unwrap_or_default();
+        if verify_planner(change, &attestations, &self.trusted.root).is_err() {
+            let envelope = self.sign_statement(change, change.digest(), session)?;
+            folder.replace(STATEMENT_FILE, &envelope, Mode::Open)?;
+        }
+        Ok(())
+    }
+
     fn write_change(
         &self,
         change: &Change,
@@ -207,7 +215,12 @@ impl PlanningContext<'_> {
         let place = format!("plans/{}", change.content().name);
         let folder = self.root.ensure_folder(&place)?;
         folder.replace(CHANGE_FILE, change.bytes(), Mode::Open)?;
-        let now = (change.digest(), false);
+        if folder.kind(STATEMENT_FILE)?.is_some() {
+            folder.remove(STATEMENT_FILE)?;
+        }
+        let subjects =
+            Vec::from_iter([change.digest()].into_iter().chain(digest_of_other_paths(change)));
+        let now = (subjects.as_slice(), false);
         write::remove_stale_statements(&folder, "receipts", now)?;
         session.note(&match write::remove_stale_statements(&folder, "approvals", now)? {
             0 => format!("Wrote {place}/{CHANGE_FILE}."),

@@ -95,7 +95,7 @@ pub(crate) fn write(
     if !same && folder.kind(EDITS_FILE)?.is_some() {
         folder.remove(EDITS_FILE)?;
     }
-    let now = (plan.digest(), same);
+    let now = (&[plan.digest()][..], same);
     let dropped = remove_stale_statements(&folder, "approvals", now)?;
     // These receipts are from applies that changed nothing. The ledger keeps them.
     remove_stale_statements(&folder, "receipts", now)?;
@@ -123,7 +123,7 @@ pub(crate) fn has_decisions(root: &Folder, plan: &Plan) -> bool {
 pub(super) fn remove_stale_statements(
     folder: &Folder,
     inner: &str,
-    (plan, same): (Digest, bool),
+    (subjects, same): (&[Digest], bool),
 ) -> Result<usize, files::FileError> {
     let Some(folder) = subfolder(folder, inner)? else { return Ok(0) };
     let entries = folder.entries()?;
@@ -136,7 +136,7 @@ pub(super) fn remove_stale_statements(
     for name in &names {
         // A detached signature is removed together with its statement.
         let signed = name.strip_suffix(".sig").filter(|signed| names.contains(signed));
-        let of_other = || subject(&folder, name).map_or(!same, |about| about != plan);
+        let of_other = || subject(&folder, name).map_or(!same, |about| !subjects.contains(&about));
         if signed.is_none() && of_other() {
             let signature = format!("{name}.sig");
             if names.contains(&signature.as_str()) {

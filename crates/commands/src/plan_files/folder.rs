@@ -1,7 +1,9 @@
 //! Opens, reads and writes a plan's folder.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use countersign_core::document::exit_code::Code;
 use countersign_gate::{OfflineChecks, Refusal, Submission, VerifyInputs};
 use countersign_ledger::Ledger;
 use countersign_plan::Plan;
@@ -10,6 +12,7 @@ use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::files::{self, FileError, Folder, Mode};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::change::{Change, NAME_SUFFIX};
 use countersign_verify::records::{CHANGE_FILE, PLAN_FILE};
 
 use crate::Session;
@@ -60,6 +63,37 @@ pub fn open(
     })
 }
 
+/// The plans that paths name, each once. A change stands for all of its plans, and for itself if it
+/// signs other paths.
+pub(crate) fn with_plans_of_changes(
+    typed: &[PathBuf],
+    limit: usize,
+    session: &Session<'_>,
+) -> Result<Vec<PathBuf>, WorkflowError> {
+    let mut plans = Vec::new();
+    for path in typed {
+        let folder = may_name_change(path).then(|| open(path, limit, session)).transpose()?;
+        let change = folder.as_ref().and_then(|folder| Change::parse(&folder.bytes).ok());
+        let Some((folder, change)) = folder.zip(change) else {
+            plans.push(path.clone());
+            continue;
+        };
+        for name in change.content().plans.keys() {
+            plans.push(folder.sibling(name.as_str(), limit, session)?.raw_path.into());
+        }
+        plans.extend(change.has_other_paths().then(|| path.clone()));
+    }
+    let mut seen = BTreeSet::new();
+    plans.retain(|path| seen.insert(path.clone()));
+    Ok(plans)
+}
+
+/// Whether a path is named like a change's folder or file. The name of a plan can end the same way.
+pub(crate) fn may_name_change(typed: &Path) -> bool {
+    let name = typed.file_name().unwrap_or_default().to_string_lossy();
+    name == CHANGE_FILE || name.ends_with(NAME_SUFFIX)
+}
+
 /// The `plan.json` of a folder, or else its `change.json`.
 pub(crate) fn read_document(folder: &Folder, limit: u64) -> Result<Vec<u8>, FileError> {
     match folder.read(PLAN_FILE, limit) {
@@ -92,6 +126,18 @@ impl PlanFolder {
         }
         let change = find_change(&self.folder).map(|(_, change)| change);
         Ok(plan.with_diffs_of(change.or_else(|| read_change(&self.folder)).as_ref()))
+    }
+
+    /// Fails for a change that has nothing of its own to verify or to apply.
+    pub(crate) fn ensure_is_plan(&self) -> Result<(), WorkflowError> {
+        let change =
+            Change::is_meant(&self.bytes).then(|| Change::parse(&self.bytes).ok()).flatten();
+        let Some(change) = change.filter(|change| !change.has_other_paths()) else { return Ok(()) };
+        let plans =
+            Vec::from_iter(change.content().plans.keys().map(|name| format!("plans/{name}")));
+        let message = format!("{} only lists the plans of a pull request", self.display_path);
+        Err(WorkflowError::new(Code::Usage, message)
+            .hint(format!("name one of them: {}", plans.join(", "))))
     }
 
     /// The folder of this name in the same `plans/`.

@@ -159,10 +159,13 @@ fn settle_changes(
         let name = change.content().name.to_string();
         let is_done =
             |plan: &Label| applied.contains(plan.as_str()) || plans.folder(plan.as_str()).is_err();
-        if !change.content().plans.keys().all(is_done) {
-            applied.remove(&name);
-        } else if !change.has_other_paths() {
+        let listed = change.content().plans.keys();
+        if listed.clone().all(is_done) && (applied.contains(&name) || !change.has_other_paths()) {
             applied.insert(name);
+        } else if change.has_other_paths() {
+            // Whoever signs it again must be shown all of its plans.
+            applied.remove(&name);
+            listed.for_each(|plan| _ = applied.remove(plan.as_str()));
         }
     }
     Ok(())

@@ -11,12 +11,14 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::Decision;
 use countersign_gate::approval;
+use countersign_plan::in_change::digest_of_other_paths;
 use countersign_project::attestations::Attestations;
 use countersign_project::files::{self, line_endings::crlf_to_lf};
 use countersign_project::git::{CommitAuthor, Edit, NewCommit, RefName, RefPushStatus, RefUpdate};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_verify::change::Change;
 use countersign_verify::records::{CHANGE_FILE, PLAN_FILE};
 
 /// Below this, each request has a ref for each person. Its commit has their files and no parent.
@@ -104,7 +106,10 @@ impl<'t> RejectionCopies<'t> {
             let is_plan = path.strip_prefix(self.tree.prefix()).and_then(split_plan_path).is_some();
             let document =
                 [PLAN_FILE, CHANGE_FILE].iter().find_map(|file| read(&format!("{folder}/{file}")));
-            let plan = document.map(|bytes| Digest::of(&crlf_to_lf(bytes)));
+            let plan = document.map(crlf_to_lf).map(|bytes| {
+                let of_change = Change::parse(&bytes).ok().as_ref().and_then(digest_of_other_paths);
+                of_change.unwrap_or_else(|| Digest::of(&bytes))
+            });
             if statement.predicate.decision == Decision::Reject
                 && (!is_plan || plan == Some(statement.plan))
             {

@@ -45,7 +45,7 @@ pub fn review(
     let trusted = session.trusted(false);
     let most = trusted.as_ref().map_or(Limits::default(), |trusted| trusted.config.limits);
     let mut found = Vec::with_capacity(plans.len());
-    for typed in plans {
+    for typed in &folder::with_plans_of_changes(plans, most.max_plan_bytes, session)? {
         let folder = folder::open(typed, most.max_plan_bytes, session)?;
         let read = load_content(&folder, trusted.as_ref(), session)?;
         found.push(PlanReview { place: folder.display_path, content: read });

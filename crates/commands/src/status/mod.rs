@@ -153,7 +153,11 @@ pub fn status(
     let trusted = session.trusted(false)?;
     let applied::Plans { mut applied, not_ready, mut open } = match plans {
         [] => applied::split(&trusted, session)?,
-        some => applied::Plans { open: some.to_vec(), ..applied::Plans::default() },
+        some => {
+            let open =
+                folder::with_plans_of_changes(some, trusted.config.limits.max_plan_bytes, session)?;
+            applied::Plans { open, ..applied::Plans::default() }
+        }
     };
     open.extend(not_ready);
     if plans.is_empty() && applied.len() <= applied::MAX_EXAMINED {

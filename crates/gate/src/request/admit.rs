@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use countersign_change::request::{Authors, ChangeSet, WorkTree, editors, is_plan_record};
 use countersign_core::document::basis::Basis;
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::trust::root::TrustRoot;
 use countersign_project::config::Config;
@@ -20,8 +21,8 @@ use super::proof::is_safe_to_build;
 use super::revocations::Revocations;
 use super::standing::{self, Ledgers};
 use super::stop;
-use super::surroundings::Surroundings;
-use crate::{OfflineChecks, Submission};
+use super::surroundings::{PlanFiles, Surroundings};
+use crate::{OfflineChecks, Submission, approval};
 
 /// What is judged.
 #[derive(Clone, Copy)]
@@ -113,7 +114,13 @@ pub fn admit(
     if !changes.not_built.is_empty() {
         let mut plans = Vec::new();
         for name in inputs.plans {
-            plans.push((name, surroundings.plan_files(name)?));
+            let mut files = surroundings.plan_files(name)?;
+            // People may sign the revocation of their own key, which only the judgement can tell.
+            if changes.rules.is_empty() {
+                revocations.remove_from(&mut files.attestations);
+            }
+            remove_used(&mut files, inputs);
+            plans.push((name, files));
         }
         // Without builds, the judgement refuses the change and says what is not signed.
         if is_safe_to_build(&changes, &plans, &trusted, surroundings.now()) {
@@ -163,6 +170,16 @@ pub fn admit(
         misfits.extend(removed);
         plans.retain(|plan| plan.standing().is_none());
     }
+}
+
+/// Removes the approvals that have admitted an earlier change.
+fn remove_used(PlanFiles { bytes, attestations }: &mut PlanFiles, inputs: AdmissionInputs<'_>) {
+    let plan = Digest::of(bytes);
+    attestations.approvals.retain(|file| {
+        let id = approval::read_for_audit(file, &inputs.trusted.root)
+            .map(|said| said.predicate.approval_id);
+        id.is_ok_and(|id| !(inputs.is_used)(&id) && !(inputs.is_used)(&id.for_plan(plan)))
+    });
 }
 
 /// Examines the plans that are about a changed path.

@@ -158,9 +158,8 @@ impl OfflineChecks {
             refusals.retain(|refusal| !matches!(refusal, Refusal::TrustExpired { .. }));
         }
         check_target(&plan, trusted, &mut refusals);
-        let planned = if matches!(submission, Submission::Standing(_)) || plan.as_change().is_some()
-        {
-            // No planner vouches for what this program has made itself, or compares with Git.
+        let planned = if matches!(submission, Submission::Standing(_)) {
+            // No planner vouches for what this program has made itself.
             None
         } else {
             let verified = verify_planner(&plan, attestations, &trusted.root);

@@ -1,6 +1,7 @@
 //! What the offline checks have found, and the cleared plan that results if nothing is refused.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use countersign_core::document::basis::Basis;
 use countersign_core::document::denial::{Acceptance, Denial};
@@ -12,6 +13,7 @@ use countersign_plan::Plan;
 use countersign_policy::verdict::Verdict;
 use countersign_project::attestations::Attestations;
 use countersign_project::trusted::Trusted;
+use countersign_verify::change::Change;
 
 use crate::approval::ApprovalError;
 use crate::quorum::{Demands, count_quorum, quorum_class, raised_by};
@@ -91,6 +93,8 @@ pub struct ClearedPlan {
     pub(crate) counted: Vec<Approval>,
     /// Valid approvals beyond the quorum. They are spent too, as each was given for this apply.
     pub(crate) surplus: Vec<Approval>,
+    /// Whether the check of a merge has compared its diffs with Git.
+    pub(crate) is_merged: bool,
     pub(crate) trust: (u64, countersign_core::document::ids::Digest),
 }
 
@@ -115,6 +119,14 @@ impl OfflineChecks {
     /// The plan.
     pub fn plan(&self) -> &Plan {
         &self.plan
+    }
+
+    /// The change that this is, or that lists this very plan.
+    pub fn change(&self) -> Option<&Arc<Change>> {
+        let (digest, environment) =
+            (self.plan.digest(), &self.plan.document().proposal.environment);
+        let listing = self.attestations.change.as_ref();
+        self.plan.as_change().or(listing.filter(|change| change.has_plan(digest, environment)))
     }
 
     /// The statements that were checked.
@@ -231,6 +243,8 @@ impl OfflineChecks {
     pub fn into_cleared(self) -> Result<ClearedPlan, Refusals> {
         let approvals: Vec<Approval> = self.spendable().cloned().collect();
         let accepted = self.acceptance();
+        let is_merged =
+            matches!(self.submission, Submission::Merged { .. } | Submission::Standing(_));
         let Self { plan, verdict, quorum: standing, basis, refusals, trust, .. } = self;
         if let Some(refused) = Refusals::from_vec(refusals) {
             return Err(refused);
@@ -249,6 +263,7 @@ impl OfflineChecks {
             accepted,
             counted,
             surplus,
+            is_merged,
             trust,
         })
     }

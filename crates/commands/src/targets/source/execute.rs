@@ -1,5 +1,7 @@
 //! Source text takes effect by being merged. Its apply only spends the approvals, for a receipt.
 
+use std::collections::BTreeSet;
+
 use countersign_core::document::statement::ApprovalId;
 use countersign_gate::apply::{Execute, ExecuteContext, Report};
 use countersign_gate::observe::{ObserveError, Preview, UnreachableError};
@@ -49,8 +51,12 @@ fn report(plan: &Plan) -> Report {
     let changes = plan.document().effect.changes.iter();
     let files: Vec<_> =
         changes.filter_map(|one| Some((edited_file::path_of(&one.id)?, one))).collect();
-    let sources = &plan.document().proposal.sources;
-    let paths = files.iter().map(|(path, _)| path).chain(sources.iter().map(|edit| &edit.path));
+    let mut sources: BTreeSet<&String> =
+        plan.document().proposal.sources.iter().map(|edit| &edit.path).collect();
+    for (path, _) in &files {
+        sources.remove(path);
+    }
+    let paths = files.iter().map(|(path, _)| path).chain(sources.iter().copied());
     let mut report = Report::new(paths.cloned());
     // A diff says nothing about the digest of its whole file.
     (files.len()..files.len() + sources.len()).for_each(|at| report.mark_already_written(at, None));
