@@ -145,6 +145,7 @@ fn row<'r>(known: &'r CachedPlan, found: &'r Snapshot, now: Instant) -> PlanRow<
     let place = format!("{}, {}", proposal.environment, proposal.target);
     let mut origin = match &proposal.requested_by {
         Some(person) => format!("requested by {person}"),
+        None if examined.plan().as_change().is_some() => "the whole pull request".to_owned(),
         None => format!("planned by {}", proposal.planner),
     };
     let search_text =

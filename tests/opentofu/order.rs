@@ -28,7 +28,9 @@ fn modules() -> World {
 
 fn merge(world: &World) -> Run {
     world.run(&["plan", "--base", "main"]).exits(0);
-    world.shop.names("shop/plans").iter().for_each(|plan| world.approve(plan));
+    let mut plans = world.shop.names("shop/plans");
+    plans.retain(|name| !name.ends_with("-change"));
+    plans.iter().for_each(|plan| world.approve(plan));
     world.commit();
     world.git(&["switch", "-q", "main"]);
     world.git(&["merge", "-q", "--no-ff", "-m", "Merge", "more"]);

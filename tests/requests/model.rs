@@ -47,15 +47,14 @@ cs standing create values --env prod --until $(date -u -d '9 days' +%F) --object
 cs standing sign values --key ../bob --digest $(sha256sum standing-approvals/values/standing.json | cut -c 1-64)
 git add -A; git commit -q --amend -m Start; git push -qf origin main";
 
-/// Signs each plan of the branch alone, as `$who`.
-const EMERGENCY: &str = "save; for plan in plans/*/plan.json; do
-cs approve $plan --emergency --reason down --key ../$who --digest $(sha256sum $plan | cut -c 1-64) --acknowledge $ACKNOWLEDGE || exit; done";
+/// Signs the change of the branch alone, as `$who`.
+const EMERGENCY: &str = "ACCEPT='--emergency --reason down' approve $who";
 
 /// No random edit touches it, but it goes with its folder.
 const CLAIM: &str = "manifests/claim.yaml";
 
-/// Signs each plan of the branch as `$who` with a statement of type `$kind`, which `$sed` edits.
-const FORGE: &str = r#"save; for plan in plans/*/plan.json; do
+/// Signs the change of the branch as `$who` with a statement of type `$kind`, which `$sed` edits.
+const FORGE: &str = r#"save; for plan in plans/*/change.json; do
 [ -f $plan ] && forge $who $kind $plan now '50 minutes' "$sed" || exit; done"#;
 
 /// The script by which somebody signs the branch's plans. The program refuses to sign a denied plan
@@ -222,8 +221,8 @@ fn run(seed: u64, broken_base: bool) {
             team.run(&format!("save; {path} cs verify --request --trusted ../trusted"));
         let merged = deployed(&team, &planned);
         let has_plan = |target: &str| {
-            let pattern = format!("\"target\":\"({target}|other-files)\"");
-            team.run(&format!("grep -qE '{pattern}' plans/*/plan.json")).0 == 0
+            let pattern = format!("\"target\":\"({target}|other-files)\"|otherPaths\":.\"");
+            team.run(&format!("grep -qE '{pattern}' plans/*/*.json")).0 == 0
         };
         // A module is no manifest, and the cluster cannot be reached.
         let is_standing =
@@ -241,6 +240,10 @@ fn run(seed: u64, broken_base: bool) {
             let (verdict, rows) = team.run(AUDIT);
             let expected = if must_be_refused { 11 } else { 0 };
             assert_eq!(verdict, expected, "the audit disagrees: {story}\n{rows}");
+        }
+        if code == 0 {
+            let report = team.verify("main", Some("one"));
+            assert!(report.passed, "the verifier disagrees: {story}\n{report}");
         }
         // That builds everything again, so only some rounds do it.
         if (must_be_refused || code == 0) && !broken_base && for_publisher.below(3) == 0 {

@@ -149,7 +149,7 @@ fn an_emergency_counts_only_where_its_signer_is_allowed_one() {
     assert_verified(&team, &start);
     team.says("cs status", 0, "bob alone approved plans/one-staging");
     team.ok("branch review; digests=$(sha256sum plans/one-*/plan.json | cut -c 1-64 | paste -sd,)
-        cs approve plans/one-change --key ../bob --digest $digests; land");
+        for who in alice bob; do cs approve plans/one-change --key ../$who --digest $digests; done; land");
     assert!(!team.ok("cs status").contains("EMERGENCY"));
 }
 

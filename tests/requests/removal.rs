@@ -64,7 +64,7 @@ fn undo_drift_and_reverts_work_without_the_folder() {
     team.ok("land");
     propose(&team, "two", "sed -i s/one/two/ manifests/b.yaml");
     team.ok("land");
-    assert_eq!(plans(&team), "two two-change");
+    assert_eq!(plans(&team), "two-change two");
 
     // Without the stored record, only the plans say what was applied.
     team.ok("rm -r ~/.local/state/countersign/ledgers/*/applied");
@@ -77,5 +77,5 @@ fn undo_drift_and_reverts_work_without_the_folder() {
     team.ok("git checkout -q .");
     propose(&team, "revert", "git revert --no-edit -m 1 main");
     team.says("land; cs audit", 0, "revert");
-    assert_eq!(plans(&team), "revert revert-change");
+    assert_eq!(plans(&team), "revert-change revert");
 }

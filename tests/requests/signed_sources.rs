@@ -310,7 +310,7 @@ fn the_check_counts_each_file_once_and_calls_no_object_a_file() {
     rewrite_rules(&team, "cs trust quorum staging --require approver=1");
     team.write("deploy.sh", "true\n");
     let said = team.says("check", 11, "1 file of the pull request is not covered");
-    assert_eq!(said.matches("Caused by: deploy.sh: ").count(), 2, "{said}");
+    assert_eq!(said.matches("Caused by: deploy.sh: ").count(), 1, "{said}");
     team.ok("branch two; sed -i s/one/two/ overlay/b.yaml");
     team.write("../event.json", "{}");
     let said = team.says(

@@ -19,7 +19,9 @@ use countersign_gate::request::{ExaminedPlan, PathState, RequestCheck, Stage};
 use countersign_gate::{OfflineChecks, Refusal, freeze};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::rebase;
 use countersign_project::config::Config;
+use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 use countersign_terminal::session::Session;
@@ -225,7 +227,15 @@ fn unmerged_files_error(
     let missing = document.effect.files().iter().find(|file| {
         let written = FileChange { before: file.after.clone(), ..FileChange::clone(file) };
         let found = drifted_files(&project, target, (&[written], false));
+        // The base may have changed other fields in the same file.
+        let has_edit = || {
+            let path = project.join(target.path.as_str()).join(&file.path);
+            let bytes =
+                files::read_path(&path, step.trusted.config.limits.max_read_bytes()).ok()?;
+            rebase::edit_leading_to(file, &String::from_utf8(bytes).ok()?)
+        };
         found.is_ok_and(|found| !found.is_empty())
+            && !(rebase::may_be_carried_over(document) && has_edit().is_some())
     })?;
     let message = format!("plans/{} has {}, which is not merged", proposal.name, missing.path);
     Some(WorkflowError::new(Code::NotApplyable, message).hint(

@@ -1,7 +1,7 @@
 use countersign_gate::request::{Coverage, Findings, Mergeable};
 
-fn mergeable(coverage: &Coverage) -> Mergeable<'_> {
-    Mergeable { coverage }
+fn mergeable<'j>(coverage: &'j Coverage, other: Mergeable<'j>) -> Mergeable<'j> {
+    Mergeable { coverage, ..other }
 }
 
 fn findings(other: Findings) -> Findings {

@@ -1,7 +1,6 @@
 //! What a review says about a saved plan: where it applies, who signs it, and its digest.
 
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::{self, DescriptionPart};
 
 use crate::masking::PageMasker;
@@ -36,7 +35,7 @@ impl PlanStatus {
                 masker.line(line);
             }
         }
-        let mut facts = vec![attribution(&page.plan.proposal)];
+        let mut facts = vec![attribution(page)];
         facts.append(&mut summary.status_lines);
         Some(Self {
             summary,
@@ -125,9 +124,11 @@ fn target(plan: &PlanDocument) -> Line {
     line
 }
 
-fn attribution(proposal: &Proposal) -> Line {
+fn attribution(page: &Page<'_>) -> Line {
+    let proposal = &page.plan.proposal;
     match &proposal.requested_by {
         Some(person) => fact("Requested by ", format!("{person}.")),
+        None if page.change.is_some() => fact("Stands for ", "the whole pull request.".to_owned()),
         None => fact("Planner key: ", format!("{}.", proposal.planner)),
     }
 }
@@ -140,7 +141,7 @@ fn background(page: &Page<'_>) -> Vec<Line> {
         .into_iter()
         .map(|flag| vec![Span::text(format!("Flag {}.", labels::flag(*flag)))])
         .collect();
-    if proposal.requested_by.is_some() {
+    if proposal.requested_by.is_some() && page.change.is_none() {
         lines.push(vec![Span::text(format!("Planner key: {}.", proposal.planner))]);
     }
     if let Some(verdict) = page.verdict {

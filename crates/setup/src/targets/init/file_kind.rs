@@ -33,13 +33,14 @@ const DATA: &str = "conf env ini json properties toml yaml yml";
 /// How the names of licences, and of the settings of editors, linters and update bots, begin.
 const SETTINGS: &str = ".clang-format .cspell .devcontainer .dockerignore .editorconfig .eslintrc \
     .flake8 .gitignore .gitleaks .golangci .goreleaser .hadolint .idea .kube-linter .markdownlint \
-    .nvmrc .pre-commit-config .prettier .pylintrc .renovate .shellcheckrc .tflint .typos .vscode \
+    .mvn .nvmrc .pre-commit-config .prettier .pylintrc .renovate .shellcheckrc .tflint .typos .vscode \
     .yamlfmt .yamllint authors changelog contributors copying licence license maintainers mkdocs. \
     notice readme renovate.json";
 /// The files that build an application or its image.
 const BUILD_FILES: &str = "build.gradle build.gradle.kts cargo.lock cargo.toml containerfile \
     dockerfile gemfile gemfile.lock go.mod go.sum package-lock.json package.json pnpm-lock.yaml \
-    poetry.lock pom.xml pyproject.toml requirements.txt tsconfig.json uv.lock yarn.lock";
+    poetry.lock pom.xml pyproject.toml requirements.in requirements.txt \
+    tsconfig.json uv.lock yarn.lock";
 
 /// What a file seems to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
