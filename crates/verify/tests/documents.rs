@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Decision, Purpose};
+use countersign_core::trust::quorum::RoleRequirement;
+use countersign_core::trust::root::TrustRoot;
 use countersign_verify::approval::ApprovalFile;
 use countersign_verify::change::Change;
 use countersign_verify::document::{Circumstances, Document, withdraws_emergency};
@@ -16,7 +18,7 @@ use serde_json::json;
 use crate::rules::rules;
 use crate::support::edits::{diff, path_change};
 use crate::support::history::{HOUR, History, MANIFEST, PROD, SETTINGS};
-use crate::support::people::{OPERATORS, label};
+use crate::support::people::{OPERATORS, label, trust};
 use crate::support::records::Record;
 
 pub(crate) fn bytes_of<'h>(history: &'h History, record: &Record) -> &'h [u8] {
@@ -179,4 +181,62 @@ fn terms_say_why_they_are_not_in_force() {
         terms.check(&root, &[], time).unwrap_err().to_string(),
         "it needs more signatures: 1 × sre"
     );
+}
+
+fn open_terms(history: &History, record: &Record, root: &TrustRoot) -> SignedTerms {
+    let files = approvals_of(history, record);
+    SignedTerms::open("images", bytes_of(history, record), &files, &label("shop"), root, None)
+        .unwrap()
+}
+
+#[test]
+fn terms_need_what_policies_add_and_a_recent_signature() {
+    let mut history = History::new();
+    let record = history.propose_terms(|_| {});
+    history.approve(&record, &["alice", "bob", "carol"]);
+    history.wait(-366 * 24 * HOUR);
+    history.approve(&record, &["dave"]);
+    let root = rules(SETTINGS).root;
+    let terms = open_terms(&history, &record, &root);
+    assert!(terms.ignored[0].1.to_string().contains("8784 hours"));
+    assert!(terms.check(&root, &[], None).is_ok());
+    assert!(terms.check(&root, &[RoleRequirement { role: label("dev"), count: 1 }], None).is_err());
+}
+
+#[test]
+fn the_requester_of_terms_counts_only_if_the_others_are_too_few() {
+    let mut trust = trust();
+    for entry in trust["quorum"].as_array_mut().unwrap() {
+        entry["requesterMayApprove"] = true.into();
+    }
+    let root = TrustRoot::parse(trust.to_string().as_bytes()).unwrap();
+    for (class, people, is_in_force) in
+        [("mutating", OPERATORS, false), ("data-loss", &["alice", "bob", "carol"], true)]
+    {
+        let mut history = History::new();
+        let record = history.propose_terms(|terms| terms["class"] = class.into());
+        history.approve(&record, people);
+        assert_eq!(
+            open_terms(&history, &record, &root).check(&root, &[], None).is_ok(),
+            is_in_force
+        );
+    }
+}
+
+#[test]
+fn a_change_of_another_directory_lends_a_plan_nothing() {
+    let mut history = History::beginning(History::new().now, "other/");
+    let edit = history.scale(PROD);
+    let [record, plan] = history.propose_with_plan("web", &[edit]);
+    history.approve(&record, OPERATORS);
+    let change = Change::parse(bytes_of(&history, &record)).unwrap();
+    let files = approvals_of(&history, &record);
+    let document = Document::of_plan(
+        "web",
+        bytes_of(&history, &plan),
+        Some(&change),
+        &files,
+        &rules(SETTINGS),
+    );
+    assert_eq!(document.unwrap().approval_ids().count(), 0);
 }

@@ -1,5 +1,8 @@
 //! Which commits are one merge, and that an approval counts for one.
 
+use countersign_core::document::statement::Purpose;
+use serde_json::json;
+
 use crate::support::edits::diff;
 use crate::support::history::{File, HOUR, History, MANIFEST, PROD, STAGING};
 use crate::support::people::{DEVELOPER, EVERYBODY, OPERATORS};
@@ -35,6 +38,15 @@ fn push_and_revert(history: &mut History) -> Vec<usize> {
     let push = history.commit();
     history.write(PROD, MANIFEST);
     vec![push, history.commit()]
+}
+
+/// Commits a push, and stages a change that does not fit. With that, the next commit is not whole, and
+/// waits although it is signed.
+fn push_and_stage_a_misfit(history: &mut History) -> usize {
+    history.scale(STAGING);
+    let push = history.commit();
+    history.propose("misfit", &["prod"], &[diff("prod/missing.yaml", None, Some("a\n"))]);
+    push
 }
 
 scenarios! {
@@ -171,6 +183,33 @@ scenarios! {
         }
         history.commit();
         vec![push]
+    }
+
+    fn an_approval_is_used_by_a_commit_that_has_waited(history) {
+        history.write("prod/list", "a\n");
+        history.pin();
+        let push = push_and_stage_a_misfit(history);
+        let edit = history.write("prod/list", "a\nb\n");
+        history.merge(&["prod"], &[edit], OPERATORS);
+        history.write("prod/list", "a\nb\nb\n");
+        for (path, file) in history.clone().remove_all("plans/pr2-change/") {
+            history.put(&path.replace("pr2", "copy"), Some(file));
+        }
+        vec![push, history.commit()]
+    }
+
+    fn an_approval_is_revoked_by_a_commit_that_has_waited(history) {
+        let id = "000000000000000000000000000000bb";
+        let push = push_and_stage_a_misfit(history);
+        let edit = history.edit_trust(|trust| trust["revoked"]["approvals"] = json!([id]));
+        history.merge(&["prod", "staging"], &[edit], EVERYBODY);
+        let edit = history.scale(PROD);
+        let change = history.propose("scale", &["prod"], &[edit]);
+        history.approve(&change, &["bob"]);
+        history.decide(&change, "alice", Purpose::Apply, |approval| {
+            approval.approval_id = id.parse().unwrap();
+        });
+        vec![push, history.commit()]
     }
 
     fn an_approval_beyond_the_quorum_is_used_too(history) {

@@ -5,7 +5,7 @@ use countersign_core::document::statement::Purpose;
 use serde_json::Value;
 
 use crate::support::history::{File, History, PROD, SETTINGS};
-use crate::support::people::{DEVELOPER, EVERYBODY, OPERATORS, person};
+use crate::support::people::{DEVELOPER, EVERYBODY, OPERATORS, person, trust};
 
 const BOTH: &[&str] = &["prod", "staging"];
 
@@ -149,6 +149,15 @@ scenarios! {
             let_requesters_approve_in_staging(trust);
             trust["limits"]["approvalMaxHours"] = 25.into();
         });
+        vec![history.merge(&["staging"], &[edit], &["alice", "dave"])]
+    }
+
+    fn another_rule_needs_all_environments_even_if_it_looks_like_trust_json(history) {
+        let mut data = trust();
+        history.write("policies/data.json", &format!("{data:#}"));
+        history.pin();
+        let_requesters_approve_in_staging(&mut data);
+        let edit = history.write("policies/data.json", &format!("{data:#}"));
         vec![history.merge(&["staging"], &[edit], &["alice", "dave"])]
     }
 

@@ -78,7 +78,10 @@ scenarios! {
 
     fn terms_change_no_rules(history) {
         history.write(".github/workflows/check.yml", "image: a:1\n");
-        history.write("countersign.toml", "name = \"shop\"\nedition = 2\n");
+        history.edit_trust(|trust| {
+            trust["quorum"].as_array_mut().unwrap().truncate(3);
+            trust["emergencies"] = json!([]);
+        });
         history.merge_terms(|terms| terms["sources"]["paths"] = json!(["*"]));
         history.pin();
         vec![push(history, ".github/workflows/check.yml", "a:1", "a:2")]
