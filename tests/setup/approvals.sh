@@ -5,7 +5,7 @@ clone_state() { git for-each-ref refs/heads refs/tags && git rev-parse HEAD && g
 
 # hours BRANCH: for how long its only approval is valid.
 hours() {
-  git -C "$ROOT/remote.git" archive "$1" "plans/$1/approvals" | tar -xO |
+  git -C "$ROOT/remote.git" archive "$1" "plans/$1-change/approvals" | tar -xO |
     jq '.payload | @base64d | fromjson.predicate | ((.expiresAt | fromdate) - (.approvedAt | fromdate)) / 3600'
 }
 
@@ -251,11 +251,11 @@ people_learn_what_expires_and_which_keys_do_not_sign() {
 
   as bob
   rm "$HOME"/.ssh/*
-  ssh-keygen -q -t ecdsa -N '' -f "$HOME/.ssh/id_ecdsa"
+  ssh-keygen -q -t ecdsa -b 384 -N '' -f "$HOME/.ssh/id_ecdsa"
   exits 1 countersign approve --request one
-  says 'id_ecdsa.pub has the unsupported type "ecdsa-sha2-nistp256"'
+  says 'id_ecdsa.pub has the unsupported type "ecdsa-sha2-nistp384"'
   exits 1 countersign approve --request one --key "$HOME/.ssh/id_ecdsa"
-  says ecdsa-sha2-nistp256
+  says ecdsa-sha2-nistp384
 }
 
 status_skips_only_the_bytes_that_were_applied() {

@@ -103,7 +103,7 @@ approvers_are_enrolled_only_with_confirmed_keys() {
   git init -q --bare -b main "$ROOT/remote.git"
   found "$ROOT/remote.git"
   person server
-  ssh-keygen -q -t ecdsa -N '' -f "$ROOT/other-type"
+  ssh-keygen -q -t ecdsa -b 384 -N '' -f "$ROOT/other-type"
   facts "$(jq -n --arg alice "$(cat "$ROOT/alice/.ssh/id_ed25519.pub")" --arg bob "$(cat "$ROOT"/{bob,server}/.ssh/id_ed25519.pub)" \
     --arg carol "$(cat "$ROOT/other-type.pub")" '{keys: {"alice-smith": $alice, "Bob.Jones": $bob, "carol-wu": $carol}}')"
   countersign -q init
@@ -111,7 +111,7 @@ approvers_are_enrolled_only_with_confirmed_keys() {
   exits 1 set_up gitlab --approver alice-smith,nobody
   says "the keys of nobody cannot be read"
   exits 1 set_up gitlab --approver alice-smith,carol-wu
-  says "carol-wu has no Ed25519 key"
+  says "carol-wu has no Ed25519 or ECDSA P-256 key"
   exits 1 set_up gitlab --approver dave=alice-smith
   says "has the key of alice"
   # That account could be the user's own, with another key.

@@ -120,7 +120,7 @@ pub(super) fn whoami(
         return Ok(Code::Ok);
     }
     if known.is_empty() {
-        text = format!("No Ed25519 key; searched: {}\n", found.searched.join("; "));
+        text = format!("No key that can sign; searched: {}\n", found.searched.join("; "));
     }
     session.print(&text);
     Ok(Code::Ok)

@@ -30,7 +30,7 @@ pub(crate) fn signature_files(
             ])
         }
         Some(PersonSigner::Key(signer)) => {
-            let envelope = envelope::seal(&statement, signer).map_err(WorkflowError::general)?;
+            let envelope = envelope::seal(&statement, &**signer).map_err(WorkflowError::general)?;
             Ok(vec![(format!("{name}.intoto.json"), envelope)])
         }
     }

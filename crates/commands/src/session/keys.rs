@@ -48,7 +48,7 @@ pub struct Person {
 /// How a person signs.
 pub(crate) enum PersonSigner {
     /// A key that needs no interaction once it is unlocked.
-    Key(Signer),
+    Key(Box<Signer>),
     /// A security key or an ECDSA key, with which `ssh-keygen` signs.
     SshKeygen(PublicKey, KeyHolder),
 }
@@ -268,7 +268,11 @@ pub fn load_person(
         let signer =
             signer::resolve(named.as_ref(), places, &is_person, &mut passphrase_prompt(session))
                 .map_err(|error| signer_error(&error))?;
-        (signer.public().clone(), signer.location().to_owned(), Some(PersonSigner::Key(signer)))
+        (
+            signer.public().clone(),
+            signer.location().to_owned(),
+            Some(PersonSigner::Key(Box::new(signer))),
+        )
     };
     match trusted.root.principal_of(&public) {
         Some(found) if !found.is_machine() => Ok(Person {

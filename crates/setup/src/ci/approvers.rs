@@ -164,7 +164,9 @@ fn identify(
     }
     keys.retain(|key| root.holder_of(key).is_none() && !root.is_revoked_key(key));
     if keys.is_empty() {
-        let message = format!("{login} has no Ed25519 key on the Git host, and only those sign");
+        let message = format!(
+            "{login} has no Ed25519 or ECDSA P-256 key on the Git host, and only those sign"
+        );
         return Err(WorkflowError::new(Code::Error, message).hint(format!(
             "they make one with `ssh-keygen -t ed25519` and add it to their account, {by_hand}"
         )));

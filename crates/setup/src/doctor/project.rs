@@ -97,7 +97,7 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
     let searched =
         keys::candidates(session).map(|found| found.searched.join("; ")).unwrap_or_default();
     let fix = format!(
-        "run `countersign init`, which prints the command that adds your key; only Ed25519 keys sign (searched: {searched})"
+        "run `countersign init`, which prints the command that adds your key; only Ed25519 and ECDSA P-256 keys sign (searched: {searched})"
     );
     findings.advise(
         user.is_some(),
