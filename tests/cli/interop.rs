@@ -181,3 +181,14 @@ fn real_documents_are_what_the_schemas_say() {
         check(&["schema", &schema, &path("wrong.json")]).unwrap_err();
     }
 }
+
+#[test]
+fn a_script_that_was_written_from_the_specification_agrees_on_its_vectors() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut command = Command::new(crate::support::trust::python());
+    command.arg("-B").arg(root.join("tests/interop/verify_history.py"));
+    let output = command.arg(root.join("crates/verify/tests/vectors")).output().unwrap();
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let count = said.trim().strip_suffix(" vectors agree").and_then(|count| count.parse().ok());
+    assert!(output.status.success() && count > Some(100_u32), "{said}");
+}
