@@ -50,7 +50,7 @@ pub(crate) enum PersonSigner {
     /// A key that needs no interaction once it is unlocked.
     Key(Box<Signer>),
     /// A security key or an ECDSA key, with which `ssh-keygen` signs.
-    SshKeygen(PublicKey, KeyHolder),
+    SshKeygen(Box<PublicKey>, KeyHolder),
 }
 
 /// Where `ssh-keygen` finds a key.
@@ -262,7 +262,7 @@ pub fn load_person(
             Some(socket) => KeyHolder::Agent(socket),
             None => KeyHolder::File(PathBuf::from(&place)),
         };
-        let signer = PersonSigner::SshKeygen(public.clone(), holder);
+        let signer = PersonSigner::SshKeygen(Box::new(public.clone()), holder);
         (public, place, Some(signer))
     } else {
         let signer =

@@ -60,7 +60,7 @@ fn the_one_known_key_is_found_and_two_are_never_chosen_between() {
 
     let refused = resolve(None, places, &|_| false, &mut passphrase::never_prompt).unwrap_err();
     let said = refused.to_string();
-    assert!(said.contains("2 Ed25519") && said.contains("SSH_AUTH_SOCK"), "{said}");
+    assert!(said.contains("2 usable") && said.contains("SSH_AUTH_SOCK"), "{said}");
 }
 
 #[test]
