@@ -14,7 +14,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
 use serde_json::{Value, json};
 
-const EXPIRES_IN: &str = "How long the approval is valid, such as `30m` or `2d`. `approval-hours` in countersign.toml replaces the default [default: 8h]";
+const EXPIRES_IN: &str = "How long the approval is valid, such as `30m` or `2d`. `approval-hours` replaces the default [default: 8h]";
 
 /// Sign your approval of a plan, or of all plans that wait for you
 ///

@@ -29,11 +29,12 @@ const INTRODUCTION: &str = "{about-with-newline}\n{usage-heading} {usage}\n\n";
 const NEXT_STEPS: &str = "\
 Start with `countersign diff` in a repository with manifests, or with `countersign demo`.
 `countersign COMMAND --help` explains one command.
-`countersign help --all` lists all commands, global options, variables and exit codes.";
+`countersign help --all` lists all commands, and explains the variables and exit codes.";
 
-/// Ends the help of each command, in place of the global options.
-const GLOBAL_OPTIONS: &str =
-    "`countersign help --all` lists the global options, such as -o json and --trusted DIR.";
+const VARIABLES: &str = "\
+Variables: COUNTERSIGN_KEY, COUNTERSIGN_PLANNER_KEY, COUNTERSIGN_APPLIER_KEY, COUNTERSIGN_STATE,
+COUNTERSIGN_MASKING_KEY, COUNTERSIGN_API_TOKEN, COUNTERSIGN_FORGE_TOKEN, COUNTERSIGN_FORGE_URL,
+COUNTERSIGN_PAGER";
 
 /// The help text on environment variables and exit codes.
 const ENVIRONMENT: &str = "\
@@ -75,24 +76,32 @@ pub(super) fn with_environment(program: Command) -> Command {
     program.after_help(ENVIRONMENT)
 }
 
-/// Shortens the help of the program and of each command. Hidden options are still accepted.
+/// Shortens the help of the program and of each command. Global options take a line each.
 pub(super) fn shortened(program: Command) -> Command {
     let commands = list_groups(&program, &COMMON_GROUPS);
+    let options = program.clone().help_template("{options}").render_help().to_string();
+    let ending = format!("Global options:\n{options}\n{VARIABLES}\n\n{NEXT_STEPS}");
+    // Clap would give each of them a paragraph in the help of every command.
+    let is_global = |line: &&str| !line.starts_with("  -h,") && !line.starts_with("  -V,");
+    let global_options = Vec::from_iter(options.lines().filter(is_global)).join("\n");
     program
-        .help_template(format!("{INTRODUCTION}{commands}{NEXT_STEPS}"))
+        .help_template(format!("{INTRODUCTION}{commands}{ending}"))
         .mut_args(|global_option| global_option.hide(true))
-        .mut_subcommands(shorten_command)
+        .mut_subcommands(|command| shorten_command(command, &global_options))
 }
 
 /// Moves a command's explanation and example below its options. With a long description above them,
 /// clap would spread each option over three lines.
-fn shorten_command(command: Command) -> Command {
+fn shorten_command(command: Command, global_options: &str) -> Command {
     let description = command.get_long_about().map(ToString::to_string).unwrap_or_default();
     let ending = match description.split_once("\n\n") {
-        Some((_summary, details)) => format!("{details}\n\n{GLOBAL_OPTIONS}"),
-        None => GLOBAL_OPTIONS.to_owned(),
+        Some((_summary, details)) => format!("{details}\n\nGlobal options:\n{global_options}"),
+        None => format!("Global options:\n{global_options}"),
     };
-    command.long_about(None).after_help(ending).mut_subcommands(shorten_command)
+    command
+        .long_about(None)
+        .after_help(ending)
+        .mut_subcommands(|inner| shorten_command(inner, global_options))
 }
 
 fn list_groups(program: &Command, groups: &[Group]) -> String {

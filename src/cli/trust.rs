@@ -122,7 +122,7 @@ pub(super) struct EmergencyArgs {
     /// The role that may use `approve --emergency`
     #[arg(long, required_unless_present = "off")]
     role: Option<Label>,
-    /// Within how many hours the usual quorum must sign afterwards
+    /// Hours in which the quorum must sign afterwards
     #[arg(long, default_value_t = 48, value_name = "HOURS")]
     review_hours: u16,
     /// Allow no emergencies in this environment

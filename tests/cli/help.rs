@@ -54,7 +54,7 @@ fn every_command_shows_one_real_example() {
 }
 
 #[test]
-fn the_help_shows_the_common_commands_and_no_global_options() {
+fn the_help_shows_the_common_commands_and_a_line_for_each_global_option() {
     let shop = Shop::bare();
     shop.run(&["--help"]).exits(0);
     shop.run(&["reject", "--help"]).exits(0);

@@ -126,7 +126,7 @@ fn the_files_and_tests_that_auditors_are_sent_to_exist() {
     }
 }
 
-/// The help of a command and its subcommands, without the last line, which is the same for all.
+/// The help of a command and its subcommands, without the global options.
 fn reference(command: &[&str], text: &mut String) {
     let help = help(&[command, &["-h"]].concat());
     let inner = listed(&help, "Commands:");
