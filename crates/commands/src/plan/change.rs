@@ -60,6 +60,10 @@ impl PlanningContext<'_> {
         if args.request_author.is_some() || !self.unmerged_changes(found).is_empty() {
             return Ok(true);
         }
+        // Whoever names plans addresses them one by one, and expects nothing else in `plans/`.
+        if args.name.is_some() {
+            return Ok(false);
+        }
         // Plans that were made one by one keep their bytes, and so their approvals.
         if args.locked || !write::names_in_use(&self.root, false).is_subset(taken) {
             return Ok(false);
