@@ -1,6 +1,7 @@
 //! Canonical JSON, the signed statements, and the names and digests in them. This module does not
 //! access files, the clock, the network or the environment.
 
+mod approval_id;
 pub mod basis;
 pub mod canonical;
 pub mod class;
