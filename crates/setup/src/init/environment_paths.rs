@@ -4,12 +4,11 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Label;
+use countersign_manifest::kustomization::{is_within, resolve};
 use countersign_project::config::{Config, TargetPath};
 use countersign_render::discovery::repository::RepositoryFiles;
 
 use crate::targets::init::not_deployed::escape;
-
-use countersign_manifest::kustomization::resolve;
 
 /// Puts a table with `paths` before the targets of each environment, if there are several.
 pub(super) fn add_to(mut targets: String, config: &Config, files: &RepositoryFiles) -> String {
@@ -33,9 +32,6 @@ fn patterns_of(environment: &Label, config: &Config, files: &RepositoryFiles) ->
     let others = config.environments.keys().filter(|other| *other != environment);
     let of_others: BTreeSet<String> =
         others.flat_map(|other| inputs_of(other, config, files)).collect();
-    let is_within = |path: &str, folder: &str| {
-        folder.is_empty() || format!("{path}/").starts_with(&format!("{folder}/"))
-    };
     let mut own = inputs_of(environment, config, files);
     own.retain(|folder| !of_others.iter().any(|path| is_within(path, folder)));
     // Flux and Argo CD reach directories such as `apps/prod` from the one that a target names.
