@@ -59,7 +59,7 @@ fn sign<P: Predicate>(plan: Digest, predicate: Value, key: &SecretKey) -> (Vec<u
 
 impl History {
     pub(crate) fn write_manifests(project: &Path) {
-        fs::create_dir_all(project.join("manifests")).expect("a folder for manifests");
+        fs::create_dir_all(project.join("manifests")).expect("a directory for manifests");
         for number in 0..APPLICATIONS {
             fs::write(project.join(format!("manifests/app-{number}.yaml")), manifest(number, 0))
                 .expect("it is written");
@@ -94,7 +94,7 @@ impl History {
             .target(&environment, &target)
             .ok()
             .and_then(|one| one.as_directory())
-            .expect("a folder");
+            .expect("a directory");
         let names = ProposalMetadata {
             project: config.name.clone(),
             name: label(name),

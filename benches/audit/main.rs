@@ -65,5 +65,5 @@ fn main() {
     report("ci request", stage.measure(&check));
     assert!(project.join("plans/more/plan.json").exists());
     report("  again", stage.measure(&check));
-    fs::remove_dir_all(&root).expect("the temporary folder goes");
+    fs::remove_dir_all(&root).expect("the temporary directory goes");
 }

@@ -17,7 +17,7 @@ pub(crate) fn create_project(stage: &Stage<'_>) -> PathBuf {
     let project = stage.root.join("project");
     History::write_manifests(&project);
     let keys = files::open_folder(stage.root).and_then(|top| top.ensure_private_folder("keys"));
-    let keys = keys.expect("a folder for keys");
+    let keys = keys.expect("a directory for keys");
     for person in ["alice", "bob", "carol"] {
         let seed = random::bytes::<32>().expect("random bytes");
         SecretKey::create(&keys, person, person, &seed).expect("a key is made");

@@ -43,9 +43,9 @@ impl Scene {
         let (theirs, ours) = (cluster.namespace("theirs"), cluster.namespace("ours"));
         user.client()
             .wait_for(&ours.path("secrets"), "a right", |answer| answer["items"].is_array());
-        let root = tempfile::tempdir().expect("a temporary folder");
+        let root = tempfile::tempdir().expect("a temporary directory");
         let config = root.path().join("home/.kube");
-        fs::create_dir_all(&config).expect("a folder for the home");
+        fs::create_dir_all(&config).expect("a directory for the home");
         let path = user.kubeconfig(&config);
         fs::rename(path, config.join("config")).expect("it is renamed");
         let scene = Self {
@@ -74,9 +74,9 @@ impl Scene {
     fn make(&self) {
         let root = self.root.path();
         let project = root.join("project");
-        fs::create_dir(&project).expect("a folder");
-        let top = files::open_folder(root).expect("the folder opens");
-        let keys = top.ensure_private_folder("keys").expect("a folder for keys");
+        fs::create_dir(&project).expect("a directory");
+        let top = files::open_folder(root).expect("the directory opens");
+        let keys = top.ensure_private_folder("keys").expect("a directory for keys");
         SecretKey::create(&keys, "carol", "carol", &[1; 32]).expect("a key is made");
         let person = ["--person", "carol", "--key", "../keys/carol.pub"];
         let target = ["init", "--context", "prod", "--namespace", self.ours.name()];
@@ -84,7 +84,7 @@ impl Scene {
         for entry in fs::read_dir(project.join("policies")).into_iter().flatten() {
             fs::remove_file(entry.expect("an entry").path()).expect("the example rule goes");
         }
-        fs::create_dir_all(project.join("policies")).expect("a folder");
+        fs::create_dir_all(project.join("policies")).expect("a directory");
         fs::write(project.join("policies/settings.json"), SETTINGS).expect("settings are written");
     }
 

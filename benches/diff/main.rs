@@ -93,7 +93,7 @@ struct Repository {
 
 impl Repository {
     fn new() -> Self {
-        let repository = Self { root: tempfile::tempdir().expect("a temporary folder") };
+        let repository = Self { root: tempfile::tempdir().expect("a temporary directory") };
         repository.write("README.md", "# Shop\n");
         repository.shell("git init --quiet --initial-branch main");
         repository
@@ -101,7 +101,8 @@ impl Repository {
 
     fn write(&self, path: &str, text: &str) {
         let path = self.root.path().join("project").join(path);
-        fs::create_dir_all(path.parent().expect("it is in a folder")).expect("the folder is made");
+        fs::create_dir_all(path.parent().expect("it is in a directory"))
+            .expect("the directory is made");
         fs::write(path, text).expect("the file is written");
     }
 

@@ -50,7 +50,7 @@ fn main() {
         .iter()
         .map(|&size| {
             let root = root.join(size.to_string());
-            fs::create_dir_all(root.join("project/manifests")).expect("a temporary folder");
+            fs::create_dir_all(root.join("project/manifests")).expect("a temporary directory");
             measure(&Stage { root: &root, program }, size)
         })
         .collect();
@@ -60,7 +60,7 @@ fn main() {
     let size = fs::metadata(program).expect("the program is there").len();
     println!("size of the program as built:        {:.1} MB", size as f64 / 1e6);
     if !keep {
-        fs::remove_dir_all(&root).expect("the temporary folder goes");
+        fs::remove_dir_all(&root).expect("the temporary directory goes");
     }
 }
 
@@ -80,8 +80,8 @@ fn folder() -> (PathBuf, bool) {
 fn measure(stage: &Stage<'_>, size: usize) -> Measured {
     let written = tree::write(&stage.root.join("project/manifests")).expect("the tree is written");
     println!("{} objects in {written} files, {size} operations ...", tree::APPS * tree::KINDS);
-    let top = files::open_folder(stage.root).expect("the folder opens");
-    let keys = top.ensure_private_folder("keys").expect("a folder for keys");
+    let top = files::open_folder(stage.root).expect("the directory opens");
+    let keys = top.ensure_private_folder("keys").expect("a directory for keys");
     let seed = random::bytes::<32>().expect("random bytes");
     SecretKey::create(&keys, "carol", "carol", &seed).expect("a key is made");
     stage.run(&["init", "--person", "carol", "--key", "../keys/carol.pub"]);

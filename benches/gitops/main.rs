@@ -20,7 +20,7 @@ const COMMIT: &str = "git add --all && git -c user.name=carol -c user.email=caro
     -c commit.gpgsign=false commit --quiet --message All";
 
 fn main() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let (root, project) = (folder.path(), folder.path().join("project"));
     let shell = |script: &str| {
         let mut command = Command::new("sh");
@@ -66,7 +66,8 @@ fn report(name: &str, used: Used) {
 }
 
 fn write(path: &Path, text: &str) {
-    fs::create_dir_all(path.parent().expect("it is in a folder")).expect("the folder is made");
+    fs::create_dir_all(path.parent().expect("it is in a directory"))
+        .expect("the directory is made");
     fs::write(path, text).expect("the file is written");
 }
 

@@ -36,7 +36,7 @@ pub(crate) struct Project {
 impl Project {
     /// A project of so many manifests, with an empty ledger.
     pub(crate) fn new(kind: Kind, files: usize) -> Self {
-        let root = tempfile::tempdir().expect("a temporary folder");
+        let root = tempfile::tempdir().expect("a temporary directory");
         let at = root.path();
         let counter = match kind {
             Kind::Local => Counter::Nobody,
@@ -59,16 +59,16 @@ impl Project {
         git(root, &["init", "--quiet", "desk"]);
         let desk = root.join("desk");
         git(&desk, &["remote", "add", "origin", &self.address()]);
-        fs::create_dir(root.join("home")).expect("a folder for the home");
+        fs::create_dir(root.join("home")).expect("a directory for the home");
         let person = "[user]\n\tname = carol\n\temail = carol@example.com\n";
         fs::write(root.join("home/.gitconfig"), person).expect("git knows who it is");
         for file in 0..self.files {
             let path = desk.join(format!("manifests/team-{:02}/app-{file:04}.yaml", file / 20));
-            fs::create_dir_all(path.parent().expect("it has one")).expect("a folder");
+            fs::create_dir_all(path.parent().expect("it has one")).expect("a directory");
             fs::write(path, manifest(file)).expect("a manifest is written");
         }
-        let top = files::open_folder(root).expect("the folder opens");
-        let keys = top.ensure_private_folder("keys").expect("a folder for keys");
+        let top = files::open_folder(root).expect("the directory opens");
+        let keys = top.ensure_private_folder("keys").expect("a directory for keys");
         SecretKey::create(&keys, "carol", "carol", &[1; 32]).expect("a key is made");
         let init = ["init", "--name", "shop", "--person", "carol", "--key", "../keys/carol.pub"];
         self.desk(&init);

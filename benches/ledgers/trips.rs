@@ -27,7 +27,7 @@ impl Counter {
         let path = std::env::var("PATH").expect("there is a PATH");
         let git = std::env::split_paths(&path).map(|folder| folder.join("git"));
         let git = git.into_iter().find(|git| git.is_file()).expect("git is in PATH");
-        fs::create_dir(folder).expect("a new folder");
+        fs::create_dir(folder).expect("a new directory");
         let script =
             format!("echo \"$*\" >> '{}/log'\nexec '{}' \"$@\"", folder.display(), git.display());
         write_script(&folder.join("git"), &script);

@@ -167,10 +167,10 @@ impl Kind {
 
 impl Scene {
     fn new(kind: Kind) -> Self {
-        let root = tempfile::tempdir().expect("a temporary folder");
+        let root = tempfile::tempdir().expect("a temporary directory");
         let at = root.path();
         for folder in ["project", "alone", "bin", "shelf"] {
-            fs::create_dir(at.join(folder)).expect("a folder");
+            fs::create_dir(at.join(folder)).expect("a directory");
         }
         let script = format!(
             "#!/bin/sh\n{} \"$@\"\ncode=$?\ntimes >> {}/times\nexit $code\n",
@@ -186,8 +186,8 @@ impl Scene {
         let tofu = at.join("bin/tofu");
         fs::write(&tofu, script).expect("a script");
         fs::set_permissions(&tofu, fs::Permissions::from_mode(0o755)).expect("it can be run");
-        let top = files::open_folder(at).expect("the folder opens");
-        let keys = top.ensure_private_folder("keys").expect("a folder for keys");
+        let top = files::open_folder(at).expect("the directory opens");
+        let keys = top.ensure_private_folder("keys").expect("a directory for keys");
         SecretKey::create(&keys, "carol", "carol", &[1; 32]).expect("a key is made");
         let scene = Self { root, kind };
         scene.module(0);

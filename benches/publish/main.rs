@@ -64,7 +64,7 @@ fn main() {
         merge(left);
         report("one merge", round(2));
     }
-    fs::remove_dir_all(&root).expect("the temporary folder goes");
+    fs::remove_dir_all(&root).expect("the temporary directory goes");
 }
 
 fn report(what: &str, used: Used) {

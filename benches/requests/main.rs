@@ -27,8 +27,8 @@ fn main() {
     let root = std::env::temp_dir().join(format!("countersign-requests-{}", std::process::id()));
     let project = root.join("project");
     let files: Vec<PathBuf> = (0..FILES).map(|number| manifest(&project, number)).collect();
-    let top = files::open_folder(&root).expect("the folder opens");
-    let keys = top.ensure_private_folder("keys").expect("a folder for keys");
+    let top = files::open_folder(&root).expect("the directory opens");
+    let keys = top.ensure_private_folder("keys").expect("a directory for keys");
     let seed = random::bytes::<32>().expect("random bytes");
     SecretKey::create(&keys, "carol", "carol", &seed).expect("a key is made");
     let stage = Stage { root: &root, program: Path::new(env!("CARGO_BIN_EXE_countersign")) };
@@ -53,18 +53,18 @@ fn main() {
         let (wall, cpu) = (used.wall.as_secs_f64(), used.cpu.as_secs_f64());
         println!("{name:<20}{wall:>8.2} s{cpu:>8.2} s of processor time");
     }
-    fs::remove_dir_all(&root).expect("the temporary folder goes");
-    fs::create_dir_all(&root).expect("an empty folder");
+    fs::remove_dir_all(&root).expect("the temporary directory goes");
+    fs::create_dir_all(&root).expect("an empty directory");
     let keys = files::open_folder(&root).and_then(|top| top.ensure_private_folder("keys"));
-    SecretKey::create(&keys.expect("a folder for keys"), "carol", "carol", &seed)
+    SecretKey::create(&keys.expect("a directory for keys"), "carol", "carol", &seed)
         .expect("a key is made");
     overlay::measure(&root);
-    fs::remove_dir_all(&root).expect("the temporary folder goes");
+    fs::remove_dir_all(&root).expect("the temporary directory goes");
 }
 
 fn manifest(project: &Path, number: usize) -> PathBuf {
     let folder = project.join(format!("manifests/team-{:03}", number / 100));
-    fs::create_dir_all(&folder).expect("a folder for manifests");
+    fs::create_dir_all(&folder).expect("a directory for manifests");
     let path = folder.join(format!("app-{number}.yaml"));
     let space = format!("team-{:03}", number / 100);
     let text = format!(

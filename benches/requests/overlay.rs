@@ -21,7 +21,8 @@ pub(super) fn measure(root: &Path) {
         .collect();
     let put = |name: &str, text: &str| {
         let path = project.join(name);
-        fs::create_dir_all(path.parent().expect("it has a folder")).expect("the folder is made");
+        fs::create_dir_all(path.parent().expect("it has a directory"))
+            .expect("the directory is made");
         fs::write(path, text).expect("the file is written");
     };
     let base = files.concat().replace("../../manifests/", "");

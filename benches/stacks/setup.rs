@@ -31,12 +31,12 @@ impl Scene {
     pub(crate) fn new() -> Self {
         let address = localstack::address().trim_start_matches("http://");
         let proxy = Proxy::new(address.parse().expect("it is an address"));
-        let root = tempfile::tempdir().expect("a temporary folder");
+        let root = tempfile::tempdir().expect("a temporary directory");
         let scene = Self { root, account: Account::new(), proxy };
         let at = scene.root.path();
-        fs::create_dir(at.join("project")).expect("a folder");
-        let top = files::open_folder(at).expect("the folder opens");
-        let keys = top.ensure_private_folder("keys").expect("a folder for keys");
+        fs::create_dir(at.join("project")).expect("a directory");
+        let top = files::open_folder(at).expect("the directory opens");
+        let keys = top.ensure_private_folder("keys").expect("a directory for keys");
         SecretKey::create(&keys, "carol", "carol", &[1; 32]).expect("a key is made");
         let endpoint = scene.endpoint();
         let target = ["init", "--stack", "shop-*", "--region", REGION, "--endpoint", &endpoint];
@@ -55,7 +55,7 @@ impl Scene {
 
     fn write(&self, name: &str, text: &str) {
         let path = self.root.path().join("project").join(name);
-        fs::create_dir_all(path.parent().expect("it has one")).expect("a folder");
+        fs::create_dir_all(path.parent().expect("it has one")).expect("a directory");
         fs::write(path, text).expect("it is written");
     }
 

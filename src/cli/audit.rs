@@ -178,7 +178,7 @@ fn summary(Audit { tip, rows, not_checked, has_unread_ledger }: &Audit) -> Strin
     ));
     text.push_str("Hint: run `git fetch` first, so that branch and ledger are of the same time\n");
     if !uncovered.is_empty() && *has_unread_ledger {
-        text.push_str("Hint: only the ledger shows what passed under a standing approval, so run this where it can be read\n");
+        text.push_str("Hint: only the ledger shows what passed under an auto-approval rule, so run this where it can be read\n");
     } else if !uncovered.is_empty() {
         text.push_str("Hint: an uncovered change stays on record; once it is explained, begin later audits with `--since COMMIT`\n");
     }

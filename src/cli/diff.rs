@@ -266,10 +266,10 @@ impl DiffArgs {
                 let name = typed.display();
                 Err(WorkflowError::new(
                     Code::Usage,
-                    format!("{name} is one folder, and a change has two sides"),
+                    format!("{name} is one directory, and a change has two sides"),
                 )
                 .hint("name the other one too: `countersign diff OLD NEW`")
-                .hint(format!("for the repository in that folder: `countersign -C {name} diff`"))
+                .hint(format!("for the repository in that directory: `countersign -C {name} diff`"))
                 .hint(format!("for a branch of that name: `countersign diff HEAD...{name}`")))
             }
         }

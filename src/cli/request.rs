@@ -78,7 +78,7 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
         let found = plans.iter().find(|one| Some(one.name()) == plan.as_deref());
         text.push_str(&match (plan, found.and_then(|one| one.checks()?.basis())) {
             (_, Some(Basis::Standing(used))) => {
-                format!("  {path}  under standing approval {}\n", used.name)
+                format!("  {path}  under auto-approval rule {}\n", used.name)
             }
             (Some(plan), Some(Basis::Emergency(one))) => {
                 format!("  {path}  as {} alone approved in plans/{plan}: EMERGENCY\n", one.signer)
@@ -107,7 +107,7 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
 pub(super) fn ended_standing_message(name: &str) -> String {
     let name = countersign_review::shell_quote(name);
     format!(
-        "These rules end standing approval {name}. After the merge, propose it again: `countersign standing renew {name} --until DATE`"
+        "These rules end auto-approval rule {name}. After the merge, propose it again: `countersign standing renew {name} --until DATE`"
     )
 }
 

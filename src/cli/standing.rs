@@ -277,7 +277,7 @@ fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, Workfl
             }
             Err(error) => {
                 let name = shell_quote(&folder.name);
-                texts.push(format!("Standing approval {name}\n{}", not_in_force(&error, &name)));
+                texts.push(format!("Auto-approval rule {name}\n{}", not_in_force(&error, &name)));
                 documents.push(
                     json!({"name": folder.name, "inForce": false, "because": error.to_string()}),
                 );
@@ -287,7 +287,7 @@ fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, Workfl
     match (session.json(), texts.is_empty()) {
         (true, _) => session.print_json(&documents),
         (false, true) => {
-            session.print("No standing approval: `countersign standing create` proposes one.\n")
+            session.print("No auto-approval rule: `countersign standing create` proposes one.\n")
         }
         (false, false) => session.print(&texts.join("\n")),
     }

@@ -51,7 +51,9 @@ fn stray_word(error: &clap::Error) -> Option<&str> {
 fn file_without_option(word: &str) -> WorkflowError {
     let file = countersign_review::shell_quote(word);
     WorkflowError::new(Code::Usage, format!("unexpected argument '{word}' found"))
-        .hint(format!("to plan that file or folder, name it with -f: `countersign plan -f {file}`"))
+        .hint(format!(
+            "to plan that file or directory, name it with -f: `countersign plan -f {file}`"
+        ))
         .hint(
             "to plan your uncommitted edits, run `countersign plan` alone; `--name` names the plan",
         )

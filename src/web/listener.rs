@@ -132,10 +132,10 @@ fn check_private_parent(path: &Path) -> Result<(), WorkflowError> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let folder = parent.unwrap_or(Path::new("."));
     let refused = |cause: String| {
-        let message = format!("others can open the folder of {}", path.display());
+        let message = format!("others can open the directory of {}", path.display());
         WorkflowError::new(Code::Error, message)
             .because(cause)
-            .hint("create a private folder: `mkdir -m 700 DIR`")
+            .hint("create a private directory: `mkdir -m 700 DIR`")
     };
     let checked = files::open_folder(folder).and_then(|folder| folder.check_private());
     checked.map_err(|error| refused(error_chain::to_line(&error)))?;

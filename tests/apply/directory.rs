@@ -67,7 +67,7 @@ fn a_file_that_is_not_as_planned_stops_before_the_first_write() {
             std::fs::create_dir_all(s.at("new/deep")).unwrap();
             std::fs::write(s.at("new/deep/flags.yaml"), "beta: on\n").unwrap();
         }),
-        ("a folder", |s| {
+        ("a directory", |s| {
             std::fs::remove_file(s.at("jobs/db.yaml")).unwrap();
             std::fs::create_dir(s.at("jobs/db.yaml")).unwrap();
         }),
@@ -101,11 +101,11 @@ fn a_symlink_in_place_of_a_file_or_folder_is_never_followed() {
             std::fs::rename(s.at("jobs"), outside.join("jobs")).unwrap();
             symlink(outside.join("jobs"), s.at("jobs")).unwrap();
         }),
-        ("folder to another of the target", |s, _| {
+        ("directory to another of the target", |s, _| {
             std::fs::rename(s.at("jobs"), s.at("kept")).unwrap();
             symlink("kept", s.at("jobs")).unwrap();
         }),
-        ("folder to be made", |s, outside| symlink(outside, s.at("new")).unwrap()),
+        ("directory to be made", |s, outside| symlink(outside, s.at("new")).unwrap()),
     ];
     for (what, spoil) in spoils {
         let case = case();

@@ -162,7 +162,7 @@ fn a_clone_knows_by_the_receipts_what_was_applied() {
     let name = fs::read_dir(&folder).unwrap().next().unwrap().unwrap().path();
     let text = fs::read_to_string(&name).unwrap();
     fs::write(&name, text.replacen("\"sig\":\"", "\"sig\":\"A", 1)).unwrap();
-    assert_eq!(state(&[]), "stale", "the folder is as it was applied");
+    assert_eq!(state(&[]), "stale", "the directory is as it was applied");
     let run = bob.run(&["status", "-v"]).exits(0);
     assert!(run.stdout.contains("Not counted: receipts/"), "{run:#?}");
 }

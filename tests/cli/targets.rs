@@ -34,7 +34,7 @@ fn the_objects_say_which_folder_is_meant() {
     shop.write("shop/countersign.toml", shop.text("shop/countersign.toml") + target);
     shop.write("shop/more.yaml", patch("Deployment", "more", "{spec: {replicas: 3}}"));
     let run = shop.run(&["plan", "-f", "more.yaml"]).exits(0);
-    assert!(run.stdout.contains("Target manifests: folder base/"), "{}", run.stdout);
+    assert!(run.stdout.contains("Target manifests: directory base/"), "{}", run.stdout);
     let run = shop.run(&["plan", "-f", "more.yaml", "--target", "test"]).exits(0);
     assert!(run.stdout.contains("replicas  4 -> 3"), "{}", run.stdout);
     // Nobody can tell where a new object belongs.

@@ -19,7 +19,7 @@ fn an_apply_needs_the_ledger_of_its_own_project() {
     let ledger = project.ledger_folder();
     std::fs::remove_dir_all(&ledger).unwrap();
     std::fs::write(&ledger, "").unwrap();
-    project.assert_apply_refused(Code::LedgerUnusable, "not a folder");
+    project.assert_apply_refused(Code::LedgerUnusable, "not a directory");
 
     let project = Project::approved();
     let (ledger, aside) = (project.ledger_folder(), project.root().join("aside"));

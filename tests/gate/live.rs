@@ -73,7 +73,7 @@ fn a_target_that_is_declared_otherwise_is_not_the_one_that_was_planned() {
                 p.edit("countersign.toml", "path = \"manifests\"", "path = \"other\"");
             },
             Code::PlanStale,
-            "is folder \"other\" of project shop here; the plan was made against folder \"manifests\"",
+            "is directory \"other\" of project shop here; the plan was made against directory \"manifests\"",
         ),
         (
             |p| {

@@ -101,7 +101,7 @@ fn a_chart_of_applications_has_a_target_for_each_values_file() {
 fn a_project_without_applications_is_refused() {
     Project::new()
         .run(&["init", "--gitops"])
-        .assert_message(Code::Error, "deploys a folder of this project");
+        .assert_message(Code::Error, "deploys a directory of this project");
 }
 
 #[test]

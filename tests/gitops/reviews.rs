@@ -181,7 +181,7 @@ fn a_root_folder_that_moves_stops_the_controller() {
         let roots = stream(&[root, object("Kustomization", "db", "path: db")]);
         let team = team("flux", "", &[("cluster/all.yaml", &roots), ("db/claim.yaml", CLAIM)]);
         let moved = review(&team, "git mv cluster next; sed -i s/cluster/next/ next/all.yaml");
-        let sentence = "removes the controller's root folder, so it stops updating";
+        let sentence = "removes the controller's root directory, so it stops updating";
         assert_summary(&moved, "data-loss", sentence);
         team.says("cs review plans/two* || true", 0, "(1) copy all that must stay");
     }

@@ -66,7 +66,7 @@ fn a_charts_version_has_a_standing_approval_only_if_the_terms_name_the_chart() {
     rewrite_rules(&team, &sign("--chart other"));
     team.says(update, 11, "it does not name the chart");
     rewrite_rules(&team, &sign("--chart echo"));
-    team.says(update, 0, "under standing approval charts");
+    team.says(update, 0, "under auto-approval rule charts");
 }
 
 #[test]

@@ -33,7 +33,7 @@ fn outcome(layout: &Path) -> String {
     );
     let config = Config::parse(&config).unwrap();
     let Target::Directory(target) = config.target(&label("prod"), &label("m")).unwrap() else {
-        panic!("not a folder")
+        panic!("not a directory")
     };
     let proposal = format!(
         "apiVersion: countersign/v1\nkind: Proposal\nname: one\noperations:\n{}",

@@ -87,7 +87,7 @@ fn the_folder_itself_is_no_symlink_and_there() {
     assert!(refusal(folder.path()).contains("a symlink"));
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("m"), "").unwrap();
-    assert!(refusal(folder.path()).contains("not a folder"));
+    assert!(refusal(folder.path()).contains("not a directory"));
 }
 
 #[test]

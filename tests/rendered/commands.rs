@@ -76,7 +76,7 @@ fn diff_reviews_what_a_command_prints_without_a_project() {
         1,
         "other.jsonnet",
     );
-    team.says("cs diff --render true --input nowhere", 64, "nowhere is no file or folder");
+    team.says("cs diff --render true --input nowhere", 64, "nowhere is no file or directory");
 }
 
 #[test]
@@ -323,7 +323,7 @@ fn the_keys_of_a_command_come_together() {
     for (from, to, message) in [
         ("command = '''x'''", "", "add the `command`"),
         ("inputs = [\"app\"]", "", "list the files"),
-        ("[\"app\"]", "[\"../app\"]", "not a folder inside the project"),
+        ("[\"app\"]", "[\"../app\"]", "not a directory inside the project"),
         ("render = \"command\"", "", "need `render = \"command\"`"),
         ("sign-sources = true", "", "needs `sign-sources = true`"),
     ] {

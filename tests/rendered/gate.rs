@@ -121,7 +121,7 @@ fn a_project_in_a_subfolder_sees_a_base_outside_of_it() {
         "infra/overlays/prod/kustomization.yaml",
         &OVERLAY.replace("../../base", "../../../base"),
     );
-    shop.commit("A subfolder");
+    shop.commit("A subdirectory");
     shop.git(&["branch", "--force", "main"]);
     let trusted = shop.project.root().join("trusted");
     git(&trusted, &["checkout", "--quiet", "--detach", "main"]);

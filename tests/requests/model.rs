@@ -236,7 +236,7 @@ fn run(seed: u64, broken_base: bool) {
             format!("seed {seed}: {script}; signer {signer:?}, accepts {accepts}; {path}\n{said}");
         // The audit knows a standing approval by its receipt, and nothing is applied here.
         let must_be_refused = (0..TARGETS.len()).any(is_uncovered);
-        if must_be_refused || (code == 0 && !said.contains("under standing approval")) {
+        if must_be_refused || (code == 0 && !said.contains("under auto-approval rule")) {
             let (verdict, rows) = team.run(AUDIT);
             let expected = if must_be_refused { 11 } else { 0 };
             assert_eq!(verdict, expected, "the audit disagrees: {story}\n{rows}");
@@ -263,7 +263,7 @@ fn run(seed: u64, broken_base: bool) {
         } else if is_bot && (0..TARGETS.len()).any(|at| merged[at].1 != base[at].1) {
             by_standing += 1;
             assert!(
-                code == 0 && said.contains("under standing approval"),
+                code == 0 && said.contains("under auto-approval rule"),
                 "a covered change is blocked: {story}"
             );
         }

@@ -20,9 +20,9 @@ fn a_replaced_tag_of_an_overlay_needs_nobody() {
     team.says(
         &format!("{NEW_TAG}; sed -i s/a1/a2/ overlay/kustomization.yaml; check"),
         0,
-        "under standing approval images",
+        "under auto-approval rule images",
     );
-    team.says("land; cs audit --rebuild", 0, "standing approval images");
+    team.says("land; cs audit --rebuild", 0, "auto-approval rule images");
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn nothing_can_be_added_to_a_covered_edit() {
 fn a_comment_cannot_be_added_to_a_covered_edit_of_a_plain_folder() {
     let team = shop_with_standing_approval();
     rewrite_rules(&team, "sed s/web/plain/ base/web.yaml > manifests/plain.yaml");
-    team.says("sed -i s/:1.0/:1.1/ manifests/plain.yaml; check", 0, "under standing approval");
+    team.says("sed -i s/:1.0/:1.1/ manifests/plain.yaml; check", 0, "under auto-approval rule");
     team.says(
         "sed -i 's/:1.1/:1.1 # {\"$imagepolicy\": \"any\"}/' manifests/plain.yaml; check",
         11,
@@ -68,7 +68,7 @@ fn a_queue_can_have_a_bots_edit_and_an_approved_one_in_one_file() {
         "sed -i 's/newTag: a1/newName: other/' overlay/kustomization.yaml; check || approve bob",
     );
     team.ok(&format!("git worktree add -q --detach ../trusted main; branch bot; {NEW_TAG}; save; git merge -q -m Both one"));
-    team.says("cs verify --request --trusted ../trusted", 0, "under standing approval images");
+    team.says("cs verify --request --trusted ../trusted", 0, "under auto-approval rule images");
     team.says("land; cs audit --rebuild", 0, "one-overlay");
 }
 

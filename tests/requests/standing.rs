@@ -14,8 +14,8 @@ fn a_covered_request_gets_no_commit_and_is_recorded_once() {
         &[],
         "sed -i 's/^kind = \"local\".*/kind = \"git\"/' countersign.toml; cs ledger create",
     );
-    office.says("bump staging 2; check", 0, "staging/web.yaml under standing approval images");
-    assert!(office.read("../comment").contains("Standing approval images covers this change"));
+    office.says("bump staging 2; check", 0, "staging/web.yaml under auto-approval rule images");
+    assert!(office.read("../comment").contains("Auto-approval rule images covers this change"));
     assert_eq!(
         office.ok("git diff --name-only main origin/one; git status --short"),
         "staging/web.yaml\n"
@@ -54,7 +54,7 @@ fn only_what_is_not_covered_gets_a_plan() {
     office.says(
         "branch two; sed -i s/slow/fast/ staging/web.yaml; check",
         11,
-        "standing approval images: it does not allow",
+        "auto-approval rule images: it does not allow",
     );
     assert!(office.read("../comment").contains(
         "it does not allow this change of `/spec/template/spec/containers/0/env/0/value`"
@@ -179,7 +179,7 @@ fn it_matches_what_is_built_for_each_environment() {
     office.says(
         &format!("{}; check; land", edit("v1", "v2")),
         0,
-        "built for staging/staging-built under standing approval images",
+        "built for staging/staging-built under auto-approval rule images",
     );
     let row = |options| office.rows(options).pop().unwrap();
     assert_eq!((&row("")["kind"], &row("")["rebuilt"]), (&json!("standing"), &json!(false)));

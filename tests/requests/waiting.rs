@@ -21,7 +21,7 @@ fn a_rejection_stops_a_request_that_a_standing_approval_covers() {
     office.says(
         "git tag rejected; cs approve --request one --key ../bob; git pull -q origin one; check",
         0,
-        "under standing approval images",
+        "under auto-approval rule images",
     );
 
     office.says("branch merged; git merge -q rejected; land", 12, "bob rejected the pull request");
@@ -52,7 +52,7 @@ fn a_proposed_standing_approval_is_listed_shown_signed_and_rejected() {
     office.says(
         "cs status --requests",
         0,
-        "one: waiting for approvals (bob, carol). Standing approval carts in prod",
+        "one: waiting for approvals (bob, carol). Auto-approval rule carts in prod",
     );
     let listed = &office.json("cs status --requests")[0];
     assert_eq!(listed["standing"]["missing"][0]["could"], serde_json::json!(["bob", "carol"]));
@@ -70,18 +70,18 @@ fn a_proposed_standing_approval_is_listed_shown_signed_and_rejected() {
     let sign = format!("cs -q approve --request one --key ../bob --digest {}", listed["digest"]);
     office.says(&sign, 0, "apps/Deployment/shop/cart");
     office.ok("git pull -q origin one; check; land");
-    assert_eq!(office.rows("").pop().unwrap()["reason"], "grants standing approval carts");
+    assert_eq!(office.rows("").pop().unwrap()["reason"], "grants auto-approval rule carts");
 }
 
 #[test]
 fn the_end_of_a_standing_approval_is_announced() {
     let office = Office::new("", &[], "");
-    assert!(!office.ok("cs status").contains("standing approval"));
-    assert!(office.later(24 * 20, &["status"]).out.contains("standing approval images ends at"));
-    assert!(office.later(24 * 20, &["doctor"]).out.contains("standing approval images ends at"));
+    assert!(!office.ok("cs status").contains("auto-approval rule"));
+    assert!(office.later(24 * 20, &["status"]).out.contains("auto-approval rule images ends at"));
+    assert!(office.later(24 * 20, &["doctor"]).out.contains("auto-approval rule images ends at"));
     office.says("sed -i s/50/60/ policies/replicas.rego; check", 11, "is not approved");
-    assert!(office.read("../comment").contains("These rules end standing approval images"));
-    office.says("approve bob; verify", 0, "These rules end standing approval images");
+    assert!(office.read("../comment").contains("These rules end auto-approval rule images"));
+    office.says("approve bob; verify", 0, "These rules end auto-approval rule images");
     office.says("land; cs status", 0, "images is not in force: it was signed under other policies");
 }
 

@@ -83,7 +83,7 @@ fn a_socket_must_lie_in_a_folder_of_ones_own() {
     let socket = shop.path("open/web");
     shop.run(&["web", "--socket", socket.to_str().unwrap()])
         .exits(1)
-        .says(&["others can open the folder of"]);
+        .says(&["others can open the directory of"]);
     std::fs::set_permissions(shop.path("open"), std::fs::Permissions::from_mode(0o700)).unwrap();
     let mut child = shop.command(&["web", "--socket", socket.to_str().unwrap()]).spawn().unwrap();
     let began = std::time::Instant::now();

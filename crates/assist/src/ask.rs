@@ -170,7 +170,7 @@ fn read_advice(
     let sources = proposal::gather(&[input], session.user().input(), &trusted.config.limits);
     let sources = sources.map_err(WorkflowError::general)?;
     let [source] = sources.as_slice() else {
-        return Err(WorkflowError::new(Code::Usage, format!("{} is a folder", path.display()))
+        return Err(WorkflowError::new(Code::Usage, format!("{} is a directory", path.display()))
             .hint("name the file that has the answer"));
     };
     let text = proposal::decode_source(source).and_then(proposal::strip_reasoning);
@@ -432,7 +432,7 @@ impl ModelExchange<'_> {
         let is_used = std::fs::read_dir(session.path(typed)).is_ok_and(|found| found.count() > 0);
         if is_used {
             let message = format!("--save {} is not empty", typed.display());
-            return Err(WorkflowError::new(Code::Error, message).hint("name a new folder"));
+            return Err(WorkflowError::new(Code::Error, message).hint("name a new directory"));
         }
         Ok(())
     }

@@ -145,7 +145,7 @@ pub enum Refusal {
         spent: bool,
     },
     /// No standing approval covers a plan that nobody signed. Holds the reason for each.
-    #[error("no standing approval covers the change")]
+    #[error("no auto-approval rule covers the change")]
     NotStanding(Vec<String>),
     /// An approver rejected the plan.
     #[error("{} rejected the plan", .0.iter().map(Label::as_str).collect::<Vec<_>>().join(" and "))]
@@ -385,9 +385,9 @@ impl Refusal {
                 "try again then: no approval was used. If it cannot wait: `countersign approve {plan} --emergency --reason …`, or merge an approved change of `freezes` in countersign.toml"
             }
             Self::CarriesWaiting { .. } => {
-                "take that change back, and plan the emergency again; if the emergency needs it, delete the folder of the waiting plan"
+                "take that change back, and plan the emergency again; if the emergency needs it, delete the directory of the waiting plan"
             }
-            Self::WaitingUnknown(_) => "make plans/ a folder that can be read, then try again",
+            Self::WaitingUnknown(_) => "make plans/ a directory that can be read, then try again",
             Self::ExpiredMeanwhile { .. } => "ask for a new approval",
             Self::ClockBehind { .. } => {
                 "correct this machine's clock, then apply again; if it is correct, the last applier's clock was ahead: correct that one, and apply after the time it recorded"

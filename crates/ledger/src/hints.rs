@@ -39,14 +39,14 @@ impl LedgerError {
             }
             Self::Exists(_) => "keep using it: its records prevent approvals from being reused",
             Self::Foreign { .. } => {
-                "rename this project, or change its ledger's location in countersign.toml (for a local ledger, set COUNTERSIGN_STATE to another folder)"
+                "rename this project, or change its ledger's location in countersign.toml (for a local ledger, set COUNTERSIGN_STATE to another directory)"
             }
             Self::Format { .. } => "use the version of countersign that wrote it",
             Self::Damaged { .. } => {
                 "restore it from a backup; an empty ledger would let spent approvals count again"
             }
             Self::Unusable { .. } => {
-                "check that it exists and that you can reach, read and write it; a local folder must be private to you, on a disk with free space"
+                "check that it exists and that you can reach, read and write it; a local directory must be private to you, on a disk with free space"
             }
             Self::Rewound { .. } => {
                 "find out who rolled it back, deleted or replaced it, and restore it, or spent approvals would count again (if it was intentional: `countersign ledger forget ID`)"

@@ -171,13 +171,13 @@ impl From<TrustedError> for WorkflowError {
                 "restore it with `git checkout`; in a new project `countersign init` creates countersign.toml, trust.json and policies/"
             }
             TrustedError::File(_) | TrustedError::Text(_) | TrustedError::Config(_) => {
-                "fix it where the rules are read from: this checkout, or the `--trusted` folder; `countersign schema config` describes countersign.toml"
+                "fix it where the rules are read from: this checkout, or the `--trusted` directory; `countersign schema config` describes countersign.toml"
             }
             TrustedError::Root(_) => {
                 "restore the last good version; `countersign trust --help` lists commands to edit it"
             }
             TrustedError::Bundle(_) => {
-                "fix or remove that file where the rules are read from: this checkout, or the `--trusted` folder"
+                "fix or remove that file where the rules are read from: this checkout, or the `--trusted` directory"
             }
         };
         Self::from_error(code, &error).hint(hint)

@@ -214,7 +214,7 @@ pub(super) fn action(story: &Story, verb: &str, class: Class, objects: &Line) ->
         }
         Cause::Unbuilt => unbuilt::sentence(owner_name, objects.clone(), class),
         Cause::RootMissing => {
-            around("Removes the controller's root folder, so it stops updating ", Vec::new())
+            around("Removes the controller's root directory, so it stops updating ", Vec::new())
         }
         Cause::RootSwitched => around("Deletes ", Vec::new()),
         Cause::OwnerRecreated

@@ -67,7 +67,7 @@ pub(super) fn flag(flag: Flag) -> &'static str {
     match flag {
         Flag::Admission => "admission (changes what the API accepts or rewrites)",
         Flag::Adopts => "adopts (an object that is there already is managed from now on)",
-        Flag::BundledProvider => "bundled-provider (a provider from a folder of the project)",
+        Flag::BundledProvider => "bundled-provider (a provider from a directory of the project)",
         Flag::EffectUnknown => {
             "effect-unknown (it cannot be built or planned; read the source diff)"
         }

@@ -110,11 +110,11 @@ fn receipt(writer: &mut TerminalWriter, entry: &Entry<'_>) {
     let told = format!("{counts} in {seconds} s by {principal}; {spent} used; apply id {apply_id}");
     writer.hanging(4, Tone::Plain, "", &told, 2);
     if before_merge.is_some() {
-        writer.hanging(4, Tone::Plain, "", "before its request was merged", 2);
+        writer.hanging(4, Tone::Plain, "", "before its pull request was merged", 2);
     }
     match basis {
         Some(Basis::Standing(used)) => {
-            let text = format!("Under standing approval {}.", used.name);
+            let text = format!("Under auto-approval rule {}.", used.name);
             writer.text(4, Tone::Plain, &text, "");
         }
         Some(Basis::Emergency(emergency)) => {

@@ -244,7 +244,7 @@ impl<'s, 'w> Session<'s, 'w> {
             true => Ok(()),
             false => Err(WorkflowError::new(
                 Code::Error,
-                format!("-C {}: no such folder", typed.display()),
+                format!("-C {}: no such directory", typed.display()),
             )),
         }
     }

@@ -30,7 +30,7 @@ pub struct PatternError {
 enum Fault {
     #[error("it matches nothing")]
     Empty,
-    #[error("it is relative to the folder of the target: `/a` is `a` in it")]
+    #[error("it is relative to the directory of the target: `/a` is `a` in it")]
     Dots,
     #[error("it has a brace without its partner")]
     Braces,

@@ -138,7 +138,7 @@ impl fmt::Display for Merge {
         for Signature { name, is_standing, environment, signers, .. } in &self.signatures {
             let people: Vec<&str> = signers.people.iter().map(|person| person.as_str()).collect();
             let how = match (is_standing, signers.is_emergency) {
-                (true, _) => "standing approval ",
+                (true, _) => "auto-approval rule ",
                 (false, true) => "EMERGENCY plans/",
                 (false, false) => "plans/",
             };

@@ -31,7 +31,7 @@ pub enum StandingError {
     #[error("standing.json cannot be read: {}", error_chain::to_line(.0))]
     Read(#[from] CanonicalError),
     /// It was copied from another project or directory.
-    #[error("it is standing approval {name} of project {project}")]
+    #[error("it is auto-approval rule {name} of project {project}")]
     Misplaced {
         /// The name in its terms.
         name: Label,

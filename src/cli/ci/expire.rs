@@ -11,7 +11,7 @@ pub(super) fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> 
     if session.json() {
         session.print_json(&json!({"expired": branches}));
     } else if branches.is_empty() {
-        session.print("No approval of an open request has expired since its check.\n");
+        session.print("No approval of an open pull request has expired since its check.\n");
     } else {
         for branch in branches {
             session.print_line(&format!("Branch {branch} needs a new approval."));

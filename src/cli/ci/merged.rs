@@ -66,7 +66,7 @@ fn check_and_apply(
         return Err(refusal.because("nothing was applied, because the new rules are not approved"));
     }
     if !checked.found.not_standing.is_empty() {
-        let hint = "no standing approval holds for this merge: revert it, and bring the change again with approvals";
+        let hint = "no auto-approval rule holds for this merge: revert it, and bring the change again with approvals";
         refusal = refusal.map(|refusal| refusal.hint(hint));
     }
     if coverage.uncovered.iter().any(|file| !file.planned && file.plan.is_none()) {
@@ -159,7 +159,7 @@ fn check_and_apply(
     queue.run(trusted, &mut refusal, session, |ready, session| {
         let Some((apply, digest)) = arguments.get(&ready.name) else { return Ok(Code::Ok) };
         crate::cli::apply::run(apply, session).map_err(|error| match apply.origin {
-            PlanOrigin::Standing(_) => error.hint(format!("no branch has this plan: run this job again to go on, or get its folder with `countersign ledger restore {digest}`")),
+            PlanOrigin::Standing(_) => error.hint(format!("no branch has this plan: run this job again to go on, or get its directory with `countersign ledger restore {digest}`")),
             PlanOrigin::Folder | PlanOrigin::Request(_) => error,
         })
     })?;

@@ -125,7 +125,7 @@ fn ensure_build_allowed(args: &RequestArgs, step: &CiContext) -> Result<(), Work
     {
         return Ok(());
     }
-    let message = "manifests are built from this request, which comes from a fork";
+    let message = "manifests are rendered from this pull request, which comes from a fork";
     Err(WorkflowError::new(Code::NotApplyable, message)
         .because(format!("nobody has allowed that for commit {}", Untrusted::value(head)))
         .hint("read what the commit changes, then run this job again with `--allow COMMIT`"))
@@ -166,7 +166,7 @@ fn can_plan(step: &CiContext, session: &mut Session<'_, '_>) -> Result<bool, Wor
     const KEY: &str = "COUNTERSIGN_PLANNER_KEY";
     let why = match (step.event.is_fork, step.event.is_queue) {
         (true, _) => "it comes from a fork".to_owned(),
-        (_, true) => "its requests have their plans".to_owned(),
+        (_, true) => "its pull requests have their plans".to_owned(),
         (false, false) => {
             match keys::load_machine("planner", KEY, &step.trusted, &mut session.workflow()) {
                 Ok(_) => return Ok(true),
@@ -178,7 +178,7 @@ fn can_plan(step: &CiContext, session: &mut Session<'_, '_>) -> Result<bool, Wor
             }
         }
     };
-    session.note(&format!("Nothing is planned here ({why}): the request's own plans count."));
+    session.note(&format!("Nothing is planned here ({why}): the pull request's own plans count."));
     Ok(false)
 }
 

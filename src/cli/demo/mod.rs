@@ -56,14 +56,14 @@ fn create_demo_folder(args: &DemoArgs, session: &Session<'_, '_>) -> Result<Fold
     };
     if path.exists() {
         return Err(WorkflowError::new(Code::Error, format!("{} already exists", path.display()))
-            .hint("name a folder that does not exist: the demo makes it"));
+            .hint("name a directory that does not exist: the demo makes it"));
     }
     if let Ok(Some(tree)) = files::git_work_tree_above(&path) {
         return Err(WorkflowError::new(
             Code::Error,
             format!("{} is inside the Git work tree {}", path.display(), tree.display()),
         )
-        .hint("the demo makes private keys; name a folder outside of every checkout"));
+        .hint("the demo makes private keys; name a directory outside of every checkout"));
     }
     let parent = path.parent().unwrap_or(Path::new("."));
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
@@ -104,6 +104,6 @@ fn closing_message(root: &Path, ssh_keygen: bool) -> String {
          \x20 cd {root}/shop\n\
          \x20 sha256sum plans/scale-web/plan.json\n\
          {signature}\
-         Then remove that folder, and run `countersign diff HEAD` in a repository of your own.\n"
+         Then remove that directory, and run `countersign diff HEAD` in a repository of your own.\n"
     )
 }

@@ -35,7 +35,7 @@ const OUTCOMES: [Outcome; 4] = [
     },
     Outcome {
         key: "imageTagsOnly",
-        text: "would have passed under a standing approval for image tags",
+        text: "would have passed under an auto-approval rule for image tags",
         applies: |commit| commit.is_image_update,
     },
 ];

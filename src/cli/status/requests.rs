@@ -74,7 +74,7 @@ fn line(parts: &[RequestStatus], quiet: bool, masker: &Masker) -> Option<String>
                 let Terms { name, environment, class, expires_at, requested_by, .. } =
                     &proposed.standing.terms;
                 sentences.push(format!(
-                    "Standing approval {name} in {environment}, up to {class} until {expires_at}, by {requested_by}."
+                    "Auto-approval rule {name} in {environment}, up to {class} until {expires_at}, by {requested_by}."
                 ));
             }
         }

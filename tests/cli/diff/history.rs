@@ -25,7 +25,7 @@ fn each_commit_is_judged_and_the_riskiest_comes_first() {
             "1 25 % would have been denied",
             "1 25 % would have needed an acknowledgement",
             "1 25 % had an unknown effect",
-            "1 25 % would have passed under a standing approval",
+            "1 25 % would have passed under an auto-approval rule",
             "Tidy up DATA-LOSS: deletes PersistentVolumeClaim shop/uploads (1Gi). DENIED",
         ],
     );

@@ -141,7 +141,7 @@ fn a_merge_that_is_given_up_frees_the_target_and_covers_nothing() {
     team.push();
     team.check().exits(12);
     team.apply_other().exits(0);
-    team.run(&["log"]).exits(0).prints("before its request was merged");
+    team.run(&["log"]).exits(0).prints("before its pull request was merged");
 }
 
 #[test]

@@ -56,7 +56,7 @@ fn the_backend_and_workspace_of_the_file_choose_among_the_targets_of_a_folder() 
     }
     initialise("unknown");
     team.save(&[]);
-    team.plan_saved().exits(64).says(&["no target of its folder", "prod/inline"]);
+    team.plan_saved().exits(64).says(&["no target of its directory", "prod/inline"]);
 }
 
 #[test]

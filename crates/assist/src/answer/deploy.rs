@@ -236,7 +236,7 @@ impl<'a> Resolver<'a, '_, '_> {
                 "the release {} is built from the chart in {}, and the command names another",
                 command.release, settings.folder
             );
-            return Err(self.refuse(message, "name that folder as the chart"));
+            return Err(self.refuse(message, "name that directory as the chart"));
         }
         let last = settings
             .helm
@@ -326,7 +326,7 @@ impl<'a> Resolver<'a, '_, '_> {
         let named = self.only_target(
             prefer(found, has_files),
             "that root module",
-            "run it in the folder of a target, or add the module to countersign.toml",
+            "run it in the directory of a target, or add the module to countersign.toml",
         )?;
         if !has_files(&named) {
             return Err(self.refuse(

@@ -36,7 +36,7 @@ impl Resolver<'_, '_, '_> {
             Some(path) => path,
             None if folder.is_empty() => {
                 let message =
-                    "`kustomize edit` runs in a folder without a kustomization".to_owned();
+                    "`kustomize edit` runs in a directory without a kustomization".to_owned();
                 return Err(self.refuse(
                     message,
                     "put `cd FOLDER` before it, or name the target with `--target`",
@@ -158,7 +158,9 @@ impl Resolver<'_, '_, '_> {
             return self.edit_file(&path, None);
         };
         if !is_recursive {
-            return Err(self.refuse(format!("{typed} is a folder"), "delete it with `git rm -r`"));
+            return Err(
+                self.refuse(format!("{typed} is a directory"), "delete it with `git rm -r`")
+            );
         }
         // Git would delete these too, so leaving them would be another change.
         let listed =

@@ -133,10 +133,10 @@ pub fn decide(
 fn unknown_folder_message(module: &Path) -> String {
     let module = module.display();
     format!(
-        "Countersign did not run this command: it is not told in which folder the command runs, and \
+        "Countersign did not run this command: it is not told in which directory the command runs, and \
          that may be {module}, whose changes need an approved plan.\n\
-         Run it again with the absolute path of its folder, as in `cd {module} && COMMAND`. \
-         It is then planned, or runs if that folder is no target.\n"
+         Run it again with the absolute path of its directory, as in `cd {module} && COMMAND`. \
+         It is then planned, or runs if that directory is no target.\n"
     )
 }
 

@@ -205,7 +205,7 @@ pub(super) fn plan_folder(plan: &Label) -> PathBuf {
 fn path_in_project(typed: &str, project: &Path) -> Result<PathBuf, WorkflowError> {
     let refused = || {
         WorkflowError::new(Code::Usage, format!("{typed} is not a path within the project")).hint(
-            "use paths relative to the folder of countersign.toml, or give their text as `content`",
+            "use paths relative to the directory of countersign.toml, or give their text as `content`",
         )
     };
     let path = Path::new(typed);

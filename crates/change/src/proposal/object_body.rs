@@ -106,7 +106,7 @@ fn report_identity_error(
         ObjectError::Name { member: name, .. } => (member(name), "see `kubectl explain`"),
         ObjectError::NoNamespace { .. } => (
             member("metadata"),
-            "write it, or set `namespace` of the folder's target in countersign.toml",
+            "write it, or set `namespace` of the directory's target in countersign.toml",
         ),
         ObjectError::Namespaced { .. } => (member("metadata.namespace"), "leave it out"),
         ObjectError::List(_) => (at.clone(), "make each item an operation of its own"),

@@ -11,7 +11,7 @@ use super::source_text::{DocumentReporter, describe_type};
 pub(super) use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_manifest::mask::reference;
 
-const HINT: &str = "write `{\"$secret\": \"name\"}`, an entry of countersign.toml; a folder of manifests takes no secrets";
+const HINT: &str = "write `{\"$secret\": \"name\"}`, an entry of countersign.toml; a directory of manifests takes no secrets";
 
 /// Checks an object, or a merge patch of one.
 pub(super) fn check_body(
@@ -31,7 +31,7 @@ pub(super) fn check_body(
         }
     }
     if value.pointer("/sops/mac").is_some() {
-        reporter.note(format!("{} is encrypted with sops, whose MAC depends on the order of keys. A proposal sorts new keys; if yours are not sorted and the MAC is checked, copy the file into the folder and plan that edit", resource.name));
+        reporter.note(format!("{} is encrypted with sops, whose MAC depends on the order of keys. A proposal sorts new keys; if yours are not sorted and the MAC is checked, copy the file into the directory and plan that edit", resource.name));
     }
     // kubectl stores a copy of the whole object here, including its values.
     let copy = "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration";

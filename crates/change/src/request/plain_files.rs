@@ -148,7 +148,7 @@ fn deployable_outside_targets(
         });
         let kind = entry.kind.description();
         if let Some(folder) = taken {
-            let because = format!("{folder} is the folder of a target, and {path} is {kind}");
+            let because = format!("{folder} is the directory of a target, and {path} is {kind}");
             found.push((path, because));
         } else if whole && matches!(entry.kind, EntryKind::Symlink | EntryKind::Submodule) {
             let because = format!("it is {kind}, and a target is the whole project");

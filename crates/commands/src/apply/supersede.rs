@@ -69,7 +69,7 @@ pub(super) fn supersede(
     if !corrects && !earlier.is_withdrawn {
         return Err(blocked(&format!("plans/{name}"))
             .because("this plan is no correction of it, and its approvals are not used yet")
-            .hint(format!("apply plans/{name} again, or an approved correction of it, or commit the deletion of its folder; then try this again")));
+            .hint(format!("apply plans/{name} again, or an approved correction of it, or commit the deletion of its directory; then try this again")));
     }
     let digest = correction.digest();
     ensure_fits_target(correction, &folder.display_path, args, &trusted, session)?;

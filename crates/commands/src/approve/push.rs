@@ -41,7 +41,7 @@ pub(crate) fn push(
     let names = folders.iter().map(name).collect::<Option<Vec<String>>>().ok_or_else(|| {
         kept(WorkflowError::new(
             Code::Error,
-            "only plans in the project's folder `plans` are pushed",
+            "only plans in the project's directory `plans` are pushed",
         ))
     })?;
     let tree = checkout::open(GIT_TIMEOUT, session).map_err(kept)?;

@@ -321,7 +321,7 @@ fn standing_changes(request: &ChangeSet) -> Option<String> {
     let describe = |one: &Difference| {
         let (name, file) = split_standing_path(one.path.strip_prefix(&request.prefix)?)?;
         let verb = if one.after.is_some() { "grants" } else { "ends" };
-        (file == TERMS_FILE).then(|| format!("{verb} standing approval {name}"))
+        (file == TERMS_FILE).then(|| format!("{verb} auto-approval rule {name}"))
     };
     let sentences: Vec<String> = request.differences.iter().filter_map(describe).collect();
     (!sentences.is_empty()).then(|| sentences.join("; "))

@@ -119,7 +119,7 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     let has_unread_ledger = !not_checked.is_empty();
     let mut walk = Walk::new(&tree, &steps, receipts, args.rebuild);
     if countersign_change::request::fetch_records(tree.repository()).is_err() {
-        let text = "origin cannot be reached, so who pushed the edits of requests is known only as far as this clone has it";
+        let text = "origin cannot be reached, so who pushed the edits of pull requests is known only as far as this clone has it";
         not_checked.push(text.to_owned());
     }
     walk.push_records = countersign_change::request::PushRecords::load(tree.repository())?;

@@ -155,7 +155,7 @@ impl Row {
             None if effect.target.is_rules() => Self { kind: Kind::RuleChange, ..self },
             None => Self { kind: Kind::Approved, ..self },
             Some(Basis::Standing(used)) => {
-                let reason = format!("standing approval {}", used.name);
+                let reason = format!("auto-approval rule {}", used.name);
                 Self { kind: Kind::Standing, approvers: used.signers.clone(), reason, ..self }
             }
             Some(Basis::Emergency(emergency)) => Self {

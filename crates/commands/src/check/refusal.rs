@@ -66,7 +66,7 @@ impl PullRequestCheck {
             {
                 let error = WorkflowError::from_error(refusal.code(), refusal);
                 error.because(format!("too few approvers are left, because {AUTHORS_DO_NOT_COUNT}")).hint(
-                    "let one person open a new pull request with all of the edits as their own, so that the others count again; or enrol another approver with `countersign trust add`",
+                    "let one person open a new pull request with all of the edits as their own, so that the others count again; or add another approver with `countersign trust add`",
                 )
             }
             PlanObjection::Refused(refusal @ Refusal::BelowQuorum(_))
@@ -120,7 +120,7 @@ impl PullRequestCheck {
             Objection::RefusedPlan => self.explain_refused_plans(),
             Objection::IdleStanding { name, error } => {
                 let name = shell_quote(name);
-                let message = format!("standing approval {name} is not in force: {error}");
+                let message = format!("auto-approval rule {name} is not in force: {error}");
                 WorkflowError::new(Code::ApprovalRequired, message)
                     .because(
                         "the rules of the protected branch count, so merge a change of them first",
@@ -225,7 +225,7 @@ fn explain_doubt(doubt: &AuthorDoubt) -> WorkflowError {
             WorkflowError::new(Code::ApprovalRequired, message).hint(format!(
                 "say which login {person} has, on the protected branch: `logins.{person} = \"LOGIN\"` under `[requests]` in countersign.toml; or, if the author is a bot, list it in `bots` there"
             )).hint(
-                "somebody whose login is known opens that request; if there is nobody, a colleague approves it and an administrator of the forge merges it past this check",
+                "somebody whose login is known opens that pull request; if there is nobody, a colleague approves it and an administrator of the Git host merges it past this check",
             )
         }
         AuthorDoubt::BesideEmergency { person, file } => {

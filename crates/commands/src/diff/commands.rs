@@ -65,7 +65,7 @@ fn locate(
     let whole = session.path(typed).canonicalize().ok();
     let inside = whole.as_ref().and_then(|whole| whole.strip_prefix(&root).ok()?.to_str());
     let Some(inside) = inside else {
-        let message = format!("{} is no file or folder in {}", typed.display(), root.display());
+        let message = format!("{} is no file or directory in {}", typed.display(), root.display());
         return Err(WorkflowError::new(Code::Usage, message)
             .hint("--input names what the command reads, from the working directory"));
     };

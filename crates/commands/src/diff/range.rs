@@ -186,7 +186,7 @@ impl Checkout {
                 Code::Usage,
                 format!("neither side of the change has {}", typed.display()),
             )
-            .hint("after `--`, name files or folders of this repository")
+            .hint("after `--`, name files or directories of this repository")
         };
         let directory = session.directory.canonicalize().map_err(WorkflowError::general)?;
         let whole = directory.join(typed);

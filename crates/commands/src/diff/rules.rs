@@ -240,14 +240,14 @@ fn built_in_rules(policies: &[BundleFolder], context: &Context) -> Result<Truste
     let text = format!("name = \"{NOBODY}\"\nedition = 2\n{NOBODY_SIGNS}");
     let config = Config::parse(&text).map_err(WorkflowError::general)?;
     let bundle = load_policies(&config, policies)
-        .map_err(|error| WorkflowError::general(error).hint("fix the folder of --policy"))?;
+        .map_err(|error| WorkflowError::general(error).hint("fix the directory of --policy"))?;
     let root = root_of_nobody(&[], context)?;
     Ok(Trusted::in_memory(files::open_folder(&context.directory)?, config, root, bundle))
 }
 
 fn policy_folder(typed: &Path, context: &Context) -> Result<BundleFolder, WorkflowError> {
     let folder = files::open_folder(&context.path(typed)).map_err(|error| {
-        WorkflowError::from(error).hint("--policy names a folder of Rego files")
+        WorkflowError::from(error).hint("--policy names a directory of Rego files")
     })?;
     let name = typed.to_string_lossy().trim_end_matches('/').to_owned();
     Ok(BundleFolder { name, folder, input: None, namespaces: Vec::new() })

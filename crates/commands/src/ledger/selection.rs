@@ -152,7 +152,7 @@ impl LedgerSelection {
         }
         let fault = match self.is_local(config) {
             true => fault.hint(
-                "this project's ledger is a folder on the computer that ran `init`: run this there, or share the ledger with `countersign ci setup FORGE`",
+                "this project's ledger is a directory on the computer that ran `init`: run this there, or share the ledger with `countersign ci setup HOST`",
             ),
             false => fault.hint(
                 "if a ledger existed, find out who removed it and restore it: in an empty one, approvals that were spent count again",

@@ -70,7 +70,7 @@ pub fn restore(plan: Digest, session: &mut Session<'_>) -> Result<String, Workfl
     files.retain(|file, bytes| file != PLAN_FILE || !Change::is_meant(bytes));
     if there.is_some_and(|bytes| Digest::of(&bytes) != plan) {
         return Err(WorkflowError::new(Code::Error, format!("{place} has another plan"))
-            .hint("move that folder away first"));
+            .hint("move that directory away first"));
     }
     for (file, bytes) in files {
         let path = format!("{place}/{file}");

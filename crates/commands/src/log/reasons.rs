@@ -133,7 +133,7 @@ impl Reasons {
         let mut found = match &receipt.basis {
             None => Vec::new(),
             Some(Basis::Standing(used)) => {
-                let reason = format!("standing approval {}", used.name);
+                let reason = format!("auto-approval rule {}", used.name);
                 used.signers.iter().map(|signer| approved(signer, &reason)).collect()
             }
             Some(Basis::Emergency(emergency)) => {

@@ -218,21 +218,21 @@ fn gather_error(error: &GatherError) -> WorkflowError {
 fn gather_hint(error: &GatherError) -> &'static str {
     match error {
         GatherError::Files(file) if file.is_absent() => {
-            "-f names a file, a folder, or - for standard input"
+            "-f names a file, a directory, or - for standard input"
         }
         GatherError::TooLarge { .. } => {
             "split it, or raise `limits.max-bytes` in countersign.toml on the protected branch"
         }
         GatherError::DuplicateStdin => "give `-f -` once",
         GatherError::Empty { .. } => {
-            "-f names a folder of manifests, a file, or - for standard input"
+            "-f names a directory of manifests, a file, or - for standard input"
         }
         GatherError::Files(FileError::Unsupported { .. }) => {
-            "pass regular files and folders; for a symlink, pass the path it points to"
+            "pass regular files and directories; for a symlink, pass the path it points to"
         }
         GatherError::Files(_) => "check that it is readable and within the size limit",
         GatherError::Stdin(_) => "save the input as a file, and name that",
-        GatherError::Depth { .. } => "name a folder further down",
+        GatherError::Depth { .. } => "name a directory further down",
         GatherError::Several(_) => "",
     }
 }

@@ -67,6 +67,6 @@ pub(super) fn check_lists(
         return Ok(notes);
     }
     let fault =
-        WorkflowError::new(Code::Error, "the edit leaves a folder that Kustomize cannot build");
+        WorkflowError::new(Code::Error, "the edit leaves a directory that Kustomize cannot build");
     Err(fault.because_all(gone).hint("take it out of the list, then plan again"))
 }

@@ -219,7 +219,7 @@ impl Planner<'_> {
             }
             (None, Surroundings::Git { .. }) => Err(WorkflowError::new(
                 Code::Error,
-                format!("target {target} has no folder of manifests"),
+                format!("target {target} has no directory of manifests"),
             )),
         }
     }

@@ -50,7 +50,7 @@ pub(crate) fn derived_request(
                     Code::Error,
                     format!("it undoes plan {undone}, which is not in plans/"),
                 )
-                .hint("restore that folder from Git")
+                .hint("restore that directory from Git")
             };
             let plans = PlanIndex::new(project, trusted, git_for_history(session));
             let plan = project.join("plans").join(plans.folder(undone).ok_or_else(missing)?);

@@ -37,7 +37,7 @@ pub(crate) fn check_locked(root: &Folder, shown: &str, plan: &Plan) -> Result<()
         Err(error) if error.is_absent() && plan.is_empty() => return Ok(()),
         Err(error) => {
             return Err(WorkflowError::from(error)
-                .hint("plan without --locked first, and commit the folder"));
+                .hint("plan without --locked first, and commit the directory"));
         }
     };
     if committed == plan.bytes() {

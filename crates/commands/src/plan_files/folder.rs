@@ -47,7 +47,7 @@ pub fn open(
         false => session.path(folder),
     };
     let hint =
-        "name a plan or its folder, such as plans/scale-web; `countersign status` lists them";
+        "name a plan or its directory, such as plans/scale-web; `countersign status` lists them";
     let folder =
         files::open_folder(&path).map_err(|error| WorkflowError::from(error).hint(hint))?;
     let limit = u64::try_from(limit).unwrap_or(u64::MAX);

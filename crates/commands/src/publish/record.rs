@@ -207,7 +207,7 @@ impl RecordStore {
         let message = format!("the publisher's record in {} cannot be read", self.store.location());
         Err(WorkflowError::new(Code::LedgerUnusable, message)
             .because(cause)
-            .hint("move that folder away, and run `countersign publish --start COMMIT` with the published commit"))
+            .hint("move that directory away, and run `countersign publish --start COMMIT` with the published commit"))
     }
 
     pub(super) fn write(&self, record: &Record) -> Result<(), WorkflowError> {

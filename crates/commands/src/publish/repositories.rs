@@ -148,7 +148,7 @@ impl<'r> Repositories<'r> {
         // Whoever can push can delete those records too, so their absence stops nothing.
         if let Err(error) = fetch_records_from(self.repository(), &self.route.from) {
             let cause = error_chain::to_line(&error);
-            session.warn(&format!("Who pushed the edits of requests is not known: {cause}"));
+            session.warn(&format!("Who pushed the edits of pull requests is not known: {cause}"));
         }
         Ok(tip)
     }

@@ -10,7 +10,7 @@ pub fn fetch_push_records(tree: &WorkTree, session: &mut Session<'_>) {
     if let Err(error) = fetch_records(tree.repository()) {
         let cause = error_chain::to_line(&error);
         session.warn(&format!(
-            "Who pushed the edits of requests is known only as far as this clone has it: {cause}"
+            "Who pushed the edits of pull requests is known only as far as this clone has it: {cause}"
         ));
     }
 }

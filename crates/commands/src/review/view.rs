@@ -93,7 +93,7 @@ fn provenance(examined: &OfflineChecks) -> Vec<String> {
 /// Says what takes the place of the usual quorum, if anything does.
 fn basis(examined: &OfflineChecks) -> Vec<String> {
     let note = examined.basis().map(|basis| match basis {
-        Basis::Standing(used) => format!("Standing approval {} covers this change.", used.name),
+        Basis::Standing(used) => format!("Auto-approval rule {} covers this change.", used.name),
         Basis::Emergency(emergency) => format!(
             "EMERGENCY: {} approved alone. The usual quorum must sign by {}.",
             emergency.signer, emergency.review_by

@@ -18,8 +18,8 @@ pub fn find_trap(config: &Config, root: &TrustRoot) -> Option<Trap> {
     let lock_out = root.lock_out(config.key_recovery).filter(|_| config.approve_rule_changes)?;
     Some(match lock_out {
         LockOut::EverybodyIsNeeded => Trap {
-            problem: "no enrolled person can get a rule change approved: the highest quorum needs everybody, and its author does not count".to_owned(),
-            fix: "enrol another approver (`countersign trust add`) or lower that quorum (`countersign trust quorum`), before these rules are merged",
+            problem: "no person in trust.json can get a rule change approved: the highest quorum needs everybody, and its author does not count".to_owned(),
+            fix: "add another approver (`countersign trust add`) or lower that quorum (`countersign trust quorum`), before these rules are merged",
         },
         LockOut::Irreplaceable(people) => {
             let people = people.iter().map(Label::as_str).collect::<Vec<_>>().join(" or ");
@@ -29,7 +29,7 @@ pub fn find_trap(config: &Config, root: &TrustRoot) -> Option<Trap> {
                 fix: if is_mended_by_key {
                     "put `key-recovery = true` at the top of countersign.toml"
                 } else {
-                    "enrol another approver (`countersign trust add`)"
+                    "add another approver (`countersign trust add`)"
                 },
             }
         }

@@ -22,7 +22,7 @@ use crate::session::checkout;
 pub fn record(trusted: &Trusted, session: &mut Session<'_>) -> Result<String, WorkflowError> {
     if matches!(trusted.config.ledger, config::Ledger::Local(_)) {
         return Err(WorkflowError::new(Code::Error, "a local ledger keeps no starting point")
-            .hint("`countersign ci setup FORGE` creates a shared one"));
+            .hint("`countersign ci setup HOST` creates a shared one"));
     }
     let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
     let branches = RemoteBranches::list(&tree)?;

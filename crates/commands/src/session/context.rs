@@ -256,7 +256,7 @@ impl Context {
         found.map(Path::to_owned).ok_or_else(|| {
             WorkflowError::new(
                 Code::Error,
-                format!("no countersign.toml in {} or any folder above it", start.display()),
+                format!("no countersign.toml in {} or any directory above it", start.display()),
             )
             .hint("run `countersign init` to set up a project here, or name an existing one with `-C DIR`")
         })
@@ -268,7 +268,7 @@ impl Context {
             Some(folder) => Ok(self.path(folder)),
             None if demanded && !self.attended => Err(WorkflowError::new(
                 Code::Usage,
-                "`--trusted DIR` is required when not on a terminal: it names the folder whose countersign.toml, trust.json and policies count",
+                "`--trusted DIR` is required when not on a terminal: it names the directory whose countersign.toml, trust.json and policies count",
             )
             .hint(
                 "name the checkout of the protected branch: `--trusted DIR` (`--trusted .` if this is it)",
@@ -299,8 +299,8 @@ impl Context {
         match absolute("HOME") {
             Some(home) => Ok(home.join(".local/state/countersign")),
             None => {
-                Err(WorkflowError::new(Code::Error, "there is no home folder to keep state in")
-                    .hint("set HOME, or COUNTERSIGN_STATE to a folder of yours"))
+                Err(WorkflowError::new(Code::Error, "there is no home directory to keep state in")
+                    .hint("set HOME, or COUNTERSIGN_STATE to a directory of yours"))
             }
         }
     }
@@ -325,6 +325,6 @@ impl Context {
 /// Converts a state folder error and adds a hint.
 pub fn state_error(code: Code, error: &StateError) -> WorkflowError {
     WorkflowError::from_error(code, error).hint(
-        "the state folder must be yours alone and outside every checkout; COUNTERSIGN_STATE names another",
+        "the state directory must be yours alone and outside every checkout; COUNTERSIGN_STATE names another",
     )
 }

@@ -17,7 +17,7 @@ const VARIABLE: &str = "COUNTERSIGN_MASKING_KEY";
 /// The entry of `[secrets]` from which a team reads its key.
 const ENTRY: &str = "masking-key";
 /// How to get the right key.
-pub(super) const HINT: &str = "share one key: put the planner's (the file `masking` in its state folder) in your secret store, and name that as `[secrets.masking-key]` in countersign.toml, or set COUNTERSIGN_MASKING_KEY";
+pub(super) const HINT: &str = "share one key: put the planner's (the file `masking` in its state directory) in your secret store, and name that as `[secrets.masking-key]` in countersign.toml, or set COUNTERSIGN_MASKING_KEY";
 
 /// The key of the environment, else of the team, else of this machine; `None` if there is none.
 pub(crate) fn load(
@@ -28,7 +28,7 @@ pub(crate) fn load(
         MaskingKey::parse(text).map(Some).map_err(|error| {
             WorkflowError::new(Code::Error, format!("{source} cannot be used"))
                 .because(error.to_string())
-                .hint("set it to the text of the file `masking` of the state folder where the plan was made")
+                .hint("set it to the text of the file `masking` of the state directory where the plan was made")
         })
     };
     // A pipeline sets the variable to nothing if its secret is not defined.

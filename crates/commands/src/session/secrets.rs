@@ -97,7 +97,7 @@ pub(crate) fn vault_error(error: &VaultError) -> WorkflowError {
             "use a regular file of at most 1 MiB; its path is relative to countersign.toml"
         }
         VaultError::Command { .. } => {
-            "run it by hand in the folder of countersign.toml: it must print the value and exit with 0"
+            "run it by hand in the directory of countersign.toml: it must print the value and exit with 0"
         }
         VaultError::Empty { .. } => "an empty value is treated as a mistake",
         VaultError::NotText { .. } => "`data` takes any bytes, `stringData` text only",

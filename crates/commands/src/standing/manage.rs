@@ -63,11 +63,11 @@ pub fn endings(trusted: &Trusted, now: Instant) -> Vec<Ending> {
         });
         match end {
             Ok(at) => (at.seconds_since(now) <= WARNING_DAYS * 86_400).then(|| Ending {
-                problem: format!("standing approval {name} ends at {at}"),
+                problem: format!("auto-approval rule {name} ends at {at}"),
                 fix: format!("extend it: `countersign standing renew {name} --until DATE`"),
             }),
             Err(error) => Some(Ending {
-                problem: format!("standing approval {name} is not in force: {error}"),
+                problem: format!("auto-approval rule {name} is not in force: {error}"),
                 fix: hint(&error, &name),
             }),
         }
@@ -79,7 +79,7 @@ pub fn endings(trusted: &Trusted, now: Instant) -> Vec<Ending> {
 pub fn describe(Standing { terms, signed }: &Standing) -> String {
     let digest = signed.digest;
     let Terms { name, environment, expires_at, class, requested_by, id, policy_digest, .. } = terms;
-    let mut text = format!("Standing approval {name}, proposed by {requested_by}\n");
+    let mut text = format!("Auto-approval rule {name}, proposed by {requested_by}\n");
     text.push_str(&format!(
         "  Until {expires_at}, anybody may change this in {environment} without further approval:\n"
     ));
@@ -138,14 +138,14 @@ pub fn open(
 ) -> Result<Standing, WorkflowError> {
     let folder =
         list(session)?.into_iter().find(|one| one.name == name.as_str()).ok_or_else(|| {
-            WorkflowError::new(Code::Error, format!("there is no standing approval {name}"))
+            WorkflowError::new(Code::Error, format!("there is no auto-approval rule {name}"))
                 .hint("`countersign standing list` names those of this checkout")
         })?;
     Standing::open(&folder, trusted, session.now()).map_err(|error| standing_error(&error, name))
 }
 
 fn standing_error(error: &StandingError, name: &Label) -> WorkflowError {
-    WorkflowError::new(Code::Error, format!("standing approval {name}: {error}"))
+    WorkflowError::new(Code::Error, format!("auto-approval rule {name}: {error}"))
         .hint(hint(error, name.as_str()))
 }
 

@@ -78,7 +78,9 @@ impl PlanStatus {
             lines.push_str(&format!("  Not counted: {told}\n"));
         }
         if let Some(fault) = &self.drift_check_error {
-            lines.push_str("  Not checked: whether the folder has changed since it was planned.\n");
+            lines.push_str(
+                "  Not checked: whether the directory has changed since it was planned.\n",
+            );
             lines.push_str(&countersign_review::error_entry(fault));
         }
         if !self.has_ledger && self.receipt.is_none() {

@@ -92,7 +92,7 @@ pub fn check(
     surroundings: &mut dyn Surroundings,
 ) -> Result<RequestCheck, WorkflowError> {
     let CheckInputs { tree, base, trusted, stage, .. } = inputs;
-    surroundings.progress("comparing the request with its base");
+    surroundings.progress("comparing the pull request with its base");
     let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
     let changes = find_changes(inputs, &head, surroundings)?;
 

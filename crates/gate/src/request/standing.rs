@@ -248,7 +248,7 @@ impl Unplanned<'_> {
         let plain = self.changes.plain_versions_of(&self.edits, &self.inputs.trusted.config);
         for change in self.sources.iter().chain(plain) {
             let refuse =
-                |error| not_standing(vec![format!("standing approval {}: {error}", used.name)]);
+                |error| not_standing(vec![format!("auto-approval rule {}: {error}", used.name)]);
             allowed.allow(change).map_err(refuse)?;
         }
         Ok(())
@@ -301,7 +301,7 @@ impl Unplanned<'_> {
                 .map_err(|error| error.to_string())
                 .and_then(|_| standing.terms.cover_edits(&self.edits.files, is_built, namespace));
             let Err(reason) = covered else { return Ok(()) };
-            reasons.push(format!("standing approval {}: {reason}", standing.terms.name));
+            reasons.push(format!("auto-approval rule {}: {reason}", standing.terms.name));
         }
         Err(not_standing(reasons))
     }

@@ -108,7 +108,7 @@ pub(super) fn find(
         {
             Ok(status) => status,
             Err(reason) => {
-                reasons.push(format!("standing approval {}: {reason}", standing.terms.name));
+                reasons.push(format!("auto-approval rule {}: {reason}", standing.terms.name));
                 continue;
             }
         };

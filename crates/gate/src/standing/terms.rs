@@ -113,7 +113,7 @@ impl Terms {
         let problem = if canonical::to_bytes(&terms)? != bytes {
             "standing.json is not in the form that Countersign writes"
         } else if terms.objects.is_empty() || terms.fields.is_empty() {
-            "a standing approval must name objects and fields"
+            "an auto-approval rule must name objects and fields"
         } else if terms.class == Class::DataLoss {
             "a loss of data always needs people"
         } else if terms.flags.contains(&Flag::EffectUnknown)

@@ -99,7 +99,7 @@ impl Entry {
     /// Says that an item cannot be compared, because only a receipt names it.
     pub fn describe_unknown(&self, item: &str) -> String {
         format!(
-            "{item}: an earlier version applied it with plan {}, which is not in plans/; restore that folder from Git, or apply the item again",
+            "{item}: an earlier version applied it with plan {}, which is not in plans/; restore that directory from Git, or apply the item again",
             self.plan_name()
         )
     }

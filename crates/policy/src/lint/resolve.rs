@@ -465,7 +465,7 @@ impl RuleVisitor<'_, '_> {
                 self.mark_unsatisfiable(
                     span,
                     &message,
-                    "give its folder the same `input = \"object\"`".to_owned(),
+                    "give its directory the same `input = \"object\"`".to_owned(),
                 );
                 return;
             }

@@ -86,7 +86,9 @@ fn find_mistake(target: &Target, config: &Config) -> Option<&'static str> {
     if target.command.as_ref().is_none_or(|command| command.trim().is_empty()) {
         Some("add the `command` that prints the manifests, such as \"helmfile template\"")
     } else if target.inputs.is_empty() {
-        Some("list the files and folders that the command reads, such as `inputs = [\"helmfile\"]`")
+        Some(
+            "list the files and directories that the command reads, such as `inputs = [\"helmfile\"]`",
+        )
     } else if !config.sign_sources {
         // After the merge the command does not run, so the signed diffs are all that is checked.
         Some("`render = \"command\"` needs `sign-sources = true`, which `edition = 2` implies")

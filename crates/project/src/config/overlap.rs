@@ -13,7 +13,9 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
                 let first = format!("{env}/{name}");
                 let second = format!("{other_env}/{other_name}");
                 let hint = match target {
-                    Target::Directory(_) => "; `exclude` leaves the folder of one out of the other",
+                    Target::Directory(_) => {
+                        "; `exclude` leaves the directory of one out of the other"
+                    }
                     Target::Kubernetes(_) | Target::Cloudformation(_) | Target::Opentofu(_) => "",
                 };
                 return Err(ConfigError::Overlap { first, second, hint });

@@ -28,7 +28,7 @@ pub struct TargetPath(String);
 /// An invalid [`TargetPath`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error(
-    "{0:?} is not a folder inside the project (relative, `/`-separated, without `..`; `.` is the project itself)"
+    "{0:?} is not a directory inside the project (relative, `/`-separated, without `..`; `.` is the project itself)"
 )]
 pub struct PathError(String);
 

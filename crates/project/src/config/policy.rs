@@ -106,7 +106,7 @@ impl<'de> Visitor<'de> for PolicyFolderVisitor {
     type Value = PolicyFolder;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a folder, or a table such as {path = \"policy\", input = \"object\"}")
+        f.write_str("a directory, or a table such as {path = \"policy\", input = \"object\"}")
     }
 
     fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<PolicyFolder, E> {

@@ -99,7 +99,7 @@ pub(super) fn validate_options(
     has_folder: bool,
 ) -> Result<(), String> {
     if render.is_some() && !has_folder {
-        return Err("`render` needs `source`, the folder that is built".to_owned());
+        return Err("`render` needs `source`, the directory that is built".to_owned());
     }
     if matches!(render, None | Some(Renderer::Kustomize | Renderer::Command))
         && *helm != HelmOptions::default()

@@ -206,7 +206,7 @@ fn describe_module(
 
 fn describe_folder(project: &Label, path: &str, namespace: Option<&Label>) -> String {
     let default = namespace.map(|one| format!(" with default namespace {one}")).unwrap_or_default();
-    format!("folder {path:?} of project {project}{default}")
+    format!("directory {path:?} of project {project}{default}")
 }
 
 fn describe_cluster(uid: &str, authority: &str) -> String {

@@ -22,7 +22,7 @@ pub(super) fn check_settings(config: &Config) -> Result<(), ConfigError> {
         }
     }
     if config.policy.folders().any(TargetPath::is_project) {
-        let message = "the project root cannot be a policy folder".to_owned();
+        let message = "the project root cannot be a policy directory".to_owned();
         return wrong("policy.bundles".to_owned(), message);
     }
     let whole =
@@ -81,7 +81,7 @@ fn check_secret(config: &Config, secret: &Secret) -> Result<(), String> {
         }
         if !found.any(Target::accepts_secrets) {
             return Err(format!(
-                "names target {target}, a folder of manifests, which takes no secrets"
+                "names target {target}, a directory of manifests, which takes no secrets"
             ));
         }
     }

@@ -106,7 +106,7 @@ pub enum SignerError {
     #[error("the key cannot be used")]
     Setting(#[from] EnvKeyError),
     /// `~/.ssh` cannot be listed.
-    #[error("the folder of your keys cannot be listed")]
+    #[error("the directory of your keys cannot be listed")]
     Ssh(#[source] FileError),
 }
 

@@ -16,10 +16,10 @@ use crate::files::{self, FileError, Folder};
 #[derive(Debug, Error)]
 pub enum StateError {
     /// The folder cannot be opened or created, or is writable by others.
-    #[error("the state folder cannot be used")]
+    #[error("the state directory cannot be used")]
     File(#[source] FileError),
     /// The folder is inside a Git work tree.
-    #[error("the state folder cannot be used")]
+    #[error("the state directory cannot be used")]
     Location(#[source] KeyFileError),
 }
 

@@ -45,7 +45,7 @@ pub enum FileError {
     },
     /// An unexpected file type, such as a symlink or a file instead of a folder, or an invalid
     /// name.
-    #[error("{path} is {what}; only plain files and folders are used", path = .path.display())]
+    #[error("{path} is {what}; only plain files and directories are used", path = .path.display())]
     Unsupported {
         /// The file or folder.
         path: PathBuf,

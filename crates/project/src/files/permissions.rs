@@ -52,7 +52,7 @@ impl Folder {
                 Err(source) if source.kind() != std::io::ErrorKind::AlreadyExists => {
                     return Err(FileError::System { path, verb: "made", source });
                 }
-                Ok(()) | Err(_) => self.sync(name, &format!("folder {name}"))?,
+                Ok(()) | Err(_) => self.sync(name, &format!("directory {name}"))?,
             }
         }
         let folder = self.folder(name)?;

@@ -64,7 +64,7 @@ pub fn open_folder(path: &Path) -> Result<Folder, FileError> {
     let found = found.map_err(failed)?;
     let kind = found.file_type();
     if kind.is_symlink() || !kind.is_dir() {
-        let what = if kind.is_symlink() { "a symlink" } else { "not a folder" };
+        let what = if kind.is_symlink() { "a symlink" } else { "not a directory" };
         return Err(FileError::Unsupported { path: path.to_owned(), what });
     }
     let dir = Dir::open_ambient_dir(path, ambient_authority()).map_err(failed)?;
@@ -178,7 +178,7 @@ impl Folder {
                 return Err(FileError::Unsupported { path: inner, what });
             }
             if !kind.is_dir() {
-                return Err(FileError::Unsupported { path: inner, what: "not a folder" });
+                return Err(FileError::Unsupported { path: inner, what: "not a directory" });
             }
             // Do not follow a symlink swapped in since the check.
             let dir = at.dir.open_dir_nofollow(part).map_err(failed)?;

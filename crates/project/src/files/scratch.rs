@@ -119,7 +119,7 @@ impl Scratch {
     fn prepare_path(&self, path: &str) -> Result<PathBuf, FileError> {
         let whole = self.path.join(path);
         if !Path::new(path).components().all(|part| matches!(part, Component::Normal(_))) {
-            let what = "not a path beneath the folder that it is copied to";
+            let what = "not a path beneath the directory that it is copied to";
             return Err(FileError::Unsupported { path: whole, what });
         }
         let above = whole.parent().unwrap_or(&self.path).to_owned();

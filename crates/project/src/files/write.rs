@@ -103,7 +103,7 @@ impl Folder {
     pub fn remove(&self, name: &str) -> Result<(), FileError> {
         if self.kind(name)? == Some(true) {
             let path = self.path.join(name);
-            return Err(FileError::Unsupported { path, what: "a folder" });
+            return Err(FileError::Unsupported { path, what: "a directory" });
         }
         step(&format!("remove {name}"));
         self.dir.remove_file(name).map_err(|source| self.io_error(name, "removed", source))?;
@@ -214,9 +214,9 @@ impl Folder {
     }
 
     pub(super) fn create_subfolder(&self, name: &str) -> Result<(), FileError> {
-        step(&format!("folder {name}"));
+        step(&format!("directory {name}"));
         match self.dir.create_dir(name) {
-            Ok(()) => self.sync(name, &format!("folder {name}")),
+            Ok(()) => self.sync(name, &format!("directory {name}")),
             Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Ok(()),
             Err(source) => Err(self.io_error(name, "made", source)),
         }
@@ -228,7 +228,7 @@ impl Folder {
         match self.dir.symlink_metadata(name) {
             Ok(found) => match unsupported_file_type(&found.file_type()) {
                 Some(what) => Err(FileError::Unsupported { path, what }),
-                None if found.is_dir() => Err(FileError::Unsupported { path, what: "a folder" }),
+                None if found.is_dir() => Err(FileError::Unsupported { path, what: "a directory" }),
                 None => Ok(Some(found.permissions())),
             },
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
@@ -296,7 +296,7 @@ impl Folder {
 
     /// Makes the entries durable after a change of `name`.
     pub(super) fn sync(&self, name: &str, what: &str) -> Result<(), FileError> {
-        step(&format!("{what}: sync folder"));
+        step(&format!("{what}: sync directory"));
         let synced = self.dir.open(".").and_then(|folder| folder.sync_all());
         synced.map_err(|source| FileError::Unsynced { path: self.path.join(name), source })?;
         step(&format!("{what}: done"));

@@ -52,7 +52,7 @@ pub enum BundleError {
     },
     /// A bundle without a declared input has rules for two kinds.
     #[error(
-        "the policies in {bundle} are for both objects and Terraform plans; give each kind a folder of its own"
+        "the policies in {bundle} are for both objects and Terraform plans; give each kind a directory of its own"
     )]
     MixedInputs {
         /// The bundle.
@@ -65,7 +65,9 @@ pub enum BundleError {
     #[error("{0:?} cannot name a bundle: it is empty, reserved, or used twice")]
     Name(String),
     /// Too many files, or folders too deep.
-    #[error("bundle {bundle} has more than {MAX_FILES} files, or folders deeper than {MAX_DEPTH}")]
+    #[error(
+        "bundle {bundle} has more than {MAX_FILES} files, or directories deeper than {MAX_DEPTH}"
+    )]
     TooLarge {
         /// The bundle.
         bundle: String,

@@ -69,7 +69,7 @@ fn a_mistake_is_named_with_its_line_and_the_nearest_key() {
         (&format!("{TARGET}paht = \"x\"\n"), 5, "did you mean `path`?"),
         (&format!("{TARGET}path = \"x\"\nledgr = 1\n[limits]\n"), 6, "did you mean `ledger`?"),
         (&TARGET.replace("directory", "directry"), 4, "did you mean `directory`?"),
-        (&format!("{TARGET}path = \"../x\"\n"), 5, "is not a folder inside the project"),
+        (&format!("{TARGET}path = \"../x\"\n"), 5, "is not a directory inside the project"),
         ("name = \"a\"\n[limits]\nmax-byte = 1\n", 3, "did you mean `max-bytes`?"),
         ("name = \"a\"\n[policy]\nbundle = []\n", 3, "did you mean `bundles`?"),
         ("name = \"a\"\n[ledger]\nkind = \"local\"\npaht = \"/x\"\n", 4, "did you mean `path`?"),
@@ -124,7 +124,7 @@ fn a_target_must_be_an_unreserved_folder_inside_the_project() {
         assert!(Config::parse(&text).is_ok(), "{path}: {:?}", Config::parse(&text));
     }
     let all = format!("{TARGET}path = \"m\"\n\n[policy]\nbundles = [\".\"]\n");
-    assert!(Config::parse(&all).unwrap_err().to_string().contains("cannot be a policy folder"));
+    assert!(Config::parse(&all).unwrap_err().to_string().contains("cannot be a policy directory"));
 }
 
 fn folder(lines: &str) -> countersign_project::config::DirectoryTarget {
@@ -426,11 +426,11 @@ fn a_bundle_is_a_folder_or_a_table() {
     for (bundles, says) in [
         ("[{path = \"a\", inptu = \"object\"}]", "did you mean `input`?"),
         ("[{path = \"a\", input = \"objects\"}]", "did you mean `object`?"),
-        ("[{path = \"../a\"}]", "is not a folder inside the project"),
+        ("[{path = \"../a\"}]", "is not a directory inside the project"),
         ("[{input = \"object\"}]", "missing field `path`"),
-        ("[{path = \".\", input = \"object\"}]", "cannot be a policy folder"),
+        ("[{path = \".\", input = \"object\"}]", "cannot be a policy directory"),
         ("[{path = \"a\", namespaces = [\"main\"]}]", "`namespaces` without `input = \"object\"`"),
-        ("[1]", "a folder, or a table"),
+        ("[1]", "a directory, or a table"),
     ] {
         let error = parse(bundles).unwrap_err().to_string();
         assert!(error.contains(says), "{bundles}: {error}");

@@ -179,7 +179,9 @@ impl Engine {
             if chosen.iter().any(|(_, other, _)| other.deploys(candidate)) {
                 continue;
             } else if chosen.iter().any(|(_, other, _)| other.omits(folder)) {
-                survey.rejected.insert(folder.clone(), "the folder above it leaves it out".into());
+                survey
+                    .rejected
+                    .insert(folder.clone(), "the directory above it leaves it out".into());
                 continue;
             }
             for entry in self.variants(tree, folder, candidate.controller) {

@@ -151,7 +151,7 @@ impl RenderError {
     pub fn hint(&self) -> &'static str {
         match self {
             Self::NoProgram(_) => "install it, or put it on the PATH",
-            Self::Failed { .. } => "run it by hand in that folder",
+            Self::Failed { .. } => "run it by hand in that directory",
             Self::Nondeterministic(_) => {
                 "set fixed values instead of generating them (passwords, certificates, timestamps)"
             }

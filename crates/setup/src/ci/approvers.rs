@@ -144,7 +144,7 @@ fn identify(
         return Ok((known, Vec::new()));
     }
     let by_hand = format!(
-        "or enrol a key from a file first: `countersign trust add NAME --key FILE.pub --role approver`, then `--approver NAME={login}`"
+        "or add a key from a file first: `countersign trust add NAME --key FILE.pub --role approver`, then `--approver NAME={login}`"
     );
     let lines = api.map_err(ApiError::clone).and_then(|api| api.keys_of(login)).map_err(|why| {
         WorkflowError::new(Code::Error, format!("the keys of {login} cannot be read"))
@@ -227,9 +227,9 @@ fn confirm(
         return Ok(());
     }
     let message =
-        format!("no key of {} is confirmed, so nobody was enrolled", unconfirmed.join(" or "));
+        format!("no key of {} is confirmed, so nobody was added", unconfirmed.join(" or "));
     Err(WorkflowError::new(Code::Usage, message).because_all(lines).hint(format!(
-        "run this again with `--fingerprint SHA256:…` for each key to enrol; {compare}"
+        "run this again with `--fingerprint SHA256:…` for each key to add; {compare}"
     )))
 }
 

@@ -107,7 +107,7 @@ fn report(
     session: &mut Session<'_, '_>,
 ) {
     let push = format!("git push {remote} HEAD");
-    let commands = ["git add -A", "git commit -m 'Review requests with Countersign'", &push];
+    let commands = ["git add -A", "git commit -m 'Review pull requests with Countersign'", &push];
     let next = if written.is_empty() { &[][..] } else { &commands };
     if session.json() {
         let written = Vec::from_iter(written.keys());

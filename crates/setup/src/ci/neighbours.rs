@@ -19,7 +19,7 @@ pub(super) fn adapt(forge: Forge, top: &Path, config: &Config, written: &mut Fil
     let Some((path, text)) = renovate_config(top) else { return notes };
     if forge != Forge::Github && config.requests.bots.is_empty() {
         notes.push(
-            "Run this again with `--bot LOGIN`, so that Renovate's requests are known as a bot's."
+            "Run this again with `--bot LOGIN`, so that Renovate's pull requests are known as a bot's."
                 .to_owned(),
         );
     }

@@ -90,7 +90,7 @@ impl Expected<'_> {
         findings.require(
             left.is_empty(),
             "only the published repository has the applier's secrets",
-            "a request that replaces a job can still get secrets of the applier",
+            "a pull request that replaces a job can still get secrets of the applier",
             format!("delete {} from this repository, and replace those keys", left.join(", ")),
         );
     }

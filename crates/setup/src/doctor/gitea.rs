@@ -26,8 +26,8 @@ pub(super) fn check(
     expected.require_check(is_required && has_actions, has_check_passed(api)?, findings);
     findings.require(
         is_set(main, "block_on_outdated_branch"),
-        "requests are checked against the newest base",
-        "a request can be merged after a check against an older base",
+        "pull requests are checked against the newest base",
+        "a pull request can be merged after a check against an older base",
         again,
     );
     // Gitea and Forgejo name this differently.

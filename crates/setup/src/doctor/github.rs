@@ -38,8 +38,8 @@ pub(super) fn check(
             || names(&rules, "type").contains(&"merge_queue");
         findings.require(
             is_current,
-            "requests are checked against the newest base",
-            "a request can be merged after a check against an older base",
+            "pull requests are checked against the newest base",
+            "a pull request can be merged after a check against an older base",
             again,
         );
         findings.require(
@@ -106,8 +106,8 @@ pub(super) fn check(
     let dependabot = api.get("/dependabot/secrets?per_page=100")?;
     findings.advise(
         names(at(&dependabot, "/secrets"), "name").contains(&"COUNTERSIGN_PLANNER_KEY"),
-        "the requests of Dependabot are planned",
-        "the requests of Dependabot are not planned, because it lacks the planner's key",
+        "the pull requests of Dependabot are planned",
+        "the pull requests of Dependabot are not planned, because it lacks the planner's key",
         format!("make a new key: `countersign trust remove ci-planner`, then {again}"),
     );
     Ok(())

@@ -33,8 +33,8 @@ pub(super) fn check(
     findings.advise(
         at(&project, "/merge_trains_enabled") == true
             || at(&project, "/merge_method").as_str().is_some_and(|method| method != "merge"),
-        "requests are checked against the newest base",
-        "a request can be merged after a check against an older base",
+        "pull requests are checked against the newest base",
+        "a pull request can be merged after a check against an older base",
         "in the settings of merge requests, choose a semi-linear history or merge trains",
     );
     let rules = api.get("/protected_branches?per_page=100")?;

@@ -106,7 +106,7 @@ pub(super) fn report(directory: &Path, findings: &mut Findings) {
             (State::Advice, "comment, or required check if the Git host requires it")
         }
         _ if has_workflow(&top) => (State::Advice, "comment, which stops no merge"),
-        _ => (State::Advice, "none, because no pipeline examines requests"),
+        _ => (State::Advice, "none, because no pipeline examines pull requests"),
     };
     let fix = if is_unasked {
         "to find out, let `doctor` ask the Git host, as said above"

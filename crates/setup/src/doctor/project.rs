@@ -110,7 +110,7 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         findings.add(
             State::Advice,
             format!("{key} has no passphrase, so any program or agent of this account can approve as {person}"),
-            format!("run `ssh-keygen -p -f {key}`, or enrol a key that needs a touch"),
+            format!("run `ssh-keygen -p -f {key}`, or add a key that needs a touch"),
         );
     }
 

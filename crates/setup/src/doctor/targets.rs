@@ -166,7 +166,7 @@ fn check_render(config: &Config, files: &RepositoryFiles, findings: &mut Finding
             findings.add_with_lines(
                 State::Problem,
                 format!("{}/{} has no `render`, so policies and reviews miss what {tool} builds from {path}", holder.environment, holder.name),
-                "add this to countersign.toml, or `exclude` the folder if it is not deployed:",
+                "add this to countersign.toml, or `exclude` the directory if it is not deployed:",
                 target_lines(&build.target(), holder.environment, &name),
             );
         }

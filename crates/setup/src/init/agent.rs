@@ -42,7 +42,7 @@ pub(super) fn write(
         return Ok(Code::Ok);
     }
     if rights.is_empty() {
-        session.print("Every target is a folder of this project: an agent only needs access to its own clone.\n");
+        session.print("Every target is a directory of this project: an agent only needs access to its own clone.\n");
     } else {
         session.print(&format!(
             "Wrote permissions that let {user} read and propose, but change nothing:\n"

@@ -19,7 +19,7 @@ pub(super) fn project_name(args: &InitArgs, path: &Path) -> Result<Label, Workfl
         label(full.file_name()?.to_str()?)
     };
     args.name.clone().or_else(of_folder).ok_or_else(|| {
-        WorkflowError::new(Code::Error, "cannot derive a project name from the folder's name")
+        WorkflowError::new(Code::Error, "cannot derive a project name from the directory's name")
             .hint("give one with --name")
     })
 }

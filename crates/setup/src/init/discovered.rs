@@ -55,7 +55,7 @@ impl Discovered {
         }
         if discovery.is_empty() {
             return Err(WorkflowError::new(Code::Error, "no manifests, charts or root modules were found")
-                .hint("name a folder of manifests with --manifests PATH")
+                .hint("name a directory of manifests with --manifests PATH")
                 .hint("or a root module with --opentofu DIR, a cluster with --context NAME, or a stack with --stack NAME"));
         }
         let default = discovery.default_environment(&args.env);
@@ -73,7 +73,7 @@ impl Discovered {
     pub(super) fn notes(&self, config: &Config) -> Vec<String> {
         let mut notes = self.discovery.notes();
         if config.environments.len() > 1 {
-            notes.push("The environments were read from the names of folders and files: check them in countersign.toml, because each has its own quorum of approvers.".to_owned());
+            notes.push("The environments were read from the names of directories and files: check them in countersign.toml, because each has its own quorum of approvers.".to_owned());
         }
         notes.extend(self.unreached.describe("target"));
         notes

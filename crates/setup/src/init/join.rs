@@ -110,7 +110,7 @@ pub(super) fn join(
     if !optional.is_empty() && !session.quiet() {
         text.push_str(
             "To approve, you need no machine keys: the pipeline plans and applies. Only to do that on this\n\
-             machine too, have these enrolled:\n",
+             machine too, have these added:\n",
         );
         text.extend(optional.iter().map(|command| format!("  {command}\n")));
     }

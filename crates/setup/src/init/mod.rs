@@ -120,7 +120,7 @@ pub fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, Workf
         return agent::write(user, &path, session);
     }
     let root = files::open_folder(&path).map_err(|error| {
-        WorkflowError::from(error).hint("run init in an existing folder that contains manifests")
+        WorkflowError::from(error).hint("run init in an existing directory that contains manifests")
     })?;
     let there = |name| root.kind(name).map_err(WorkflowError::from);
     if there("countersign.toml")?.is_some() {
@@ -153,7 +153,7 @@ pub fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, Workf
     if there("plans")? == Some(false) {
         return Err(WorkflowError::new(
             Code::Error,
-            "plans is a file, and plans go into a folder of that name",
+            "plans is a file, and plans go into a directory of that name",
         )
         .hint("rename it"));
     }

@@ -34,14 +34,14 @@ impl PlanningContext<'_> {
         let unclear = WorkflowError::new(Code::Usage, message);
         if of_folder.is_empty() {
             return Err(unclear
-                .because("on the protected branch, no target has the folder of that file, or the current one")
-                .hint("run this in the module's folder, or name its target with --env and --target")
+                .because("on the protected branch, no target has the directory of that file, or the current one")
+                .hint("run this in the module's directory, or name its target with --env and --target")
                 .hint("for a new module, merge its target first: `countersign init --opentofu FOLDER` prints it"));
         }
         match with_state_of(&path, &of_folder, &self.project)?.as_slice() {
             [only] => Ok(*only),
             [] => Err(unclear
-                .because("no target of its folder has its backend, workspace and lineage")
+                .because("no target of its directory has its backend, workspace and lineage")
                 .hint(format!(
                     "to see what differs, name one with --env and --target: {}",
                     names(&of_folder)

@@ -73,7 +73,7 @@ impl Origin {
         named: Option<&str>,
         session: &mut Session<'_>,
     ) -> Result<Self, WorkflowError> {
-        session.progress("asking the remote for requests");
+        session.progress("asking the remote for pull requests");
         let tree = checkout::open(GIT_TIMEOUT, session)?;
         let branches = RemoteBranches::list(&tree)?;
         let protected = branches.protected()?;
@@ -86,7 +86,7 @@ impl Origin {
         if let (Some(name), true) = (named, requests.is_empty()) {
             let message = format!("{} is where the protected branch is", Untrusted::value(name));
             return Err(WorkflowError::new(Code::Error, message).hint(
-                "to approve a merged plan, name its folder: `countersign approve plans/NAME`",
+                "to approve a merged plan, name its directory: `countersign approve plans/NAME`",
             ));
         }
         let (repository, tip) = (tree.repository(), protected.head);

@@ -86,7 +86,7 @@ impl super::Check for Check {
     fn describe(&self, target: &TargetIdentity) -> Vec<DescriptionPart> {
         let TargetIdentity::Directory { path, render, .. } = target else { return Vec::new() };
         let mut parts =
-            vec![DescriptionPart::text("folder "), DescriptionPart::name(format!("{path}/"))];
+            vec![DescriptionPart::text("directory "), DescriptionPart::name(format!("{path}/"))];
         parts.extend(render.map(|by| DescriptionPart::text(format!(", built by {}", by.name()))));
         parts
     }

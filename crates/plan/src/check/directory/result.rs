@@ -36,8 +36,8 @@ pub fn evaluate_action(
             }
             after
         }
-        Action::Stack(_) => return Err("a folder of manifests has no stacks".to_owned()),
-        Action::Module(_) => return Err("a folder of manifests has no modules".to_owned()),
+        Action::Stack(_) => return Err("a directory of manifests has no stacks".to_owned()),
+        Action::Module(_) => return Err("a directory of manifests has no modules".to_owned()),
         Action::Edit(_) => {
             return Err("file edits and object operations need separate plans".to_owned());
         }
@@ -79,8 +79,10 @@ pub fn evaluate_action(
 fn evaluate_deletion(propagation: Propagation) -> Result<Value, String> {
     match propagation {
         Propagation::Background | Propagation::Foreground => Ok(Value::Null),
-        Propagation::Orphan => Err("a folder of manifests cannot say that the dependents of an \
+        Propagation::Orphan => {
+            Err("a directory of manifests cannot say that the dependents of an \
              object stay; leave `propagation: Orphan` out"
-            .to_owned()),
+                .to_owned())
+        }
     }
 }

@@ -33,7 +33,7 @@ pub(super) fn validate_change<'s>(
         && observed.warnings.is_empty()
         && observed.guard.keys().all(|name| name == FILE_GUARD && observed.before.is_null());
     if !observed_nothing {
-        let message = "a folder of manifests has no unknown, force, warnings or fields without effect, and only a new object has a guard: its file";
+        let message = "a directory of manifests has no unknown, force, warnings or fields without effect, and only a new object has a guard: its file";
         return Err(mismatch_error(operation, message));
     }
     Ok(from_difference(operation, observed, difference))

@@ -26,7 +26,7 @@ fn a_database_that_loses_sight_of_its_data_is_more_than_a_restart() {
     table.says(
         &edit("volumeMounts/0/subPath", json!("fresh")),
         "D~",
-        "another folder of claim data (fresh)",
+        "another directory of claim data (fresh)",
     );
     table.says(
         &edit("volumeMounts/0/mountPath", json!("/data")),

@@ -363,7 +363,7 @@ fn a_deleted_object_that_nothing_names_takes_nothing_away() {
     let with_user = |trial: Trial| {
         trial.live(WEB, &format!("{POD}/serviceAccountName"), json!("retired")).delete(WEB)
     };
-    table.says(&with_user(account(json!({}))), "M~", "no object of this folder names it");
+    table.says(&with_user(account(json!({}))), "M~", "no object of this directory names it");
     table.row("no former user", &account(json!({})), "O~", ".");
     table.row(
         "a cloud role",

@@ -115,7 +115,7 @@ pub enum VaultError {
     },
     /// A secret field contains something other than a reference.
     #[error(
-        "{place} holds something other than a reference to a secret; only folders of manifests take sops ciphertext"
+        "{place} holds something other than a reference to a secret; only directories of manifests take sops ciphertext"
     )]
     Literal {
         /// `Kind/namespace/name#/pointer`.

@@ -132,7 +132,9 @@ pub enum LocationError {
     )]
     Scheme,
     /// A `file://` URL.
-    #[error("a folder does not support conditional writes; choose the ledger kind local instead")]
+    #[error(
+        "a directory does not support conditional writes; choose the ledger kind local instead"
+    )]
     Folder,
     /// A URL segment is missing or has invalid characters.
     #[error("its url has no valid {0} (letters, digits, - _ and . only)")]

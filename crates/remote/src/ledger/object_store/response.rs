@@ -217,7 +217,7 @@ fn classify_client_error(
         }
         Error::NotImplemented { implementer, .. } => {
             let folder = implementer.contains("LocalFileSystem");
-            let hint = if folder { "; choose the ledger kind local for a folder" } else { "" };
+            let hint = if folder { "; choose the ledger kind local for a directory" } else { "" };
             refused(ObjectError::Unconditional { doing, hint })
         }
         Error::InvalidPath { .. } => refused(ObjectError::Key(source)),

@@ -51,7 +51,7 @@ pub(crate) fn find(
     let (survey, branches) = gitops::survey(project, session)?;
     let mut found = Gitops::new(survey, branches, files);
     if found.survey.entry_points.is_empty() {
-        let message = "no manifest of Argo CD or Flux deploys a folder of this project";
+        let message = "no manifest of Argo CD or Flux deploys a directory of this project";
         let none = WorkflowError::new(Code::Error, message);
         let none = found.rejected().into_iter().fold(none, WorkflowError::because);
         return Err(none.hint("without `--gitops`, init looks for the manifests themselves"));
@@ -108,7 +108,7 @@ impl Gitops {
         }
         let unread = shorten(Vec::from_iter(self.survey.unread_repositories.iter().cloned()));
         let note = format!(
-            "The applications in {} were not read, so the folders that they may deploy have targets of their own: {}. Delete those that are not deployed.",
+            "The applications in {} were not read, so the directories that they may deploy have targets of their own: {}. Delete those that are not deployed.",
             unread.join(", "),
             shorten(folders.names().map(|name| name.to_string()).collect()).join(", "),
         );
@@ -176,7 +176,7 @@ impl Gitops {
         let others = Vec::from_iter(self.survey.application_repositories.iter().cloned());
         if !others.is_empty() {
             lines.push(format!(
-                "applications = {}   # they deploy folders of this one",
+                "applications = {}   # they deploy directories of this one",
                 list(&others)
             ));
         }

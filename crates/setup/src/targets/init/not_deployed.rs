@@ -90,7 +90,8 @@ impl NotDeployed {
                 .to_owned(),
         ];
         lines.extend(wrap(&self.files));
-        lines.push("  \"!*/\",                      # those mean files, not folders".to_owned());
+        lines
+            .push("  \"!*/\",                      # those mean files, not directories".to_owned());
         lines.extend(wrap(&self.exceptions));
         lines.extend(wrap(&self.folders));
         lines.push("]".to_owned());

@@ -21,7 +21,7 @@ pub enum CommitError {
     #[error("{} is not in a Git checkout", .0.display())]
     NoCheckout(PathBuf),
     /// The plan's folder, which receives the receipt, is outside the checkout.
-    #[error("the plan's folder {} is not in the checkout at {}", .folder.display(), .top.display())]
+    #[error("the plan's directory {} is not in the checkout at {}", .folder.display(), .top.display())]
     PlanElsewhere {
         /// The plan's folder.
         folder: PathBuf,
@@ -63,7 +63,7 @@ pub enum CommitError {
         there: String,
     },
     /// Files of the target differ from HEAD.
-    #[error("the target's folder has uncommitted changes: {}", summarize_paths(.0))]
+    #[error("the target's directory has uncommitted changes: {}", summarize_paths(.0))]
     UncommittedChanges(Vec<String>),
     /// Files of the target have staged changes.
     #[error("changes of the target are staged: {}", summarize_paths(.0))]
@@ -113,7 +113,7 @@ impl CommitError {
             Self::NoCheckout(_) | Self::Unborn => {
                 "run it in a checkout of the branch to commit to, or leave `--commit` out"
             }
-            Self::PlanElsewhere { .. } => "name the plan's folder in this checkout",
+            Self::PlanElsewhere { .. } => "name the plan's directory in this checkout",
             Self::Detached => "name the branch to commit to: `--branch NAME`",
             Self::OtherBranch { .. } => "check that branch out, or leave `--branch` out",
             Self::NoBranch { .. } => {

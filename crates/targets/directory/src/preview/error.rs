@@ -15,11 +15,11 @@ use super::ObjectLocation;
 #[derive(Debug, Error)]
 pub enum ObserveError {
     /// The target's folder or a changed file is missing, or is not a regular folder or file.
-    #[error("the target's folder cannot be read")]
+    #[error("the target's directory cannot be read")]
     Files(#[from] FileError),
     /// Folders are nested too deeply.
     #[error(
-        "{path} is nested deeper than {most} folders (`limits.max-depth`); leave it out with `exclude`"
+        "{path} is nested deeper than {most} directories (`limits.max-depth`); leave it out with `exclude`"
     )]
     Depth {
         /// Path beneath the target's folder.
@@ -29,7 +29,7 @@ pub enum ObserveError {
     },
     /// The manifests exceed the size limit.
     #[error(
-        "the manifests of the target's folder have more than {most} bytes (`limits.max-tree-bytes`); leave files out with `exclude`"
+        "the manifests of the target's directory have more than {most} bytes (`limits.max-tree-bytes`); leave files out with `exclude`"
     )]
     TooLarge {
         /// The limit.

@@ -32,7 +32,7 @@ pub(super) fn evaluate_operation<'t>(
     let found = located.find(&id).map_err(|places| {
         refuse(format!(
             "{} is defined in {}, and which of them to change is not clear; point `path` of target \
-             {target} at the folder of one, or leave the others out with `exclude`",
+             {target} at the directory of one, or leave the others out with `exclude`",
             object::display_id(&id),
             format_locations(&places)
         ))

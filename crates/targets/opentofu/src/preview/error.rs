@@ -292,7 +292,7 @@ impl TargetError for ObserveError {
         };
         match self {
             Self::NoProgram(_) => "install it, or set `program` of the target in countersign.toml",
-            Self::NoModule(_) => "`path` of the target names the folder with its `.tf` files",
+            Self::NoModule(_) => "`path` of the target names the directory with its `.tf` files",
             Self::NoFile(_) => {
                 "remove it from `files`, `variable-files` or `backend-files`, or add it to the repository"
             }
@@ -304,7 +304,7 @@ impl TargetError for ObserveError {
                     "use other keys, or list the variable in `not-secret` of the target if its values may be read"
                 }
                 ModuleRefusal::Unlocked(_) | ModuleRefusal::NotLocked(_) => {
-                    "run the program's own `init` in the folder, and commit .terraform.lock.hcl; `providers lock -platform=...` adds other machines"
+                    "run the program's own `init` in the directory, and commit .terraform.lock.hcl; `providers lock -platform=...` adds other machines"
                 }
                 ModuleRefusal::Blocked(_) => {
                     "first remove `prevent_destroy` or the condition in a separate plan"
@@ -330,7 +330,7 @@ impl TargetError for ObserveError {
                     "use a fixed value instead of `plantimestamp()` or the data source, or name the attribute in `ignore`; terraform-aws-lambda needs `trigger_on_package_timestamp = false`"
                 }
                 ModuleRefusal::Bundled(_) => {
-                    "name their folder as `providers` of the target, so that the lock file is enforced"
+                    "name their directory as `providers` of the target, so that the lock file is enforced"
                 }
                 ModuleRefusal::Remote(_) => {
                     "keep the state in another backend, or use the service's own approvals"
@@ -346,7 +346,7 @@ impl TargetError for ObserveError {
                     "set it, or remove it from `environment` of the target"
                 }
                 ModuleRefusal::NotCommitted(_) => {
-                    "name it or its folder in `files` of the target, or delete it; commit it only if it has no secret"
+                    "name it or its directory in `files` of the target, or delete it; commit it only if it has no secret"
                 }
                 ModuleRefusal::TerragruntUnit(_) => {
                     "set `terragrunt = true` in the target, or `false` to run the program without it"

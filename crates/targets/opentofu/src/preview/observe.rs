@@ -304,9 +304,9 @@ impl<'r> ModuleObserver<'r> {
             .collect();
         if self.module_target.sandboxed && self.target().passes_env_var("HOME") {
             let text = if self.target().sandbox_logins {
-                "Planned in a sandbox, with the cloud logins that the target names and nothing else of your home folder."
+                "Planned in a sandbox, with the cloud logins that the target names and nothing else of your home directory."
             } else {
-                "Planned in a sandbox, without your home folder and the credentials there."
+                "Planned in a sandbox, without your home directory and the credentials there."
             };
             said.push(text.to_owned());
         }

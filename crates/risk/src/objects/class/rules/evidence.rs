@@ -116,25 +116,25 @@ fn describe(evidence: Evidence, witness: &str) -> String {
             format!("only allows more, since {witness} already denies the rest")
         }
         Evidence::NewNamespace => "applies only to a new namespace".to_owned(),
-        Evidence::SelectsNothing => "selected no workload of this folder".to_owned(),
+        Evidence::SelectsNothing => "selected no workload of this directory".to_owned(),
         Evidence::WithinQuota => {
-            "leaves room for the workloads of this folder, also during a rollout".to_owned()
+            "leaves room for the workloads of this directory, also during a rollout".to_owned()
         }
         Evidence::WithinRange => {
-            "refuses no container of this folder, and lowers none of their limits".to_owned()
+            "refuses no container of this directory, and lowers none of their limits".to_owned()
         }
         Evidence::EnoughReplicas => format!("keeps at least the pods that {witness} has"),
         Evidence::CompliantPods => {
-            "the workloads of this folder meet its new Pod Security level".to_owned()
+            "the workloads of this directory meet its new Pod Security level".to_owned()
         }
         Evidence::UsersAdmitted => format!(
-            "still serves all its users in this folder, such as {witness}; users elsewhere were not examined"
+            "still serves all its users in this directory, such as {witness}; users elsewhere were not examined"
         ),
         Evidence::ListenersKept => {
             format!("{witness} still serves its requests, or redirects them to HTTPS")
         }
         Evidence::Unnamed => {
-            "no object of this folder names it any more; users elsewhere were not examined"
+            "no object of this directory names it any more; users elsewhere were not examined"
                 .to_owned()
         }
         Evidence::DefaultMoves => format!(

@@ -120,7 +120,7 @@ fn check_closed(context: &RuleContext<'_>, direction: Direction, out: &mut Findi
         let (class, users) = match users.find(|edge| edge_types::part(&edge.by) == direction.name())
         {
             Some(edge) if edge.after => {
-                (MUTATING, ", except for the pods and declared ports of this folder".to_owned())
+                (MUTATING, ", except for the pods and declared ports of this directory".to_owned())
             }
             Some(edge) => (OUTAGE, format!(", which cuts off {}", quote::object(&edge.to))),
             None => (OUTAGE, String::new()),

@@ -152,7 +152,7 @@ fn check_reference_grant(context: &RuleContext<'_>, out: &mut Findings) {
         let (class, says) = match context.outgoing(edge_types::PERMITS).next() {
             Some(edge) if edge.after => (
                 MUTATING,
-                "grants less, and still all that the routes of this folder use".to_owned(),
+                "grants less, and still all that the routes of this directory use".to_owned(),
             ),
             Some(edge) => {
                 let user = quote::object(&edge.to);

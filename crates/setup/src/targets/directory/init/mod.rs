@@ -114,7 +114,7 @@ pub(crate) fn existing_folder(typed: &str, root: &Folder) -> Result<TargetPath, 
     let path = target_path(typed.trim_start_matches("./").trim_end_matches('/'))?;
     root.folder(path.as_str()).map_err(|error| {
         WorkflowError::from_error(Code::Error, &error)
-            .hint("--manifests names a folder inside the project")
+            .hint("--manifests names a directory inside the project")
     })?;
     Ok(path)
 }
@@ -140,8 +140,8 @@ pub(crate) fn name_targets(
         let is_taken = |name: &Label| taken.contains(name) || name.as_str() == "rules";
         let name = unique_name(&wanted, is_taken).or_else(|| unique_name(MANIFESTS, is_taken));
         taken.push(name.ok_or_else(|| {
-            WorkflowError::new(Code::Error, "cannot derive target names from the folder names")
-                .hint("name one folder with --manifests PATH")
+            WorkflowError::new(Code::Error, "cannot derive target names from the directory names")
+                .hint("name one directory with --manifests PATH")
         })?);
     }
     Ok(taken.split_off(first_new))

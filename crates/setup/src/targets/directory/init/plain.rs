@@ -141,7 +141,7 @@ pub(super) fn choose_variant(
         };
         if children.len() > 1 {
             because.push(format!(
-                "the folders in {folder} have the same objects, and {most} has the most; name another with --manifests PATH"
+                "the directories in {folder} have the same objects, and {most} has the most; name another with --manifests PATH"
             ));
         }
         folder.clone_from(most);

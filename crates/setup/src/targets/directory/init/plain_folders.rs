@@ -45,7 +45,7 @@ pub(super) fn scan(
     }
     let mut inventory = scan_files(&texts, &Limits::default()).map_err(|error| {
         WorkflowError::from_error(Code::Error, &error)
-            .hint("name the folder of manifests with --manifests PATH")
+            .hint("name the directory of manifests with --manifests PATH")
     })?;
     inventory.objects.retain(|object| !TOOL_GROUPS.contains(&object.resource.group()));
     Ok(inventory)

@@ -91,7 +91,7 @@ pub(crate) fn find(
             let message = format!("there is no root module in or below {}", typed.display());
             return Err(WorkflowError::new(Code::Error, message)
                 .because("modules that others call, and examples, do not count")
-                .hint("name the folder that you run `tofu plan` or `terraform plan` in"));
+                .hint("name the directory that you run `tofu plan` or `terraform plan` in"));
         }
         is_listed &= found.iter().all(|module| module.path == path.as_str());
         paths.extend(found.into_iter().map(|module| module.path));
@@ -153,7 +153,7 @@ fn project_relative_path(project: &Path, folder: &Path) -> Result<TargetPath, Wo
     let path = path.and_then(|path| TargetPath::try_from(path).ok());
     path.ok_or_else(|| {
         WorkflowError::new(Code::Error, format!("{} is not inside the project", folder.display()))
-            .hint("run this in the folder that holds all modules")
+            .hint("run this in the directory that holds all modules")
     })
 }
 

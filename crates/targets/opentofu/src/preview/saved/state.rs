@@ -48,7 +48,7 @@ pub(super) fn ensure_same_backend(
     let (own_kind, own_settings) = initialized.as_ref().unwrap_or(&implicit);
     let is_same = |name: &&str| setting(own_settings, name) == setting(settings, name);
     if own_kind != kind || !PUBLIC_SETTINGS.iter().all(is_same) {
-        return Err(other_state("the folder is initialised for another backend".to_owned()));
+        return Err(other_state("the directory is initialised for another backend".to_owned()));
     }
     Ok(())
 }

@@ -103,7 +103,7 @@ fn check_mounts(
             (_, Some((_, folder))) => {
                 let folder = if folder.is_empty() { "the root" } else { quote::name(&folder) };
                 format!(
-                    "{path} is another folder of claim {claim} ({folder}), so its pods start without their data"
+                    "{path} is another directory of claim {claim} ({folder}), so its pods start without their data"
                 )
             }
             (Some(moved), None) => {
