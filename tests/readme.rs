@@ -9,7 +9,6 @@ mod guides;
 mod picture;
 mod shape;
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -279,7 +278,7 @@ fn the_commands_of_an_agent_and_of_people_print_what_the_page_shows() {
         ),
     ] {
         std::fs::write(tools.join(name), text).unwrap();
-        std::fs::set_permissions(tools.join(name), std::fs::Permissions::from_mode(0o755)).unwrap();
+        crate::support::git::make_executable(tools.join(name));
     }
     let mut lock = Command::new("ssh-keygen");
     lock.args(["-q", "-p", "-P", "", "-N", "secret", "-f"]).arg(home.join(".ssh/id_ed25519"));

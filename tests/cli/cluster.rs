@@ -121,8 +121,7 @@ fn a_credential_plugin_gets_neither_our_input_nor_our_secrets() {
              fi\ncat <<'END'\n{credential}\nEND\n"
         ),
     );
-    let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-    std::fs::set_permissions(shop.path("alice/.kube/plugin"), executable).unwrap();
+    crate::support::git::make_executable(shop.path("alice/.kube/plugin"));
     config["users"][0]["user"] = json!({"exec": {
         "apiVersion": "client.authentication.k8s.io/v1", "command": "./plugin",
         "interactiveMode": "IfAvailable",

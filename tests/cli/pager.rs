@@ -1,7 +1,5 @@
 //! Long pages on a terminal go through a pager, which only the user chooses.
 
-use std::os::unix::fs::PermissionsExt as _;
-
 use super::shop::Shop;
 use super::terminal::typed;
 
@@ -46,7 +44,7 @@ fn a_project_cannot_choose_the_pager() {
     let shop = Shop::planned();
     shop.write("shop/less", "#!/bin/sh\necho STARTED\n");
     let program = shop.path("shop/less");
-    std::fs::set_permissions(program, std::fs::Permissions::from_mode(0o755)).unwrap();
+    crate::support::git::make_executable(program);
     // Folders that count from where one stands are in the path, and the pager is not named.
     shop.exports("PATH", ".::/no-such-folder");
     let text = typed(&shop, &[], &["review", "plans/scale-web"]).exits(0).stdout;

@@ -255,11 +255,10 @@ impl World {
     }
 
     pub(super) fn hook(&self, name: &str, script: &str) {
-        use std::os::unix::fs::PermissionsExt as _;
         let path = self.path("shop.git/hooks").join(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, script).unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        crate::support::git::make_executable(&path);
     }
 
     /// Commits that applied the plan, newest first.

@@ -1,6 +1,5 @@
 //! Runaway policies and invalid worker programs fail with an error in bounded time.
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -83,7 +82,7 @@ fn a_program_that_is_no_worker_never_gives_a_verdict() {
     let script = |name: &str, text: &str| {
         let path = folder.path().join(name);
         std::fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+        crate::support::git::make_executable(&path);
         path
     };
     let short = WorkerLimits { wall_seconds: 1, ..limits() };
@@ -120,7 +119,7 @@ fn a_program_that_never_ends_is_ended_with_all_that_it_started() {
     ] {
         let path = folder.path().join(name);
         std::fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+        crate::support::git::make_executable(&path);
         let started = Instant::now();
         let error = asked(&path, limits);
         assert!(started.elapsed() < Duration::from_secs(10), "{name}: {:?}", started.elapsed());
@@ -142,7 +141,7 @@ fn the_worker_sees_no_environment_and_says_so_to_nobody() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("env");
     std::fs::write(&path, "#!/bin/sh\ncat > /dev/null\n/usr/bin/env >&2\nexit 9\n").unwrap();
-    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    crate::support::git::make_executable(&path);
     match asked(&path, limits()) {
         PolicyError::Code { said, .. } => {
             assert!(!said.contains("HOME=") && !said.contains("CARGO"), "{said}");

@@ -1,7 +1,5 @@
 //! The worker where the kernel refuses to limit memory, as that of macOS does.
 
-use std::os::unix::fs::PermissionsExt as _;
-
 use countersign_gate::policy::evaluate::{PolicyError, WorkerLimits, evaluate_bytes};
 use countersign_policy::verdict::Verdict;
 
@@ -15,7 +13,7 @@ fn evaluate(rules: &str) -> Result<Verdict, PolicyError> {
     let filter = format!("{}/tests/policy/refuse_memory_limits.py", crate::REPOSITORY);
     let script = format!("#!/bin/sh\nexec {python:?} {filter:?} {:?} \"$@\"\n", program());
     std::fs::write(&wrapper, script).unwrap();
-    std::fs::set_permissions(&wrapper, std::fs::Permissions::from_mode(0o755)).unwrap();
+    crate::support::git::make_executable(&wrapper);
     let bundle = load(&[("m.rego", rules)]).unwrap();
     let limits = WorkerLimits { memory_bytes: 256 << 20, wall_seconds: 60, ..limits() };
     evaluate_bytes(&wrapper, &bundle, small_plan().to_string().as_bytes(), limits)

@@ -1,7 +1,6 @@
 //! Which CAs a connection trusts, and how it reaches the server.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
@@ -288,7 +287,7 @@ fn a_kubeconfig_that_cannot_be_read_is_named_and_not_quoted() {
 fn plugin(folder: &Path, script: &str) -> ClusterConfig {
     let path = folder.join("plugin");
     fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+    crate::support::git::make_executable(&path);
     changed(folder, &cluster().administrator(), |config| {
         config["users"][0]["user"] = json!({"exec": {
             "apiVersion": "client.authentication.k8s.io/v1", "command": "./plugin",

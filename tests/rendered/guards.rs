@@ -1,7 +1,5 @@
 //! Rendering uses only repository files and the user's own programs, and runs only on request.
 
-use std::os::unix::fs::PermissionsExt as _;
-
 use countersign_core::document::exit_code::Code;
 
 use super::{BASE, FILES, OVERLAY, PROD, WEB, assert_effect_unknown, shop};
@@ -77,8 +75,7 @@ fn with_script(script: &str) -> Shop {
     let folder = shop.project.root().join("bin");
     std::fs::create_dir(&folder).unwrap();
     std::fs::write(folder.join("kubectl"), format!("#!/bin/sh\n{script}\n")).unwrap();
-    let mode = std::fs::Permissions::from_mode(0o755);
-    std::fs::set_permissions(folder.join("kubectl"), mode).unwrap();
+    crate::support::git::make_executable(folder.join("kubectl"));
     shop.project.edit("overlays/prod/kustomization.yaml", "count: 3", "count: 4");
     Shop { project: shop.project.with_programs(vec![folder]) }
 }

@@ -1,7 +1,7 @@
 //! A team sets a pipeline up and works with it. Each test is a function of the same name in a shell
 //! script, because that is how people and runners use these commands.
 
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -14,7 +14,7 @@ fn run(file: &str, function: &str) {
     std::fs::create_dir(root.join("bin")).unwrap();
     symlink(program, root.join("bin/countersign")).unwrap();
     std::fs::write(root.join("program"), format!("#!/bin/sh\nexec '{program}' \"$@\"\n")).unwrap();
-    std::fs::set_permissions(root.join("program"), std::fs::Permissions::from_mode(0o755)).unwrap();
+    crate::support::git::make_executable(root.join("program"));
     let inherited = std::env::var_os("PATH").unwrap();
     let path = [root.join("bin"), installed("env/bin")];
     let path = path.into_iter().chain(std::env::split_paths(&inherited));

@@ -134,9 +134,20 @@ pub(crate) fn ensure_clone(folder: &Path, name: &str) -> PathBuf {
 
 /// Writes an executable script.
 pub(crate) fn write_script(path: &Path, script: &str) {
-    use std::os::unix::fs::PermissionsExt as _;
     std::fs::write(path, format!("#!/bin/sh\n{script}\n")).unwrap();
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    make_executable(path);
+}
+
+/// Replaces a file with an executable copy that another process has written.
+///
+/// While a test writes a file, a process that another test starts inherits the open descriptor for a
+/// moment. Linux refuses to run the file during that moment, with "Text file busy".
+pub(crate) fn make_executable(path: impl AsRef<Path>) {
+    let path = path.as_ref();
+    let copy = path.with_added_extension("copy");
+    let mut install = std::process::Command::new("install");
+    assert!(install.args(["-m", "755"]).arg(path).arg(&copy).status().unwrap().success());
+    std::fs::rename(copy, path).unwrap();
 }
 
 pub(crate) fn origin() -> Remote {

@@ -1,7 +1,6 @@
 //! The logins of Azure's and Google's tools, and stores that throttle. Every address is on loopback: a
 //! store is only read once a login has been found, so nothing falls back to the machine's identity.
 
-use std::os::unix::fs::PermissionsExt as _;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -63,7 +62,7 @@ fn az_login_counts_and_an_expired_one_is_named() {
     let open = |script: &str| {
         let program = home.path().join("az");
         std::fs::write(&program, format!("#!/bin/sh\n{script}\n")).unwrap();
-        std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
+        crate::support::git::make_executable(&program);
         let folder = home.path().display().to_string();
         let is_folder = |name: &str| ["PATH", "AZURE_CONFIG_DIR"].contains(&name);
         BucketStore::open(&bucket, &|name: &str| is_folder(name).then(|| folder.clone()))

@@ -6,7 +6,6 @@ mod pins;
 mod renewal;
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -49,8 +48,7 @@ impl Machine {
     fn plugin(&self, script: &str) -> Value {
         let count = "echo >> \"$HOME/runs\"; RUNS=$(wc -l < \"$HOME/runs\")";
         self.write("plugin", &format!("#!/bin/sh\n{count}\n{script}\n"));
-        let executable = fs::Permissions::from_mode(0o755);
-        fs::set_permissions(self.shop.path("alice/.kube/plugin"), executable).unwrap();
+        crate::support::git::make_executable(self.shop.path("alice/.kube/plugin"));
         json!({"exec": {"apiVersion": V1, "command": "./plugin", "interactiveMode": "IfAvailable"}})
     }
 
