@@ -1,10 +1,14 @@
 //! `countersign approve` and `countersign reject`
 
+mod named_request;
+
 use std::path::PathBuf;
 
 use clap::Args;
+use countersign_commands::approve::{branch_with_ref, request};
 use countersign_commands::{
-    Acknowledgement, ApproveOutcome, ApproveRequest, RejectRequest, SignedDecision,
+    Acknowledgement, ApproveOutcome, ApproveRequest, RejectRequest, Session as Workflow,
+    SignedDecision,
 };
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::exit_code::Code;
@@ -14,14 +18,16 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
 use serde_json::{Value, json};
 
+use self::named_request::NamedRequest;
+
 const EXPIRES_IN: &str = "How long the approval is valid, such as `30m` or `2d`. `approval-hours` replaces the default [default: 8h]";
 
-/// Sign your approval of a plan, or of all plans that wait for you
+/// Sign your approval of a pull request, or of plans that wait for you
 ///
 /// Example: countersign approve plans/scale-web --expires-in 4h --reason "reviewed with bob"
 #[derive(Debug, Args)]
 pub(super) struct ApproveArgs {
-    /// The plan's directory, or its plan.json; defaults to all plans awaiting your approval
+    /// The URL of a pull request, or a plan's directory; defaults to all plans awaiting your approval
     #[arg(value_name = "PLAN")]
     plan: Option<PathBuf>,
     /// Approve a pull request: fetch it, show its review, and push your signature. Your checkout
@@ -29,7 +35,7 @@ pub(super) struct ApproveArgs {
     #[arg(long, visible_alias = "pr", value_name = "NUMBER|BRANCH")]
     #[arg(conflicts_with_all = ["plan", "prepare"])]
     request: Option<String>,
-    /// Commit the plan with your signature and push it to the current branch
+    /// Push your signature to the pull request of the current branch
     #[arg(long, conflicts_with = "prepare")]
     push: bool,
     /// A key file or `agent:SHA256:…`; defaults to your only key in trust.json
@@ -68,7 +74,7 @@ pub(super) struct ApproveArgs {
 /// Example: countersign reject plans/drop-db --reason "the orders are in there"
 #[derive(Debug, Args)]
 pub(super) struct RejectArgs {
-    /// The plan's directory, or its plan.json
+    /// The URL of a pull request, or a plan's directory
     #[arg(value_name = "PLAN", required_unless_present = "request")]
     plan: Option<PathBuf>,
     /// Reject a pull request, even one that an auto-approval rule covers, and push that. Your
@@ -139,16 +145,36 @@ pub(super) fn run(
         shown: Vec::new(),
     };
     session.set_full_detail(args.full);
-    let approved = match &args.request {
-        Some(name) => countersign_commands::approve::request::approve(
-            name,
-            &request,
-            &mut session.workflow(),
-        )?,
-        None => countersign_commands::approve(&request, &mut session.workflow())?,
+    let pushed_to = args.push.then(|| branch_with_ref(&session.workflow())).flatten();
+    let name = args.request.as_deref().or(pushed_to.as_deref());
+    let Some(named) = NamedRequest::find(args.plan.as_deref(), name, session)? else {
+        let approved = countersign_commands::approve(&request, &mut session.workflow())?;
+        report(&approved, args.plan.is_some(), session);
+        return Ok(Code::Ok);
     };
-    report(&approved, args.plan.is_some(), session);
+    if args.prepare {
+        return Err(WorkflowError::new(
+            Code::Usage,
+            "--prepare needs a plan in a checkout, not a URL",
+        ));
+    }
+    let request =
+        ApproveRequest { plan: None, key: key_from_here(args.key.as_deref(), session), ..request };
+    let approved =
+        request::approve(&named.name, &request, &mut Workflow::new(&named.context, session))?;
+    report(&approved, args.plan.is_some() && named.url.is_none(), session);
+    // Without a new run the check only stays red, which harms nobody.
+    if let Err(error) = named.run_check(&approved, session) {
+        let next = error.hints().join(", ");
+        session.warn(&format!("Your approval is pushed, but {}: {next}", error.message()));
+    }
     Ok(Code::Ok)
+}
+
+/// A key file is named from the working directory, also if the pull request is read in another clone.
+fn key_from_here(key: Option<&str>, session: &Session<'_, '_>) -> Option<String> {
+    let path = session.path(key?.as_ref());
+    Some(if path.exists() { path.display().to_string() } else { key?.to_owned() })
 }
 
 /// Prints the outcome. The JSON is one document for a `named` plan, and a list otherwise.
@@ -173,14 +199,16 @@ pub(super) fn reject(
     args: &RejectArgs,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    if let Some(name) = &args.request {
-        let key = args.key.as_deref();
-        let rejected = countersign_commands::approve::request::reject(
-            name,
-            &args.reason,
-            key,
-            &mut session.workflow(),
-        )?;
+    if let Some(named) = NamedRequest::find(args.plan.as_deref(), args.request.as_deref(), session)?
+    {
+        let key = key_from_here(args.key.as_deref(), session);
+        let workflow = &mut Workflow::new(&named.context, session);
+        let rejected = request::reject(&named.name, &args.reason, key.as_deref(), workflow)?;
+        named.run_check(&rejected, session).map_err(|error| {
+            error.because(
+                "your rejection is pushed, but a check that has passed still allows the merge",
+            )
+        })?;
         report(&rejected, false, session);
         return Ok(Code::Ok);
     }

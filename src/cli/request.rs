@@ -19,10 +19,17 @@ const UNGUARDED_RULES: &str = "This pull request changes the rules, and nobody h
 /// The notice for a project that lets our builds decide whether anybody signs.
 const UNSIGNED_SOURCES: &str = "Some files pass without a signature, only because no effect of theirs is known. To have every change signed, set `sign-sources = true`: `countersign doctor` prints the lines to add.";
 
-/// What passes only because the project lacks a setting that `init` writes.
+/// The notice for a change that passes under `sign-from`.
+const BELOW_SIGN_FROM: &str = "This change is not signed. Its class is below `sign-from`, so a review on the Git host is enough.";
+
+/// What passes only because the project's settings are looser than those that `init` writes.
 pub(super) fn notices(checked: &RequestCheck) -> impl Iterator<Item = &'static str> {
     let rules = checked.unguarded_rules.then_some(UNGUARDED_RULES);
-    rules.into_iter().chain(checked.unsigned_sources.then_some(UNSIGNED_SOURCES))
+    let is_unsigned = checked.plans.iter().any(|plan| plan.is_unsigned());
+    rules
+        .into_iter()
+        .chain(checked.unsigned_sources.then_some(UNSIGNED_SOURCES))
+        .chain(is_unsigned.then_some(BELOW_SIGN_FROM))
 }
 
 pub(super) fn run(report_only: bool, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
@@ -80,6 +87,7 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
             (_, Some(Basis::Standing(used))) => {
                 format!("  {path}  under auto-approval rule {}\n", used.name)
             }
+            (_, Some(Basis::Unsigned(_))) => format!("  {path}  not signed: below `sign-from`\n"),
             (Some(plan), Some(Basis::Emergency(one))) => {
                 format!("  {path}  as {} alone approved in plans/{plan}: EMERGENCY\n", one.signer)
             }

@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use countersign_change::request::UpstreamChanges;
 use countersign_commands::{PlanState, PlanStatus};
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::Label;
+use countersign_core::document::ids::{Digest, Label};
 use countersign_core::instant::Instant;
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::plan::PlanDocument;
@@ -20,6 +20,7 @@ use super::Server;
 use super::frame::{Reply, Tab, render_error};
 use super::plan_cache::{CachedPlan, PlanCache, Snapshot};
 use super::routes::{Fields, field};
+use super::upstream::WaitingRequest;
 
 /// A plan in the list.
 struct PlanRow<'r> {
@@ -51,6 +52,7 @@ struct PlanListTemplate<'l> {
     unread: &'l [(String, WorkflowError)],
     person: Option<&'l Label>,
     news: Option<UpstreamChanges>,
+    waiting: Vec<WaitingRequest>,
     form: &'l str,
     text: &'l str,
     state: &'l str,
@@ -94,6 +96,7 @@ pub(super) fn list(server: &Arc<Server>, fields: &Fields) -> Result<Reply, Workf
         unread: &found.unread,
         person: found.person.as_ref(),
         news: server.upstream.new_commits(server),
+        waiting: server.upstream.waiting(),
         form: server.login.csrf_token(),
         text,
         state,
@@ -107,7 +110,11 @@ pub(super) fn list(server: &Arc<Server>, fields: &Fields) -> Result<Reply, Workf
 pub(super) fn version(server: &Arc<Server>, found: &Snapshot) -> String {
     let news = server.upstream.new_commits(server);
     let commit = news.map(|news| news.commit.as_str().to_owned()).unwrap_or_default();
-    format!("{}{commit}", found.version)
+    let mut version = format!("{}{commit}", found.version);
+    for request in server.upstream.waiting() {
+        version = Digest::of(format!("{version}{}", request.description).as_bytes()).to_string();
+    }
+    version
 }
 
 /// Pulls upstream commits and shows the list.

@@ -1,11 +1,13 @@
-//! Polls the Git remote for new commits while a page is open.
+//! Polls the Git remote for new commits and pull requests while a page is open.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use countersign_change::request::UpstreamChanges;
-use countersign_commands::Session;
+use countersign_commands::pull_requests::open_requests::{self, RequestStatus};
 use countersign_commands::pull_requests::upstream;
+use countersign_commands::session::masker;
+use countersign_commands::{PlanState, Session};
 use countersign_project::workflow_error::WorkflowError;
 
 use super::Server;
@@ -13,9 +15,18 @@ use super::Server;
 /// Minimum time between checks of the remote.
 const FETCH_INTERVAL: Duration = Duration::from_secs(30);
 
+/// A pull request that lacks signatures.
+#[derive(Clone)]
+pub(super) struct WaitingRequest {
+    /// Its number, branch and missing approvers, and what it does.
+    pub(super) description: String,
+    pub(super) command: String,
+}
+
 #[derive(Default)]
 struct LastFetch {
     news: Option<UpstreamChanges>,
+    waiting: Vec<WaitingRequest>,
     started_at: Option<Instant>,
 }
 
@@ -33,11 +44,18 @@ impl Upstream {
             std::thread::spawn(move || {
                 // A missing or unreachable remote counts as no new commits.
                 let news = upstream::fetch_changes(&mut Session::silent(&server.context()));
+                let waiting = find_waiting(&server).unwrap_or_default();
                 let mut known = server.upstream.0.lock().unwrap_or_else(PoisonError::into_inner);
                 known.news = news.ok().flatten();
+                known.waiting = waiting;
             });
         }
         known.news.clone()
+    }
+
+    /// The pull requests that waited for signatures at the latest check.
+    pub(super) fn waiting(&self) -> Vec<WaitingRequest> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).waiting.clone()
     }
 
     /// Updates the checkout to the new commits.
@@ -53,4 +71,16 @@ impl Upstream {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = LastFetch::default();
         updated
     }
+}
+
+fn find_waiting(server: &Server) -> Result<Vec<WaitingRequest>, WorkflowError> {
+    let context = server.context();
+    let (mut found, _) = open_requests::list(&mut Session::silent(&context))?;
+    found.retain(|part| part.state == PlanState::Waiting);
+    let masker = masker::for_context(&context);
+    let requests = found.chunk_by(RequestStatus::is_listed_with).filter_map(|parts| {
+        let description = open_requests::describe(parts, &masker)?;
+        Some(WaitingRequest { description, command: parts.first()?.approve_command() })
+    });
+    Ok(requests.collect())
 }

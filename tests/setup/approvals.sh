@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Approving and rejecting requests, and finding those that wait.
+# Approving and rejecting requests, and finding those that wait, where plans are committed.
+export RECORDS=branch
 
 clone_state() { git for-each-ref refs/heads refs/tags && git rev-parse HEAD && git status --porcelain && git diff && git ls-files --stage; }
 

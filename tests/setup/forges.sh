@@ -5,11 +5,11 @@ gitea() { "$PYTHON" "$TESTS/gitea.py" "$@"; }
 status() { gitea api "$@" | jq .status; }
 dispatch() { same "$(status alice-dev POST "repos/team/$1/actions/workflows/$2/dispatches" '{"ref": "main"}')" 204; }
 
-# try_merge PERSON FORCE: the answer, once Gitea has examined the newest commit.
+# try_merge PERSON FORCE [NUMBER]: the answer, once Gitea has examined the newest commit.
 try_merge() {
   local answer
   for _ in {1..600}; do
-    answer=$(gitea api "$1" POST repos/team/shop/pulls/2/merge "{\"Do\": \"squash\", \"force_merge\": $2}")
+    answer=$(gitea api "$1" POST "repos/team/shop/pulls/${3:-2}/merge" "{\"Do\": \"squash\", \"force_merge\": $2}")
     [[ $answer == *"try again later"* ]] || break
     sleep 0.5
   done
@@ -54,7 +54,7 @@ a_team_works_on_a_real_gitea() {
   read -r token secrets < <(gitea take)
   same "$secrets" "COUNTERSIGN_MASKING_KEY COUNTERSIGN_PLANNER_KEY GITEA_TOKEN GITHUB_TOKEN"
   git fetch -q
-  for name in main countersign-ledger countersign-merged; do
+  for name in main countersign-ledger countersign-merged countersign-records; do
     commit=$(git commit-tree -p "origin/$name" -m More "origin/$name^{tree}")
     for remote in "http://job:$token@${URL#http://}/team/shop.git" origin; do
       exits 1 git push "$remote" "$commit:refs/heads/$name"
@@ -67,7 +67,6 @@ a_team_works_on_a_real_gitea() {
 
   (as carol && push)
   exits 1 gitea work request
-  says "Pushed the plans"
   git fetch -q origin refs/countersign-pushes/2
   same "$(git log -1 --format=%b FETCH_HEAD | jq -r '.payload | @base64d | fromjson | .pushes[].pusher')" carol-dev
   # Gitea moves the request's ref in the background.
@@ -79,7 +78,8 @@ a_team_works_on_a_real_gitea() {
   says '"status": 405'
   exits 0 countersign status
   says "countersign approve --request 2"
-  approve alice one 2
+  exits 0 approve alice one "$URL/team/shop/pulls/2"
+  says "The check is running again"
   exits 0 gitea work request
   same "$(gitea api carol-dev GET repos/team/shop/issues/2/comments | jq '.body | length')" 1
   exits 0 try_merge carol-dev false
@@ -88,7 +88,7 @@ a_team_works_on_a_real_gitea() {
   dispatch shop-applier watch.yml
   exits 0 gitea work watch
   exits 0 gitea work merged
-  says "Applied plans/one"
+  says "Applied plans/pr-2-one"
   same "$(tip countersign-merged)" "$(tip main)"
   git pull -q
   countersign audit -o json >"$ROOT/audit"
@@ -121,8 +121,8 @@ gitea_plans_a_root_module_with_a_key_that_only_reads() {
   inputs="{\"ref\": \"main\", \"inputs\": {\"branch\": \"one\", \"commit\": \"$(tip one)\"}}"
   same "$(status alice-dev POST repos/team/shop-applier/actions/workflows/modules.yml/dispatches "$inputs")" 204
   exits 0 gitea work modules
-  git pull -q origin one
-  grep -q terraform_data.web plans/*/plan.json
+  git fetch -q origin 'refs/countersign-requests/*:refs/countersign-requests/*'
+  git grep -q terraform_data.web "$(git for-each-ref --format='%(refname)' refs/countersign-requests)"
 }
 
 github_request() {
@@ -154,14 +154,13 @@ the_workflows_of_github_run() {
 
   change carol one a 2
   exits 1 github_request
-  says "Pushed the plans"
   approve bob one
   exits 0 github_request
   same "$(gh api repos/team/shop/issues/1/comments --jq length)" 1
   merge one
   exits 1 github_push
   exits 0 github_push COUNTERSIGN_APPLIER_KEY="$ROOT/ci-applier"
-  says "Applied plans/one"
+  says "Applied plans/pr-1-one"
   exits 0 workflow countersign-expire schedule '{}' "$(tip main)"
   exits 0 workflow countersign-drift schedule '{}' "$(tip main)"
   same "$(tip countersign-merged) $(grep -c dispatches "$ROOT/writes")" "$(tip main) 0"
@@ -179,7 +178,7 @@ the_workflows_of_github_run() {
   exits 0 workflow countersign-expire schedule '{}' "$(tip main)"
   same "$(grep -c countersign-merged.yml/dispatches "$ROOT/writes")" 2
   exits 0 by_hand ""
-  says "Applied plans/two"
+  says "Applied plans/pr-2-two"
   exits 1 by_hand "$(tip two)"
   says "no merge into the protected branch"
   as alice
@@ -200,6 +199,7 @@ the_workflows_of_github_run() {
 
 # Three merges of one file start no workflow. The second is a rebase, with its edit, plan and signature as commits.
 github_applies_waiting_merges_one_by_one() {
+  export RECORDS=branch
   serve_github
   team github
   protect
@@ -276,10 +276,10 @@ the_workflows_plan_and_check_a_root_module() {
   branch one
   echo 'resource "terraform_data" "web" {}' >infra/main.tf
   push
+  request_event one alice >/dev/null
   git -C "$ROOT/bob/shop" pull -q
   exits 0 workflow countersign-modules workflow_dispatch "{\"inputs\": {\"branch\": \"one\", \"commit\": \"$(tip one)\"}}" \
     "$(tip main)" COUNTERSIGN_PLANNER_KEY="$ROOT/ci-planner" COUNTERSIGN_MASKING_KEY="$ROOT/masking"
-  says "Pushed the plans"
   exits 0 approve bob one
   says terraform_data.web
   exits 0 github_request
@@ -346,7 +346,7 @@ the_jobs_of_gitlab_run() {
     git -c user.name=forge -c user.email=forge@example.com commit -q -m Squashed
     export GITLAB_CI=true CI_MERGE_REQUEST_EVENT_TYPE=merge_train CI_MERGE_REQUEST_TARGET_BRANCH_NAME=main CI_MERGE_REQUEST_IID=1
     CI_MERGE_REQUEST_SOURCE_BRANCH_SHA=$(tip one) exits 0 countersign ci request
-    says "as approved in plans/one"
+    says "as approved in plans/pr-1-one"
     install -m 666 "$ROOT/ci-planner" "$HOME/variable"
     edit b 2
     COUNTERSIGN_PLANNER_KEY=$HOME/variable exits 0 countersign plan --name other
@@ -354,7 +354,7 @@ the_jobs_of_gitlab_run() {
 
   merge one
   exits 0 gitlab_main "countersign merged" apply
-  says "Applied plans/one" password=token-of-level-40
+  says "Applied plans/pr-1-one" password=token-of-level-40
   CI_PIPELINE_SOURCE=web exits 0 gitlab_main "countersign merged" apply
   says "applied already"
   exits 0 gitlab_main "countersign expire" request
@@ -388,7 +388,7 @@ gitlab_applies_merges_whose_jobs_never_ran() {
   done
   exits 11 gitlab_main "countersign merged" apply
   says "this is about the merge $(tip direct)"
-  same "$(grep -o 'Applied plans/to-.' "$ROOT/said" | cut -d / -f 2 | xargs)" "to-2 to-3 to-4"
+  same "$(grep -o 'Applied plans/pr-.' "$ROOT/said" | cut -d / -f 2 | xargs)" "pr-1 pr-2 pr-3"
   same "$(mark) $(tip countersign-merged)" "$(tip main) "
   exits 0 gitlab_main "countersign merged" apply
   same "$(grep -c '^Merge ' "$ROOT/said")" 1
@@ -403,6 +403,7 @@ queue() {
 }
 
 a_queue_sees_the_unapproved_request_ahead() {
+  export RECORDS=branch
   team github
   change carol one a 2
   change carol two b 2

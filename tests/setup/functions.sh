@@ -74,7 +74,9 @@ enrol() {
 }
 
 # Sets a pipeline up with a small program that starts the one under test, and keeps copies of its keys.
+# With RECORDS=branch, it is that of a project which commits its plans.
 set_up() {
+  [ -z "${RECORDS:-}" ] || grep -q '^records' countersign.toml || printf '\n[requests]\nrecords = "%s"\n' "$RECORDS" >>countersign.toml
   countersign ci setup "$@" --program "$ROOT/program"
   cp "$HOME"/.local/state/countersign/{keys/shop/ci-*,masking} "$ROOT"
 }
@@ -106,9 +108,20 @@ runner() {
   [ $# = 0 ] || git -c user.name=forge -c user.email=forge@example.com merge -q --no-ff -m "Merge $1" "origin/$1"
 }
 
+# number BRANCH: that of its pull request. They are numbered as they are first asked for.
+number() {
+  grep -qsxF "$1" "$ROOT/requests" || echo "$1" >>"$ROOT/requests"
+  grep -nxF "$1" "$ROOT/requests" | cut -d : -f 1
+}
+
 # request_event BRANCH AUTHOR
 request_event() {
-  jq -n --arg branch "$1" --arg author "$2" --arg base "$(tip main)" --arg head "$(tip "$1")" '{number: 1, repository: {full_name: "team/shop"},
+  local number=1
+  if [ "${RECORDS:-}" != branch ]; then
+    number=$(number "$1")
+    git -C "$ROOT/remote.git" update-ref "refs/pull/$number/head" "$(tip "$1")"
+  fi
+  jq -n --argjson number "$number" --arg branch "$1" --arg author "$2" --arg base "$(tip main)" --arg head "$(tip "$1")" '{number: $number, repository: {full_name: "team/shop"},
     pull_request: {user: {login: $author}, base: {ref: "main", sha: $base}, head: {ref: $branch, sha: $head, repo: {full_name: "team/shop"}}}}'
 }
 

@@ -108,6 +108,22 @@ scripts! {
         github_applies_from_the_published_repository,
         gitlab_applies_from_the_published_repository,
     ]
+    refs: [
+        an_approval_outlasts_a_rebase_and_its_ref,
+        a_rejection_holds_until_its_signer_withdraws_it,
+        two_people_who_sign_at_once_both_count,
+        a_queue_finds_its_pull_requests_by_their_diffs,
+        a_job_that_runs_again_has_the_newest_rules,
+        one_command_approves_from_any_directory,
+        whoever_retries_a_job_of_gitlab_is_no_author,
+        an_expired_approval_ends_the_check_without_a_commit,
+        an_emergency_is_reviewed_in_its_pull_request,
+        a_project_switches_with_pull_requests_open,
+        a_ref_cannot_hide_what_the_branch_has,
+        only_what_is_dangerous_or_unknown_needs_a_signature,
+        github_must_review_what_nobody_signs,
+        gitlab_must_review_what_nobody_signs,
+    ]
     saved_plans: [
         the_workflow_of_the_manual_plans_in_the_request_and_applies_after_the_merge,
     ]

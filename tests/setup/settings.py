@@ -36,6 +36,10 @@ FACTS = {
     # The public keys of each login.
     "keys": {},
     "pull": {},
+    # GitHub: whether the newest run is finished and less than 30 days old.
+    "can_rerun": True,
+    # GitLab: who has caused the newest pipeline.
+    "pusher": None,
     # For each commit of a merged pull request, its number.
     "brought_by": {},
 }
@@ -120,7 +124,15 @@ def github(method, path, query, body):
         # "List workflow runs for a workflow": the parameter `status` also takes a conclusion.
         case ["actions", "workflows", "countersign.yml", "runs"]:
             run = {"head_sha": "1" * 40, "event": "pull_request", "status": "success" if FACTS["passed"] else "failure"}
-            return {"workflow_runs": matching([run], query, "event", "status")}
+            return {"workflow_runs": matching([run | {"id": 5, "conclusion": run["status"]}], query, "event", "status")}
+        # "Re-run a workflow"
+        case ["actions", "runs", "5", "rerun"]:
+            if not FACTS["can_rerun"]:
+                raise RefusedError(403, {"message": "This workflow run cannot be rerun"})
+            return {}
+        # "Create a check run", "Set default workflow permissions for a repository"
+        case ["check-runs"] | ["actions", "permissions", "workflow"]:
+            return body
         # "Create a workflow dispatch event"
         case ["actions", "workflows", _, "dispatches"]:
             return NO_CONTENT
@@ -141,6 +153,7 @@ def github(method, path, query, body):
         case ["keys"] if method == "GET":
             return [key | {"enabled": FACTS["deploy_keys"]} for key in LISTS.get("keys", [])]
         case ["pulls", _]:
+            FACTS["pull"] |= body
             return FACTS["pull"]
         case ["rules", "branches", name]:
             sets = [one for one in LISTS.get("rulesets", []) if f"refs/heads/{name}" in one["conditions"]["ref_name"]["include"]]
@@ -197,7 +210,20 @@ def gitlab(method, path, query, body):
             of_request = {"id": 1, "source": "merge_request_event", "status": "success" if FACTS["passed"] else "failed"}
             return matching([{"id": 2, "source": "push", "status": "success"}, of_request], query, "source", "status")
         case ["pipelines", _, "jobs"], "GET":
-            return [{"name": "countersign", "status": "success", "allow_failure": FACTS["passed"] != "check"}]
+            return [{"id": 5, "name": "countersign", "status": "success", "allow_failure": FACTS["passed"] != "check"}]
+        case ["pipelines", _], "GET":
+            return {"user": {"username": FACTS["pusher"]}}
+        case ["merge_requests", _], "GET":
+            return {"head_pipeline": {"id": 1}}
+        # lib/api/ci/jobs.rb
+        case ["jobs", "5", "retry"], "POST":
+            return {"id": 6}
+        # doc/api/merge_request_approvals.md: only the paid editions have these.
+        case ["approval_rules", *key], _ if not FACTS["free"]:
+            return collection("approval rules", method, key[0] if key else None, body)
+        case ["approvals"], _ if not FACTS["free"]:
+            LISTS.setdefault("approvals", {}).update(body)
+            return LISTS["approvals"]
         # lib/api/commits.rb
         case ["repository", "commits", commit, "merge_requests"], "GET":
             number = FACTS["brought_by"].get(commit)

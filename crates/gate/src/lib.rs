@@ -26,6 +26,7 @@ mod refusal;
 pub mod request;
 mod signed_receipt;
 mod submission;
+mod unsigned;
 
 pub use acceptance::evaluate_policies;
 pub use authorize::{

@@ -32,6 +32,7 @@ pub(super) fn is_by_pipeline(
         Submission::Request { author: Some(_), .. }
         | Submission::Draft
         | Submission::Merged { .. }
-        | Submission::Standing(_) => true,
+        | Submission::Standing(_)
+        | Submission::Unsigned(_) => true,
     }
 }

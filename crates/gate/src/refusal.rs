@@ -147,6 +147,9 @@ pub enum Refusal {
     /// No standing approval covers a plan that nobody signed. Holds the reason for each.
     #[error("no auto-approval rule covers the change")]
     NotStanding(Vec<String>),
+    /// `sign-from` does not let the change pass.
+    #[error("it needs signatures: {0}")]
+    NotUnsigned(String),
     /// An approver rejected the plan.
     #[error("{} rejected the plan", .0.iter().map(Label::as_str).collect::<Vec<_>>().join(" and "))]
     Rejected(Vec<Label>),
@@ -278,7 +281,9 @@ impl Refusal {
             | Self::NotApplier { .. } => Code::Error,
             // The ledger and the clock contradict each other.
             Self::ClockBehind { .. } => Code::LedgerUnusable,
-            Self::BelowQuorum(_) | Self::NotStanding(_) => Code::ApprovalRequired,
+            Self::BelowQuorum(_) | Self::NotStanding(_) | Self::NotUnsigned(_) => {
+                Code::ApprovalRequired
+            }
             Self::BadApproval { .. } | Self::Rejected(_) | Self::ExpiredMeanwhile { .. } => {
                 Code::ApprovalInvalid
             }
@@ -380,7 +385,7 @@ impl Refusal {
             Self::Rejected(_) => {
                 "the same person can withdraw the rejection by approving; otherwise plan a different change"
             }
-            Self::NotStanding(_) => "plan the change, and ask for approvals",
+            Self::NotStanding(_) | Self::NotUnsigned(_) => "plan the change, and ask for approvals",
             Self::Frozen { .. } => {
                 "try again then: no approval was used. If it cannot wait: `countersign approve {plan} --emergency --reason …`, or merge an approved change of `freezes` in countersign.toml"
             }

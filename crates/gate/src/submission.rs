@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use countersign_core::document::basis::Merge;
+use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::Editors;
 use countersign_project::trusted::Trusted;
@@ -39,6 +39,8 @@ pub enum Submission {
     /// This program made it from a merge. Only such a plan can have a standing approval, and it can
     /// have no other.
     Standing(Merge),
+    /// The same, for a plan that is to pass under `sign-from`.
+    Unsigned(Merge),
 }
 
 /// The author of a pull request, who is treated as a requester of its plans.
@@ -63,11 +65,25 @@ impl Submission {
         Self::Direct { exposed: BTreeMap::new(), resumes: false }
     }
 
+    /// How a plan comes again that has passed on this basis; `None` if a person has signed it.
+    pub fn of_basis(basis: &Basis) -> Option<Self> {
+        match basis {
+            Basis::Standing(used) => Some(Self::Standing(used.merge.clone())),
+            Basis::Unsigned(merge) => Some(Self::Unsigned(merge.clone())),
+            Basis::Emergency(_) => None,
+        }
+    }
+
+    /// The merge that this program has made the plan from.
+    pub fn made_from(&self) -> Option<&Merge> {
+        if let Self::Standing(merge) | Self::Unsigned(merge) = self { Some(merge) } else { None }
+    }
+
     /// The people who made the plan's edits; `None` outside a pull request.
     pub fn editors(&self) -> Option<&Editors> {
         match self {
             Self::Request { editors, .. } | Self::Merged { editors } => Some(editors),
-            Self::Draft | Self::Direct { .. } | Self::Standing(_) => None,
+            Self::Draft | Self::Direct { .. } | Self::Standing(_) | Self::Unsigned(_) => None,
         }
     }
 

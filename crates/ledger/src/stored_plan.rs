@@ -59,7 +59,7 @@ impl Ledger {
     /// [`LedgerError::Contended`], [`LedgerError::Damaged`], [`LedgerError::Unusable`].
     pub fn store_plan(&self, stored: &StoredPlan) -> Result<(), LedgerError> {
         let name = match stored.basis {
-            Basis::Standing(_) => name(STANDING, &stored.plan),
+            Basis::Standing(_) | Basis::Unsigned(_) => name(STANDING, &stored.plan),
             Basis::Emergency(_) => name(EMERGENCY, &stored.plan),
         };
         for _ in 0..MAX_TRIES {

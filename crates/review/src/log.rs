@@ -117,6 +117,9 @@ fn receipt(writer: &mut TerminalWriter, entry: &Entry<'_>) {
             let text = format!("Under auto-approval rule {}.", used.name);
             writer.text(4, Tone::Plain, &text, "");
         }
+        Some(Basis::Unsigned(_)) => {
+            writer.text(4, Tone::Plain, "Not signed: below `sign-from`.", "")
+        }
         Some(Basis::Emergency(emergency)) => {
             let text = format!("EMERGENCY: {} approved alone.", emergency.signer);
             writer.text(4, Tone::Warning, &text, "");

@@ -19,12 +19,14 @@
 //! | [`approval`] | Is a signature valid? |
 //! | [`path_change`], [`hunks`], [`place`] | Does a signed diff give exactly the merged file? |
 //! | [`standing`], [`replaced_values`] | Did people allow the change in advance? |
+//! | [`beside`] | Where are the records, if the branch does not have them? |
 //! | [`history`], [`git`], [`report`] | Which commits belong to one pull request? |
 //!
 //! Keys, envelopes, canonical JSON, `trust.json` and the counting of people are in
 //! `countersign-core`.
 
 pub mod approval;
+pub mod beside;
 pub mod change;
 pub mod document;
 pub mod git;

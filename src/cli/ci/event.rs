@@ -7,6 +7,7 @@ use countersign_change::request::Trigger;
 use countersign_core::document::exit_code::Code;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_setup::host::Api;
 use countersign_terminal::session::Session;
 use serde_json::Value;
 
@@ -26,6 +27,10 @@ pub(super) struct CiEvent {
     pub(super) base: Option<String>,
     /// The name of the protected branch, if its commit is not provided.
     pub(super) target: Option<String>,
+    /// The branch that the pull request is to be merged into.
+    pub(super) merges_into: Option<String>,
+    /// The pull request's web address.
+    pub(super) url: Option<String>,
     /// The pull request's number.
     pub(super) number: Option<u64>,
     /// The pull request's branch.
@@ -82,6 +87,19 @@ impl CiEvent {
         Ok(Self::default())
     }
 
+    /// GitLab tells a retried job who has retried it. That is an approver, so this asks who has pushed.
+    /// Without an answer, the record of pushes shows that the edits are older than the retry.
+    pub(super) fn forget_who_retried(&mut self, session: &Session<'_, '_>) {
+        if self.pusher.is_some()
+            && let Some(pipeline) = session.environment("CI_PIPELINE_ID")
+            && let Some(api) = Api::of_job(session.context())
+            && let Some(login) = api.starter_of_pipeline(&pipeline)
+        {
+            self.sender = Some((login.clone(), Trigger::Push { before: None }));
+            self.pusher = Some(login);
+        }
+    }
+
     /// The payload of `pull_request`, `merge_group` or `push`.
     fn from_github(event: &Value) -> Self {
         let text = |pointer: &str| {
@@ -107,6 +125,8 @@ impl CiEvent {
                 .or_else(|| text("/merge_group/base_sha"))
                 .or_else(|| text("/before")),
             target: target.map(|name| name.strip_prefix("refs/heads/").unwrap_or(&name).to_owned()),
+            merges_into: text("/pull_request/base/ref"),
+            url: text("/pull_request/html_url"),
             branch: text("/pull_request/head/ref"),
             head: text("/pull_request/head/sha"),
             author: text("/pull_request/user/login"),
@@ -141,6 +161,10 @@ impl CiEvent {
             sender: pusher.clone().map(|login| (login, Trigger::Push { before: None })),
             base,
             target,
+            merges_into: variable("CI_MERGE_REQUEST_TARGET_BRANCH_NAME"),
+            url: variable("CI_MERGE_REQUEST_PROJECT_URL")
+                .zip(variable("CI_MERGE_REQUEST_IID"))
+                .map(|(project, number)| format!("{project}/-/merge_requests/{number}")),
             branch: variable("CI_MERGE_REQUEST_SOURCE_BRANCH_NAME"),
             head: first(&["CI_MERGE_REQUEST_SOURCE_BRANCH_SHA", "CI_COMMIT_SHA"]),
             pusher,

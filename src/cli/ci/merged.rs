@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use countersign_change::request::protected_config;
+use countersign_change::request::{Records, fetch_beside, protected_config};
 use countersign_commands::check::{PullRequestCheck, check, examine_signed_again};
 use countersign_commands::ledger::selection::LedgerSelection;
 use countersign_commands::plan_files::unapplied::{self, Unapplied};
-use countersign_commands::pull_requests::authors;
+use countersign_commands::pull_requests::{authors, merged_records};
 use countersign_commands::rules::rule_history;
 use countersign_commands::session::checkout;
 use countersign_commands::status::BEGUN_IN_PIPELINE;
@@ -15,8 +15,10 @@ use countersign_commands::{ApplyRequest, PlanOrigin};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Outcome;
 use countersign_directory::preview::drifted_files;
-use countersign_gate::request::{ExaminedPlan, PathState, RequestCheck, Stage};
-use countersign_gate::{OfflineChecks, Refusal, freeze};
+use countersign_gate::request::{
+    CheckInputs, ExaminedPlan, Objection, PathState, RequestCheck, Stage,
+};
+use countersign_gate::{OfflineChecks, Refusal, Submission, freeze};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::rebase;
@@ -37,11 +39,22 @@ pub(super) fn run(
 ) -> Result<Code, WorkflowError> {
     let step = CiContext::load(base, None, session)?;
     authors::fetch_push_records(&step.tree, &mut session.workflow());
-    let result = check_and_apply(args, &step, session);
-    for Unapplied { path, is_begun } in unapplied::plans(&step.trusted, &mut session.workflow())? {
+    let records = record(&step, session)?;
+    let result = check_and_apply(args, &step, records.as_ref(), session);
+    let unapplied = unapplied::plans(&step.trusted, &mut session.workflow())?;
+    if records.is_some()
+        && let Err(error) =
+            merged_records::settle(&step.tree, &unapplied, &step.trusted, &mut session.workflow())
+    {
+        session
+            .warn(&format!("The refs of merged pull requests stay for now: {}", error.message()));
+    }
+    for Unapplied { path, is_begun } in unapplied {
         let plan = shell_quote(&path.display().to_string());
         session.warn(&if is_begun {
             format!("{plan} is begun, and not finished. {BEGUN_IN_PIPELINE}")
+} else if records.is_some() {
+format!("{plan} is merged, and not applied: see `countersign status --requests`, approve its pull request again if it waits, and run its job again")
         } else {
             format!("{plan} is merged, and not applied: merge a new approval, or see `countersign status {plan}`")
         });
@@ -50,15 +63,40 @@ pub(super) fn run(
     result.map(|()| Code::Ok)
 }
 
+/// Copies the records of the merge from the refs of its pull requests to the records branch, and into
+/// the work tree. `None` if the merge has committed them.
+fn record(
+    step: &CiContext,
+    session: &mut Session<'_, '_>,
+) -> Result<Option<Records>, WorkflowError> {
+    let CiContext { tree, base, trusted, .. } = step;
+    if !trusted.config.keeps_records_in_refs() {
+        return Ok(None);
+    }
+    fetch_beside(tree.repository())?;
+    let records = merged_records::record(tree, base, trusted, &mut session.workflow())?;
+    merged_records::unpack_unfinished(tree)?;
+    records.unpack(tree)?;
+    Ok(Some(records))
+}
+
 fn check_and_apply(
     args: &MergedArgs,
     step: &CiContext,
+    records: Option<&Records>,
     session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
     let CiContext { tree, base, trusted, .. } = step;
     let since = args.rules_since.as_deref().map(|name| tree.base(Some(name))).transpose()?;
     rule_history::ensure_approved(tree, base, since.as_ref(), &mut session.workflow())?;
-    let checked = check(step.inputs(Stage::Merged), &mut session.workflow())?;
+    let checked =
+        check(CheckInputs { records, ..step.inputs(Stage::Merged) }, &mut session.workflow())?;
+    // This rejection is beside no plan, so the plans themselves would pass.
+    if records.is_some()
+        && matches!(checked.found.judgement.mergeable(), Err(Objection::Rejected(_)))
+    {
+        checked.verdict()?;
+    }
     let mut refusal = checked.verdict().err();
     let (changes, coverage) = (&checked.found.changes, checked.found.judgement.coverage());
     let is_uncovered = |path| coverage.states.get(path) == Some(&PathState::Uncovered);
@@ -66,7 +104,7 @@ fn check_and_apply(
         return Err(refusal.because("nothing was applied, because the new rules are not approved"));
     }
     if !checked.found.not_standing.is_empty() {
-        let hint = "no auto-approval rule holds for this merge: revert it, and bring the change again with approvals";
+        let hint = "this merge does not pass without signatures: revert it, and bring the change again with approvals";
         refusal = refusal.map(|refusal| refusal.hint(hint));
     }
     if coverage.uncovered.iter().any(|file| !file.planned && file.plan.is_none()) {
@@ -135,12 +173,12 @@ fn check_and_apply(
             || coverage.covered.iter().any(|file| file.plan.as_ref() == Some(&name))
             || !changes.plans.contains(&name)
         {
-            let apply = if let Some(used) = one.standing() {
+            let apply = if let Some(submission) = examined.basis().and_then(Submission::of_basis) {
                 let plan = examined.plan();
                 copies.write(&format!("{}/plan.json", name), plan.bytes())?;
                 ApplyRequest {
                     plan: copies.path().join(&name),
-                    origin: PlanOrigin::Standing(used.merge.clone()),
+                    origin: PlanOrigin::Merge(submission),
                     ..ApplyRequest::default()
                 }
             } else {
@@ -159,7 +197,7 @@ fn check_and_apply(
     queue.run(trusted, &mut refusal, session, |ready, session| {
         let Some((apply, digest)) = arguments.get(&ready.name) else { return Ok(Code::Ok) };
         crate::cli::apply::run(apply, session).map_err(|error| match apply.origin {
-            PlanOrigin::Standing(_) => error.hint(format!("no branch has this plan: run this job again to go on, or get its directory with `countersign ledger restore {digest}`")),
+            PlanOrigin::Merge(_) => error.hint(format!("no branch has this plan: run this job again to go on, or get its directory with `countersign ledger restore {digest}`")),
             PlanOrigin::Folder | PlanOrigin::Request(_) => error,
         })
     })?;

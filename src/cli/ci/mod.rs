@@ -9,6 +9,7 @@ mod ordered;
 mod output;
 mod pushes;
 mod request;
+mod request_in_ref;
 mod signers;
 mod waiting;
 mod watch;
@@ -47,7 +48,7 @@ pub(super) enum CiCommand {
     Merged(MergedArgs),
     /// Make the check of a pull request run again if its approvals have expired
     ///
-    /// Pushes an empty commit to each such pull request. Meant for a scheduled job.
+    /// Meant for a scheduled job. Where plans are kept on the branch, it pushes an empty commit.
     ///
     /// Example: countersign ci expire
     Expire,
@@ -68,7 +69,7 @@ pub(super) enum CiCommand {
 /// Plan a pull request's edits and check whether it may be merged
 ///
 /// Reads the GitHub Actions or GitLab CI environment; options take precedence. If a planner key is
-/// available, new and changed plans are pushed to the pull request's branch. With a token in
+/// available, new and changed plans are pushed to the pull request's ref or branch. With a token in
 /// COUNTERSIGN_API_TOKEN, it posts the review as a comment.
 ///
 /// Example: countersign ci request --comment comment.md
@@ -77,7 +78,7 @@ pub(super) struct RequestArgs {
     /// Tip of the protected branch: a branch, tag or commit
     #[arg(long, value_name = "REV")]
     base: Option<String>,
-    /// The pull request's branch, which plans are pushed to
+    /// The pull request's branch
     #[arg(long, value_name = "NAME")]
     branch: Option<String>,
     /// The author's name in trust.json; that person then cannot approve
@@ -150,7 +151,16 @@ impl CiContext {
     fn inputs(&self, stage: Stage) -> CheckInputs<'_> {
         let Self { tree, base, trusted, author, .. } = self;
         let author = author.as_ref();
-        CheckInputs { tree, base, trusted, stage, author, planned: &[], withdrawn: &[] }
+        CheckInputs {
+            tree,
+            base,
+            trusted,
+            stage,
+            author,
+            planned: &[],
+            withdrawn: &[],
+            records: None,
+        }
     }
 
     /// `base` overrides the base commit from the event.
@@ -176,7 +186,10 @@ impl CiContext {
             branch: event.target.as_deref(),
             commit: event.base.as_deref(),
         };
-        let base = choose_base(&tree, named)?;
+        let mut base = choose_base(&tree, named)?;
+        if named.option.is_none() {
+            base = request_in_ref::follow_protected_branch(&tree, &event, base)?;
+        }
         // Take the rules from the base commit, never from the pull request.
         let files = checkout::extract_rules(&tree, &base, &session.workflow())?;
         session.set_trusted_folder(files.path());
@@ -188,6 +201,9 @@ impl CiContext {
             trusted.config.protected_branch.as_ref().or(event.default_branch.as_ref())
         {
             tree.repository().note_default_branch(branch)?;
+        }
+        if trusted.config.keeps_records_in_refs() {
+            event.forget_who_retried(session);
         }
         let resolve = |login: &str| Author::of_login(login, &trusted);
         // The option takes a name in trust.json too, also of somebody whose login is another.

@@ -57,7 +57,9 @@ pub(super) fn record(
     // rebase have edits too, and only the record shows that they are not the pusher's.
     let stands_in = step.event.pusher.is_some() && !is_author_given;
     if stands_in && !recorded.record.pushers().contains(event.sender.as_str()) {
-        step.author.take_if(|author| matches!(author, Author::Person(_)));
+        // With records in refs, anybody may have retried the job.
+        let may_be_retry = step.trusted.config.keeps_records_in_refs();
+        step.author.take_if(|author| may_be_retry || matches!(author, Author::Person(_)));
     }
     Ok(())
 }

@@ -10,13 +10,13 @@ use countersign_commands::pull_requests::rejections::RejectionCopies;
 use countersign_commands::session::keys;
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::{CheckInputs, ExaminedPlan, Stage};
-use countersign_project::git::RefName;
+use countersign_project::git::{ObjectId, RefName};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_terminal::session::Session;
 
 use super::event::CiEvent;
-use super::{CiContext, RequestArgs, output, pushes};
+use super::{CiContext, RequestArgs, output, pushes, request_in_ref};
 use crate::cli::request::report_check;
 
 pub(super) fn run(
@@ -51,6 +51,10 @@ fn plan_and_check(
     let (base, asked) = (args.base.as_deref(), args.requested_by.as_deref());
     let mut step = CiContext::load(base, asked, session)?;
     pushes::record(&mut step, asked.is_some(), session)?;
+    if step.trusted.config.keeps_records_in_refs() {
+        let checked = request_in_ref::plan_and_check(args, &step, session)?;
+        return Ok((step, checked));
+    }
     let inputs = step.inputs(if step.event.is_queue { Stage::Queued } else { Stage::Open });
     let (mut pushed, mut not_standing) = (plan::PullRequestOutcome::default(), Vec::new());
     if can_plan(&step, session)? {
@@ -61,7 +65,7 @@ fn plan_and_check(
             .then(|| check(inputs, &mut session.workflow()).ok());
         let mut covered = Vec::new();
         if let Some(first) = first.flatten() {
-            let has_own_plans = first.found.plans.iter().any(|one| one.standing().is_none());
+            let has_own_plans = first.found.plans.iter().any(|one| one.made_from().is_none());
             if first.verdict().is_ok() && !has_own_plans && args.allow.is_none() {
                 ensure_no_rejection_dropped(args, &step)?;
                 return Ok((step, first));
@@ -102,7 +106,7 @@ fn branch(args: &RequestArgs, step: &CiContext) -> Result<Option<String>, Reques
 }
 
 /// The targets that have a standing approval, and no plan of the request that needs to be made again.
-fn covered_targets(checked: &PullRequestCheck) -> Vec<TargetName> {
+pub(super) fn covered_targets(checked: &PullRequestCheck) -> Vec<TargetName> {
     let target = |examined: &ExaminedPlan| {
         let proposal = &examined.plan()?.document().proposal;
         Some((proposal.environment.clone(), proposal.target.clone()))
@@ -112,12 +116,18 @@ fn covered_targets(checked: &PullRequestCheck) -> Vec<TargetName> {
     };
     let plans = &checked.found.plans;
     let stale: Vec<TargetName> = plans.iter().filter(is_stale).filter_map(target).collect();
-    let covered = plans.iter().filter(|examined| examined.standing().is_some()).filter_map(target);
+    let covered = plans
+        .iter()
+        .filter(|examined| examined.made_from().is_some() && !examined.is_unsigned())
+        .filter_map(target);
     covered.filter(|name| !stale.contains(name)).collect()
 }
 
 /// Refuses to run Kustomize or Helm on a fork's files unless a maintainer allowed the commit.
-fn ensure_build_allowed(args: &RequestArgs, step: &CiContext) -> Result<(), WorkflowError> {
+pub(super) fn ensure_build_allowed(
+    args: &RequestArgs,
+    step: &CiContext,
+) -> Result<(), WorkflowError> {
     let head = step.event.head.as_deref().unwrap_or_default();
     if !step.event.is_fork
         || is_allowed(args, step)?
@@ -135,7 +145,7 @@ fn ensure_build_allowed(args: &RequestArgs, step: &CiContext) -> Result<(), Work
 ///
 /// # Errors
 /// The allowed commit is not the head, or a different, unreviewed commit is checked out.
-fn is_allowed(args: &RequestArgs, step: &CiContext) -> Result<bool, WorkflowError> {
+pub(super) fn is_allowed(args: &RequestArgs, step: &CiContext) -> Result<bool, WorkflowError> {
     let Some(allowed) = &args.allow else { return Ok(false) };
     let found = |named| {
         let found = step.tree.repository().resolve_revision(named)?;
@@ -156,13 +166,16 @@ fn is_allowed(args: &RequestArgs, step: &CiContext) -> Result<bool, WorkflowErro
 }
 
 /// The pull request's head commit; `None` for other events, which use HEAD.
-fn pull_request_head(step: &CiContext) -> Option<&str> {
+pub(super) fn pull_request_head(step: &CiContext) -> Option<&str> {
     step.event.head.as_deref().filter(|_| step.event.branch.is_some())
 }
 
 /// Whether this job can plan, which needs a planner key. Jobs for forks get no secrets and cannot
 /// push to the branch.
-fn can_plan(step: &CiContext, session: &mut Session<'_, '_>) -> Result<bool, WorkflowError> {
+pub(super) fn can_plan(
+    step: &CiContext,
+    session: &mut Session<'_, '_>,
+) -> Result<bool, WorkflowError> {
     const KEY: &str = "COUNTERSIGN_PLANNER_KEY";
     let why = match (step.event.is_fork, step.event.is_queue) {
         (true, _) => "it comes from a fork".to_owned(),
@@ -182,6 +195,43 @@ fn can_plan(step: &CiContext, session: &mut Session<'_, '_>) -> Result<bool, Wor
     Ok(false)
 }
 
+pub(super) fn required_branch(
+    args: &RequestArgs,
+    step: &CiContext,
+) -> Result<String, WorkflowError> {
+    branch(args, step)?.ok_or_else(|| {
+        WorkflowError::new(Code::Usage, "cannot determine the branch of the pull request")
+            .hint("name it with --branch")
+    })
+}
+
+/// The commit that the pull request's branch is at.
+pub(super) fn head_commit(step: &CiContext) -> Result<ObjectId, RequestError> {
+    let head =
+        step.tree.repository().resolve_revision(pull_request_head(step).unwrap_or("HEAD"))?;
+    head.ok_or(RequestError::Unborn)
+}
+
+/// Brings the plans in the work tree up to date. New ones are named after `name`.
+pub(super) fn plan_edits(
+    args: &RequestArgs,
+    step: &CiContext,
+    name: &str,
+    covered: &[TargetName],
+    session: &mut Session<'_, '_>,
+) -> Result<plan::PullRequestOutcome, WorkflowError> {
+    // Nothing is planned for a fork, so this is a branch of the repository.
+    let may_run = is_allowed(args, step)? || step.trusted.config.pipeline.plan_modules;
+    let asked = plan::PullRequestOptions {
+        base: step.base.as_str(),
+        branch: name,
+        may_run,
+        covered,
+        plans_rules: step.trusted.config.approve_rule_changes,
+    };
+    plan::plan_pull_request(asked, step.author.as_ref(), &mut session.workflow())
+}
+
 /// Plans the edits and pushes new plans to the pull request's branch.
 fn plan_and_push(
     args: &RequestArgs,
@@ -189,27 +239,10 @@ fn plan_and_push(
     covered: &[TargetName],
     session: &mut Session<'_, '_>,
 ) -> Result<plan::PullRequestOutcome, WorkflowError> {
-    let branch = branch(args, step)?.ok_or_else(|| {
-        WorkflowError::new(Code::Usage, "cannot determine the branch of the pull request")
-            .hint("name it with --branch")
-    })?;
-    // Nothing is planned for a fork, so this is a branch of the repository.
-    let may_run = is_allowed(args, step)? || step.trusted.config.pipeline.plan_modules;
-    let asked = plan::PullRequestOptions {
-        base: step.base.as_str(),
-        branch: &branch,
-        may_run,
-        covered,
-        plans_rules: step.trusted.config.approve_rule_changes,
-    };
-    let mut outcome =
-        plan::plan_pull_request(asked, step.author.as_ref(), &mut session.workflow())?;
+    let branch = required_branch(args, step)?;
+    let mut outcome = plan_edits(args, step, &branch, covered, session)?;
     let mut names = [outcome.names.as_slice(), &outcome.withdrawn].concat();
-    let parent = match pull_request_head(step) {
-        Some(head) => step.tree.repository().resolve_revision(head)?,
-        None => step.tree.repository().head()?,
-    };
-    let parent = parent.ok_or(RequestError::Unborn)?;
+    let parent = head_commit(step)?;
     let remote = step.tree.repository().default_remote()?;
     let to = Destination { remote, branch: RefName::branch(&branch)?, parent };
     let (tree, trusted) = (&step.tree, &step.trusted);

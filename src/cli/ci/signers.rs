@@ -58,11 +58,18 @@ pub(super) fn call_to_sign(
         people.iter().take(MAX_MENTIONS).map(|person| mention(person, requests)).collect();
     names.extend((people.len() > MAX_MENTIONS).then(|| "others".to_owned()));
     let who = names.join(", ");
-    let command = match event.branch.as_ref().filter(|_| !event.is_fork) {
-        Some(branch) => {
+    let address = event
+        .url
+        .as_deref()
+        .map(shell_quote)
+        .or(event.number.map(|number| format!("--pr {number}")));
+    let address = address.filter(|_| trusted.config.keeps_records_in_refs());
+    let command = match (address, event.branch.as_ref().filter(|_| !event.is_fork)) {
+        (Some(address), _) => code_span(&format!("countersign approve {address}")),
+        (None, Some(branch)) => {
             code_span(&format!("countersign approve --request {}", shell_quote(branch)))
         }
-        None => "`countersign approve --push` on its branch".to_owned(),
+        (None, None) => "`countersign approve --push` on its branch".to_owned(),
     };
     Some(format!("Who can sign: {who}. To read and approve it: {command}\n\n"))
 }

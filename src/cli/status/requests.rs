@@ -3,14 +3,10 @@
 use countersign_commands::PlanState;
 use countersign_commands::pull_requests::open_requests::{self, RequestStatus, RequestSubject};
 use countersign_commands::session::masker;
-use countersign_commands::status::overview::{in_parentheses, summary};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_gate::standing::Terms;
 use countersign_project::custody::masked::Masker;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::sanitize::sanitize_prose;
-use countersign_review::shell_quote;
 use countersign_terminal::session::Session;
 use serde_json::{Value, json};
 
@@ -57,41 +53,17 @@ pub(super) fn waiting_for_user(session: &mut Session<'_, '_>) -> Option<String> 
 /// One line for all that a pull request has in one state.
 fn lines(found: &[RequestStatus], session: &Session<'_, '_>) -> String {
     let masker = masker::for_context(session);
-    let requests = found.chunk_by(|a, b| (&a.branch, a.state) == (&b.branch, b.state));
+    let requests = found.chunk_by(RequestStatus::is_listed_with);
     requests.filter_map(|parts| line(parts, session.quiet(), &masker)).collect()
 }
 
 fn line(parts: &[RequestStatus], quiet: bool, masker: &Masker) -> Option<String> {
-    let first @ RequestStatus { number, branch, state, .. } = parts.first()?;
-    let number = number.map(|number| format!("#{number} ")).unwrap_or_default();
-    let people = in_parentheses(&parts.iter().flat_map(RequestStatus::waits_for).collect());
-    let mut sentences = vec![format!("{number}{branch}: {}{people}.", state.label())];
-    let mut plans = Vec::new();
-    for part in parts {
-        match &part.subject {
-            RequestSubject::Plan(examined) => plans.push(&**examined),
-            RequestSubject::Standing(proposed) => {
-                let Terms { name, environment, class, expires_at, requested_by, .. } =
-                    &proposed.standing.terms;
-                sentences.push(format!(
-                    "Auto-approval rule {name} in {environment}, up to {class} until {expires_at}, by {requested_by}."
-                ));
-            }
-        }
+    let first = parts.first()?;
+    let mut line = open_requests::describe(parts, masker)?;
+    if !quiet && first.state == PlanState::Waiting {
+        line.push_str(&format!(" Next: {}", first.approve_command()));
     }
-    if !plans.is_empty() {
-        sentences.push(summary(plans, masker));
-    }
-    if !quiet && *state == PlanState::Waiting {
-        let request = shell_quote(&argument(first));
-        sentences.push(format!("Next: countersign approve --request {request}"));
-    }
-    Some(format!("  {}\n", sanitize_prose(&sentences.join(" "))))
-}
-
-/// How to name the request in a command.
-fn argument(one: &RequestStatus) -> String {
-    one.number.map_or_else(|| one.branch.clone(), |number| number.to_string())
+    Some(format!("  {line}\n"))
 }
 
 fn to_json(one: &RequestStatus, user: Option<&Label>) -> Value {

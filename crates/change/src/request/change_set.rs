@@ -7,6 +7,7 @@ use std::sync::Arc;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_project::config::Config;
+use countersign_project::files::Scratch;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -14,6 +15,7 @@ use countersign_render::Builds;
 use countersign_render::will_not_apply::{BuildReport, GitFiles, Origin};
 
 use super::built::BuiltChange;
+use super::{Records, TextChange, WorkTree, is_document, is_host_paperwork, split_plan_path};
 use countersign_verify::records::PLAN_FILE;
 
 use super::error::RequestError;
@@ -22,7 +24,6 @@ use super::new_entry_points::NewEntryPoint;
 use super::plain_files::{self, ChangedFile};
 use super::source_change::SourceChange;
 use super::sources::ChangedSource;
-use super::{TextChange, WorkTree, is_document, is_host_paperwork, split_plan_path};
 
 /// An environment and one of its targets.
 pub type TargetName = (Label, Label);
@@ -34,6 +35,8 @@ pub struct ChangeSet {
     pub before: ObjectId,
     /// The commit or tree after it.
     pub after: ObjectId,
+    /// The same with the records that are kept beside the branch. Plans are read from here.
+    pub after_with_records: ObjectId,
     /// The project's path in the repository.
     pub prefix: String,
     /// Every changed path, from the repository root.
@@ -84,6 +87,28 @@ impl ChangeSet {
         Self::of_differences(tree, before, after, differences, rules)
     }
 
+    /// Like [`ChangeSet::between`], as if the change had also committed `records`. All that is built or
+    /// read later comes from `after` itself, so a ref has no say in it.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn with_records(
+        tree: &WorkTree,
+        before: &ObjectId,
+        after: &ObjectId,
+        records: &Records,
+        scratch: &Scratch,
+        rules: &Trusted,
+    ) -> Result<Self, RequestError> {
+        let mut changes = Self::between(tree, before, after, rules)?;
+        changes.after_with_records = records.add_to(tree, after, scratch)?;
+        if changes.after_with_records != *after {
+            let all = tree.repository().differences(before, &changes.after_with_records)?;
+            changes.find_plans(tree, &all)?;
+        }
+        Ok(changes)
+    }
+
     /// Like [`ChangeSet::between`], for a caller that has read the differences already.
     ///
     /// # Errors
@@ -100,6 +125,7 @@ impl ChangeSet {
         let mut changes = Self {
             before: before.clone(),
             after: after.clone(),
+            after_with_records: after.clone(),
             prefix: tree.prefix().to_owned(),
             files: plain_files::read(tree, &differences, config)?,
             differences,
@@ -133,7 +159,7 @@ impl ChangeSet {
         if config.approve_rule_changes {
             changes.texts = tree.rule_changes(&changed_rules, rules)?;
         }
-        changes.find_plans(tree)?;
+        changes.find_plans(tree, &changes.differences.clone())?;
         changes.find_modules(tree, config)?;
         changes.find_sources(tree, rules)?;
         Ok(changes)
@@ -212,15 +238,22 @@ impl ChangeSet {
         Origin { repository, sources: sources.cloned().collect(), report }
     }
 
-    fn find_plans(&mut self, tree: &WorkTree) -> Result<(), RequestError> {
-        let written = self.differences.iter().filter(|difference| difference.after.is_some());
+    fn find_plans(
+        &mut self,
+        tree: &WorkTree,
+        differences: &[Difference],
+    ) -> Result<(), RequestError> {
+        let written = differences.iter().filter(|difference| difference.after.is_some());
         let paths = written.filter_map(|difference| difference.path.strip_prefix(&self.prefix));
         let mut with_new_approvals = BTreeSet::new();
         for (name, file) in paths.filter_map(split_plan_path) {
             if is_document(name, file) {
                 // A change whose plans show all that it does is no plan itself.
                 if file == PLAN_FILE
-                    || tree.plans_signed_in(&self.after, name)?.iter().any(|plan| plan == name)
+                    || tree
+                        .plans_signed_in(&self.after_with_records, name)?
+                        .iter()
+                        .any(|plan| plan == name)
                 {
                     self.plans.insert(name.to_owned());
                 }
@@ -229,7 +262,7 @@ impl ChangeSet {
             }
         }
         for name in with_new_approvals {
-            self.signed.extend(tree.plans_signed_in(&self.after, name)?);
+            self.signed.extend(tree.plans_signed_in(&self.after_with_records, name)?);
         }
         Ok(())
     }

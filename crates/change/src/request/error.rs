@@ -50,6 +50,15 @@ pub enum RequestError {
     /// The push failed.
     #[error("branch {0} did not take the commit: {1}")]
     NotPushed(String, String),
+    /// The remote refuses the ref of a pull request, or the records branch.
+    #[error("the remote did not take {0}: {1}")]
+    RecordsNotPushed(String, String),
+    /// The plans of a pull request were replaced since they were read.
+    #[error("the pull request changed while you read it")]
+    Replanned,
+    /// A record would take the place of a committed file.
+    #[error("{0} is in the way of the pull request's plans")]
+    InTheWay(String),
     /// The record of a request's pushes cannot be signed.
     #[error("the record of who pushed cannot be signed: {0}")]
     NotSigned(String),
@@ -114,6 +123,11 @@ impl RequestError {
             Self::Detached => "check the branch out: `git switch BRANCH`",
             Self::Moved(_) => "`git pull`, then run the same command again",
             Self::NotPushed(..) => "fetch the branch, then run the same command again",
+            Self::RecordsNotPushed(..) => {
+                "get write access to the repository, then run the same command again"
+            }
+            Self::Replanned => "run the same command again",
+            Self::InTheWay(_) => "move or delete that file: `plans` must be a directory of plans",
             Self::Objects(_) => {
                 "keep plain manifests in `source`, and supply secret values through `[secrets]`"
             }
@@ -137,6 +151,8 @@ impl From<GitError> for RequestError {
 
 impl From<RequestError> for WorkflowError {
     fn from(error: RequestError) -> Self {
-        Self::from_error(Code::Error, &error).hint(error.hint())
+        let code =
+            if matches!(error, RequestError::Replanned) { Code::PlanStale } else { Code::Error };
+        Self::from_error(code, &error).hint(error.hint())
     }
 }

@@ -3,6 +3,7 @@
 mod annotations;
 mod authors;
 mod base_files;
+mod beside;
 mod built;
 mod change_set;
 mod error;
@@ -35,6 +36,10 @@ mod work_tree;
 pub use annotations::wait_for;
 pub use authors::{Authors, editors, is_unknown_person, target_of_plan};
 pub use base_files::{export_path, export_trusted_side};
+pub use beside::{
+    RecordedMerge, RecordedMerges, Records, RequestRef, RequestSummary, fetch_beside,
+    refspecs_beside,
+};
 pub use built::{BuiltChange, changed_files};
 pub use change_set::{ChangeSet, TargetName};
 pub use countersign_verify::records::{
@@ -46,7 +51,7 @@ pub use merge::{merge_result, rules_only_merge};
 pub use module_change::ModuleChange;
 pub use new_entry_points::NewEntryPoint;
 pub use objects::{has_operations, is_planned_as, object_proposal};
-pub use open::{RemoteBranches, RequestBranch};
+pub use open::{NumberedRequest, RemoteBranches, RequestBranch, request_number};
 pub use other_files::OTHER_FILES_TARGET;
 pub use owner::{Owner, owners};
 pub use path_states::ReadState;
@@ -57,7 +62,9 @@ pub use protected::{
     USUAL_BRANCHES, config_at, is_protected, merged_plans, protected_config, protected_name,
     protected_plans, protected_remote_tip, protected_tip, taken_names,
 };
-pub use publish::{Destination, Identity, PublishedCommit, publish, push_commit};
+pub use publish::{
+    Destination, Identity, PublishedCommit, publish, push_commit, with_their_changes,
+};
 pub use pushes::{
     PushRecord, PushRecords, RecordedPush, RequestEvent, RequestId, Trigger, fetch_record,
     fetch_records, fetch_records_from, record_push,

@@ -97,15 +97,7 @@ pub fn publish(
     let repository = tree.repository();
     let top = files::open_folder(tree.top())?;
     let mut edits = Vec::new();
-    let mut names = BTreeSet::from_iter(names.iter().cloned());
-    let plans = top.folder(&format!("{}plans", tree.prefix()));
-    for (_, change) in plans.iter().flat_map(changes_in) {
-        let content = change.content();
-        if content.plans.keys().any(|plan| names.contains(plan.as_str())) {
-            names.insert(content.name.to_string());
-        }
-    }
-    for name in names {
+    for name in with_their_changes(tree, names)? {
         let folder = format!("{}plans/{name}", tree.prefix());
         for difference in repository.work_tree_changes(&to.parent, Some(&folder))? {
             let path = difference.path;
@@ -128,6 +120,25 @@ pub fn publish(
         commit: commit.as_str().to_owned(),
         branch: to.branch.short().to_owned(),
     }))
+}
+
+/// The names of plans in the work tree, and those of the changes that list them.
+///
+/// # Errors
+/// The work tree cannot be read.
+pub fn with_their_changes(
+    tree: &WorkTree,
+    plans: &[String],
+) -> Result<BTreeSet<String>, RequestError> {
+    let mut names = BTreeSet::from_iter(plans.iter().cloned());
+    let directory = files::open_folder(tree.top())?.folder(&format!("{}plans", tree.prefix()));
+    for (_, change) in directory.iter().flat_map(changes_in) {
+        let content = change.content();
+        if content.plans.keys().any(|plan| names.contains(plan.as_str())) {
+            names.insert(content.name.to_string());
+        }
+    }
+    Ok(names)
 }
 
 /// Pushes one commit with these edits. Changes no ref, index or file of the clone.

@@ -1,8 +1,8 @@
-//! Finds the plans that only the history of the checkout has.
+//! Finds the plans that only the history of the checkout or the records branch has.
 
 use countersign_project::git::ObjectId;
 
-use super::{RequestError, WorkTree, is_document, split_plan_path};
+use super::{RecordedMerges, RequestError, WorkTree, is_document, split_plan_path};
 
 /// A plan whose folder was deleted.
 #[derive(Clone, Debug)]
@@ -15,7 +15,7 @@ pub struct RemovedPlan {
     pub last_commit: ObjectId,
 }
 
-/// The plans that were removed on the way to a commit, newest first.
+/// The recorded plans, then those that were removed on the way to a commit, each newest first.
 ///
 /// # Errors
 /// [`RequestError`].
@@ -27,5 +27,12 @@ pub fn removed_plans(tree: &WorkTree, tip: &ObjectId) -> Result<Vec<RemovedPlan>
         let (name, blob, last_commit) = (name.to_owned(), file.blob, file.last_commit);
         is_document(&name, inner).then_some(RemovedPlan { name, blob, last_commit })
     });
-    Ok(plans.collect())
+    let mut recorded = Vec::new();
+    for merge in RecordedMerges::read(tree)?.all().iter().rev() {
+        for (name, blob) in merge.records.documents() {
+            let last_commit = merge.commit.clone();
+            recorded.push(RemovedPlan { name: name.to_owned(), blob: blob.clone(), last_commit });
+        }
+    }
+    Ok(recorded.into_iter().chain(plans).collect())
 }

@@ -198,13 +198,7 @@ impl ChangeSet {
         for change in self.versions.values_mut() {
             change.style = Arc::clone(&style);
         }
-        let contents = read_contents(tree, &unread, config)?;
-        for (Difference { path, before, after }, [old, new]) in unread.into_iter().zip(contents) {
-            let versions = PathChange {
-                path: path.clone(),
-                before: version(before, old),
-                after: version(after, new),
-            };
+        for (path, versions) in read_path_changes(tree, unread, config)? {
             let change = SourceChange { versions: Arc::new(versions), style: Arc::clone(&style) };
             self.versions.insert(path, change);
         }
@@ -246,6 +240,25 @@ impl ChangeSet {
         }
         inputs
     }
+}
+
+/// Reads both versions of each changed path.
+pub(super) fn read_path_changes(
+    tree: &WorkTree,
+    differences: Vec<Difference>,
+    config: &Config,
+) -> Result<BTreeMap<String, PathChange>, RequestError> {
+    let contents = read_contents(tree, &differences, config)?;
+    let mut changes = BTreeMap::new();
+    for (Difference { path, before, after }, [old, new]) in differences.into_iter().zip(contents) {
+        let change = PathChange {
+            path: path.clone(),
+            before: version(before, old),
+            after: version(after, new),
+        };
+        changes.insert(path, change);
+    }
+    Ok(changes)
 }
 
 fn version(entry: Option<Entry>, bytes: Option<Vec<u8>>) -> Option<Version> {

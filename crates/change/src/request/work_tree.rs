@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use countersign_project::config::Config;
-use countersign_project::git::{GitEnvironment, ObjectId, Repository, WorkTreeLocation};
+use countersign_project::git::{Edit, GitEnvironment, ObjectId, Repository, WorkTreeLocation};
 use countersign_verify::records::{CHANGE_FILE, PLAN_FILE};
 
 use super::error::RequestError;
@@ -48,6 +48,12 @@ impl WorkTree {
         Self { prefix: String::new(), ..self }
     }
 
+    /// The same checkout, for the project at another [prefix](Self::prefix).
+    #[must_use]
+    pub fn in_project(self, prefix: &str) -> Self {
+        Self { prefix: prefix.to_owned(), ..self }
+    }
+
     /// Its repository.
     pub fn repository(&self) -> &Repository {
         &self.repository
@@ -71,6 +77,16 @@ impl WorkTree {
     /// Where the document of `plans/NAME` may be, relative to the root of the checkout.
     pub fn document_paths(&self, name: &str) -> [String; 2] {
         [PLAN_FILE, CHANGE_FILE].map(|file| format!("{}plans/{name}/{file}", self.prefix))
+    }
+
+    /// The edit that writes a file of the project.
+    pub fn put(&self, path: &str, bytes: Vec<u8>) -> Edit {
+        Edit::Put { path: format!("{}{path}", self.prefix), bytes, executable: false }
+    }
+
+    /// The edit that removes a file or directory of the project.
+    pub fn removal(&self, path: &str) -> Edit {
+        Edit::Remove { path: format!("{}{path}", self.prefix) }
     }
 
     /// Whether a path, from the repository root, is neither a rule nor a plan or one of its statements.

@@ -10,7 +10,6 @@ use std::cell::Cell;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use countersign_core::document::basis::Merge;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Outcome, Receipt};
@@ -100,7 +99,7 @@ pub enum PlanOrigin {
     /// A pull request, in which these people made its edits.
     Request(Editors),
     /// The check of this merge made it, for a standing approval. Its folder is temporary.
-    Standing(Merge),
+    Merge(Submission),
 }
 
 /// The result of an apply, whether or not it completed.
@@ -156,10 +155,10 @@ fn apply_once(
             Submission::Direct { exposed: exposed.unwrap_or_default(), resumes }
         }
         PlanOrigin::Request(editors) => Submission::Merged { editors: editors.clone() },
-        PlanOrigin::Standing(merge) => {
+        PlanOrigin::Merge(submission) => {
             folder.display_path =
                 format!("plans/{}", args.plan.file_name().unwrap_or_default().display());
-            Submission::Standing(merge.clone())
+            submission.clone()
         }
     };
     let submission = match runner {
@@ -358,7 +357,7 @@ fn save_receipt(
 ) -> AppliedPlan {
     let named = writer::receipt_name(&applied.receipt);
     let file = match folder.add_file("receipts", &named, &applied.envelope) {
-        Ok(path) => Some(path).filter(|_| !matches!(args.origin, PlanOrigin::Standing(_))),
+        Ok(path) => Some(path).filter(|_| !matches!(args.origin, PlanOrigin::Merge(_))),
         Err(fault) => {
             session.note(&format!(
                 "The receipt is in the ledger, but not beside the plan: {}",

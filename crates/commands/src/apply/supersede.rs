@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{WorkTree, split_plan_path};
-use countersign_core::document::basis::Basis;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Fate;
@@ -63,7 +62,7 @@ pub(super) fn supersede(
     let name = earlier.plan.document().proposal.name.to_string();
     let corrected = items(&correction);
     // The update of a bot must not end what people have approved.
-    let may_supersede = earlier.is_standing || !matches!(args.origin, PlanOrigin::Standing(_));
+    let may_supersede = earlier.is_standing || !matches!(args.origin, PlanOrigin::Merge(_));
     let is_whole = correction.document().effect.module().is_some();
     let corrects = may_supersede && (is_whole || !corrected.is_disjoint(&items(&earlier.plan)));
     if !corrects && !earlier.is_withdrawn {
@@ -149,8 +148,8 @@ fn find_unfinished(
     let repository = tree.repository();
     let Some(head) = repository.head()? else { return Ok(None) };
     for stored in ledger.stored_plans(&[digest])? {
-        let Basis::Standing(used) = &stored.basis else { continue };
-        let merge: ObjectId = used.merge.commit.parse()?;
+        let Some(merge) = stored.basis.merge() else { continue };
+        let merge: ObjectId = merge.commit.parse()?;
         let is_merged = repository.contains(&merge)? && repository.is_ancestor(&merge, &head)?;
         let plan = open(stored.file_bytes().remove("plan.json")).filter(|_| is_merged);
         return Ok(plan.map(|plan| Unfinished { plan, is_standing: true, is_withdrawn: false }));

@@ -1,6 +1,7 @@
 //! Approves and rejects plans: a person reviews the plan and signs its digest.
 
 mod accept;
+mod beside;
 mod branch;
 mod change;
 mod confirm;
@@ -14,6 +15,7 @@ mod signature;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use countersign_core::document::basis::Emergency;
 use countersign_core::document::denial::AcceptableRule;
@@ -23,6 +25,7 @@ use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purp
 use countersign_core::instant::Instant;
 use countersign_gate::approval::ApprovalError;
 use countersign_gate::{OfflineChecks, Refusal, Submission};
+use countersign_ledger::Ledger;
 use countersign_manifest::document::effect::Class;
 use countersign_project::attestations::Attestations;
 use countersign_project::trusted::Trusted;
@@ -36,8 +39,9 @@ use crate::rules::rule_history::rules_before;
 use crate::rules::{protected_rules, validity};
 use crate::session::keys::{self, Person};
 
+pub use beside::RequestToCheck;
 pub(crate) use confirm::show_signing_key;
-pub use push::{PushedBranch, signature_branch};
+pub use push::{PushedBranch, branch_with_ref, signature_branch};
 pub use question::Question;
 use sign::sign;
 pub(super) use signature::signature_files;
@@ -123,6 +127,8 @@ pub struct ApproveOutcome {
     pub signed: Vec<SignedDecision>,
     /// The branch they were pushed to.
     pub pushed: Option<PushedBranch>,
+    /// The pull request whose ref has them. A push to a ref starts no job, so the caller runs its check.
+    pub to_check: Option<RequestToCheck>,
 }
 
 /// Approves one plan, or all plans awaiting this person's approval.
@@ -149,7 +155,7 @@ pub fn approve(
         approve_named(&named, args, &trusted, session)?
     };
     let pushed = args.push.then(|| push::push("Approve", &folders, session)).transpose()?;
-    Ok(ApproveOutcome { signed, pushed })
+    Ok(ApproveOutcome { signed, pushed, to_check: None })
 }
 
 /// A plan's folder, and the digest that the person has reviewed elsewhere.
@@ -227,17 +233,18 @@ fn load_for_review<'t>(
 ) -> Result<PlanUnderReview<'t>, WorkflowError> {
     let folder = folder::open(plan, trusted.config.limits.max_plan_bytes, session)?;
     let trusted = rules_before(&folder.bytes, trusted);
-    examine_for_review(folder, trusted, &Submission::Draft, session)
+    let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
+    examine_for_review(folder, trusted, &Submission::Draft, ledger, session)
 }
 
 fn examine_for_review<'t>(
     folder: PlanFolder,
     trusted: Cow<'t, Trusted>,
     submission: &Submission,
+    ledger: Option<Arc<Ledger>>,
     session: &mut Session<'_>,
 ) -> Result<PlanUnderReview<'t>, WorkflowError> {
     let attestations = folder.attestations(&[], session)?;
-    let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
     let examined = folder
         .check_offline(&attestations, &trusted, submission, ledger.as_deref(), session)
         .map_err(|refusal| refusal.to_error(&folder.display_path))?;
@@ -369,17 +376,32 @@ fn build_decision(
         Decision::Approve => Decision::Reject,
         Decision::Reject => Decision::Approve,
     };
+    let withdraws = future_dated_decisions(reviewed, person, opposite, now);
+    Ok(Approval {
+        withdraws,
+        ..new_decision(decision, seconds, reason, &reviewed.trusted, person, now)?
+    })
+}
+
+fn new_decision(
+    decision: Decision,
+    seconds: i64,
+    reason: &str,
+    trusted: &Trusted,
+    person: &Person,
+    now: Instant,
+) -> Result<Approval, WorkflowError> {
     Ok(Approval {
         decision,
         approval_id: keys::random_id()?,
         principal: person.principal.clone(),
         approved_at: now,
         expires_at: now.plus_seconds(seconds),
-        policy_digest: reviewed.trusted.bundle.digest(),
-        trust_version: reviewed.trusted.root.version().to_string(),
+        policy_digest: trusted.bundle.digest(),
+        trust_version: trusted.root.version().to_string(),
         renderer: countersign_review::RENDERER.to_owned(),
         reason: reason.to_owned(),
-        withdraws: future_dated_decisions(reviewed, person, opposite, now),
+        withdraws: Vec::new(),
         accepts: Vec::new(),
     })
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use countersign_change::request::{Destination, Identity, publish};
+use countersign_change::request::{Destination, Identity, WorkTree, protected_config, publish};
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -45,6 +45,12 @@ pub(crate) fn push(
         ))
     })?;
     let tree = checkout::open(GIT_TIMEOUT, session).map_err(kept)?;
+    if keeps_records_in_refs(&tree) {
+        let message = "this project keeps signatures in the refs of pull requests";
+        return Err(kept(
+            WorkflowError::new(Code::Error, message).hint("name the pull request with `--pr`"),
+        ));
+    }
     let to = Destination::from_checkout(&tree).map_err(|error| kept(error.into()))?;
     let message = format!("{verb} {}", names.join(", "));
     let published = publish(&tree, &names, &to, (&message, Identity::User))
@@ -57,7 +63,20 @@ pub(crate) fn push(
 pub fn signature_branch(session: &mut Session<'_>) -> Option<String> {
     let tree = checkout::open(Duration::from_secs(10), session).ok()?;
     let to = Destination::from_checkout(&tree).ok()?;
+    if keeps_records_in_refs(&tree) {
+        return None;
+    }
     // Without such a remote there is nothing to push to.
     tree.repository().address(&to.remote).ok()?;
     Some(to.branch.short().to_owned())
+}
+
+/// The checked-out branch, if its signatures belong in the ref of its pull request.
+pub fn branch_with_ref(session: &Session<'_>) -> Option<String> {
+    let tree = checkout::open(GIT_TIMEOUT, session).ok().filter(keeps_records_in_refs)?;
+    Some(Destination::from_checkout(&tree).ok()?.branch.short().to_owned())
+}
+
+fn keeps_records_in_refs(tree: &WorkTree) -> bool {
+    protected_config(tree).ok().flatten().is_some_and(|config| config.keeps_records_in_refs())
 }

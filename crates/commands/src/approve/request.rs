@@ -12,6 +12,7 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 
+use super::beside::InRef;
 use super::branch::{PendingApproval, confirm_and_sign, has_signed};
 use super::change::Batch;
 use super::{
@@ -19,6 +20,7 @@ use super::{
     build_rejection, confirm, ensure_approvable, ensure_approval_counts, examine_for_review, sign,
 };
 use crate::Session;
+use crate::ledger::selection::LedgerSelection;
 use crate::pull_requests::open_requests::{Origin, RequestPlan, RequestPlans};
 use crate::session::keys::{self, Person};
 use crate::standing::request::StandingSigner;
@@ -37,23 +39,36 @@ pub fn approve(
     session: &mut Session<'_>,
 ) -> Result<ApproveOutcome, WorkflowError> {
     let args = &ApproveRequest { push: true, ..args.clone() };
-    decide(name, Decision::Approve, args.key.as_deref(), session, |plans, signer, session| {
-        let mut signed = if plans.is_empty() {
-            Vec::new()
-        } else {
-            approve_plans(plans, args, signer.person, session)?
-        };
-        signed.extend(signer.sign_proposals(&args.digest, session)?);
-        Ok(signed)
-    })
+    let origin = Origin::fetch(Some(name), session)?;
+    if let Some(in_ref) = InRef::of(&origin) {
+        return origin
+            .with_rules(session, |trusted, session| in_ref.approve(args, trusted, session));
+    }
+    decide(
+        &origin,
+        name,
+        Decision::Approve,
+        args.key.as_deref(),
+        session,
+        |plans, signer, session| {
+            let mut signed = approve_plans(plans, args, signer.person, false, session)?;
+            signed.extend(signer.sign_proposals(&args.digest, session)?);
+            Ok(signed)
+        },
+    )
 }
 
-fn approve_plans(
+/// Fails if this person can sign none of the plans, unless the person `withdraws` a rejection.
+pub(super) fn approve_plans(
     plans: Vec<RequestPlan>,
     args: &ApproveRequest,
     person: &Person,
+    withdraws: bool,
     session: &mut Session<'_>,
 ) -> Result<Vec<SignedDecision>, WorkflowError> {
+    if plans.is_empty() {
+        return Ok(Vec::new());
+    }
     let (mut batch, mut refusals) = (Batch::default(), Vec::new());
     for plan in plans {
         let shown = plan.folder.display_path.clone();
@@ -67,7 +82,11 @@ fn approve_plans(
         } else {
             "Nothing was signed."
         });
-        return refusals.into_iter().next().map_or(Ok(Vec::new()), |(_, refusal)| Err(refusal));
+        return refusals
+            .into_iter()
+            .next()
+            .filter(|_| !withdraws)
+            .map_or(Ok(Vec::new()), |(_, refusal)| Err(refusal));
     }
     for (shown, refusal) in refusals {
         session.warn(&format!("{shown} is left out: {}", refusal.message()));
@@ -105,8 +124,18 @@ fn examine(
     plan: RequestPlan,
     session: &mut Session<'_>,
 ) -> Result<PlanUnderReview<'static>, WorkflowError> {
-    let mut desk =
-        examine_for_review(plan.folder, Cow::Owned(plan.trusted), &plan.submission, session)?;
+    let ledger = match plan.is_unmerged {
+        true => None,
+        false => LedgerSelection::for_plan(&plan.folder.bytes)
+            .open_if_available(&plan.trusted, session)?,
+    };
+    let mut desk = examine_for_review(
+        plan.folder,
+        Cow::Owned(plan.trusted),
+        &plan.submission,
+        ledger,
+        session,
+    )?;
     // A change that comes back needs an approval, even if it was an emergency the first time.
     desk.applied_in.take_if(|_| plan.is_relanded);
     Ok(desk)
@@ -122,7 +151,12 @@ pub fn reject(
     key: Option<&str>,
     session: &mut Session<'_>,
 ) -> Result<ApproveOutcome, WorkflowError> {
-    decide(name, Decision::Reject, key, session, |plans, signer, session| {
+    let origin = Origin::fetch(Some(name), session)?;
+    if let Some(in_ref) = InRef::of(&origin) {
+        return origin
+            .with_rules(session, |trusted, session| in_ref.reject(reason, key, trusted, session));
+    }
+    decide(&origin, name, Decision::Reject, key, session, |plans, signer, session| {
         let person = signer.person;
         confirm::show_signing_key(person, session);
         if plans.is_empty() {
@@ -137,8 +171,9 @@ pub fn reject(
     })
 }
 
-/// Fetches the request, has `sign_plans` sign copies of its plans, and pushes what that wrote.
+/// Has `sign_plans` sign copies of the plans, and pushes what that wrote to the branch.
 fn decide(
+    origin: &Origin,
     name: &str,
     decision: Decision,
     key: Option<&str>,
@@ -149,13 +184,12 @@ fn decide(
         &mut Session<'_>,
     ) -> Result<Vec<SignedDecision>, WorkflowError>,
 ) -> Result<ApproveOutcome, WorkflowError> {
-    let origin = Origin::fetch(Some(name), session)?;
     let missing = || RequestError::NoRequest(name.to_owned());
     let request = origin.requests.first().ok_or_else(missing)?;
-    let branch = request.branch.short().to_owned();
+    let branch = request.branch.clone();
     origin.with_rules(session, |trusted: &Trusted, session| {
         session.warn_of_expiry(&trusted.root);
-        let RequestPlans { plans, unplanned, standing, files } =
+        let RequestPlans { plans, unplanned, standing, files, .. } =
             origin.plans(request, trusted, session)?;
         let person = keys::load_person(key, false, trusted, session)?;
         let copies = origin.rejections(request)?;
@@ -164,11 +198,7 @@ fn decide(
         if plans.is_empty() && standing.is_empty() && !is_rejectable && !withdraws_copy {
             return Err(no_plan_error(&branch));
         }
-        if let Some(path) = unplanned.first().filter(|_| !plans.is_empty()) {
-            session.warn(&format!(
-                "The pull request also changes {path}, which none of its plans covers."
-            ));
-        }
+        warn_of_unplanned(&plans, &unplanned, session);
         let signer = StandingSigner { request: &standing, trusted, person: &person, copy: &files };
         let signed = sign_plans(plans, &signer, session)?;
         let mut edits = signature_edits(&signed, origin.tree.prefix(), &files)?;
@@ -191,13 +221,25 @@ fn decide(
         let commit = if edits.is_empty() && !withdraws_copy {
             None
         } else {
-            let pushed = push(&origin, decision, &signed, &edits, session);
+            let pushed = push(origin, decision, &signed, &edits, session);
             Some(pushed.map_err(|error| {
                 error.because("the signatures were not pushed, and are discarded")
             })?)
         };
-        Ok(ApproveOutcome { signed, pushed: Some(PushedBranch { branch, commit }) })
+        Ok(ApproveOutcome { signed, pushed: Some(PushedBranch { branch, commit }), to_check: None })
     })
+}
+
+pub(super) fn warn_of_unplanned(
+    plans: &[RequestPlan],
+    unplanned: &[String],
+    session: &mut Session<'_>,
+) {
+    if let Some(path) = unplanned.first().filter(|_| !plans.is_empty()) {
+        session.warn(&format!(
+            "The pull request also changes {path}, which none of its plans covers."
+        ));
+    }
 }
 
 fn no_plan_error(branch: &str) -> WorkflowError {
@@ -208,7 +250,7 @@ fn no_plan_error(branch: &str) -> WorkflowError {
 }
 
 /// The files of the signatures, which are in the copy of the request.
-fn signature_edits(
+pub(super) fn signature_edits(
     signed: &[SignedDecision],
     prefix: &str,
     files: &Scratch,
@@ -272,6 +314,5 @@ fn push(
                 && changed.is_ok_and(|all| all.iter().all(|one| only_signatures(&one.path)))
         });
     }
-    Err(WorkflowError::new(Code::PlanStale, "the pull request changed while you read it")
-        .hint("run the same command again"))
+    Err(RequestError::Replanned.into())
 }

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use countersign_change::request::{
     Authors, ChangeSet, TextChange, editors, is_plan_record, split_standing_path,
 };
+use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::Label;
 use countersign_gate::Submission;
 use countersign_gate::request::{Occasion, PathState, judge};
@@ -280,11 +281,15 @@ impl Walk<'_> {
             else {
                 continue;
             };
+            let submission = match stored.basis {
+                Basis::Unsigned(_) => Submission::Unsigned(merge.clone()),
+                Basis::Standing(_) | Basis::Emergency(_) => Submission::Standing(merge.clone()),
+            };
             let examined = Examiner { merged_at: None, ..examiner }.examine(
                 stored.name.as_str(),
                 plan,
                 &files,
-                &Submission::Standing(merge.clone()),
+                &submission,
                 session,
             );
             found.extend(Some(examined).filter(|one| !one.run.is_empty()));

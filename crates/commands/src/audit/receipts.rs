@@ -105,11 +105,11 @@ impl Receipts {
         for target in ledger.targets()? {
             for one in ledger.receipts(&target)? {
                 let (plan, receipt) = (one.statement.plan, one.statement.predicate);
-                if let Some(Basis::Standing(used)) = &receipt.basis {
+                if let Some(merge) = receipt.basis.as_ref().and_then(Basis::merge) {
                     self.standing
-                        .entry(used.merge.commit.clone())
+                        .entry(merge.commit.clone())
                         .or_default()
-                        .insert(plan, used.merge.clone());
+                        .insert(plan, merge.clone());
                 }
                 self.add(plan, Entry { receipt, envelope: one.envelope, in_ledger: true });
             }

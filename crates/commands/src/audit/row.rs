@@ -19,6 +19,8 @@ pub enum Kind {
     Approved,
     /// A standing approval.
     Standing,
+    /// Nobody signed: its class is below `sign-from`.
+    Unsigned,
     /// One person, in an emergency.
     Emergency,
     /// It changes the rules, with whatever approval the previous ones asked for.
@@ -157,6 +159,10 @@ impl Row {
             Some(Basis::Standing(used)) => {
                 let reason = format!("auto-approval rule {}", used.name);
                 Self { kind: Kind::Standing, approvers: used.signers.clone(), reason, ..self }
+            }
+            Some(Basis::Unsigned(_)) => {
+                let reason = "not signed: below `sign-from`".to_owned();
+                Self { kind: Kind::Unsigned, approvers: BTreeSet::new(), reason, ..self }
             }
             Some(Basis::Emergency(emergency)) => Self {
                 kind: Kind::Emergency,

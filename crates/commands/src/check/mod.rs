@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use countersign_change::request::{
-    ChangeSet, ProposalMetadata, RequestError, TargetEdits, TargetName,
+    ChangeSet, ProposalMetadata, Records, RequestError, TargetEdits, TargetName, WorkTree,
+    fetch_beside,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
@@ -27,6 +28,7 @@ use countersign_render::Builds;
 
 use crate::ledger::selection::LedgerSelection;
 use crate::plan_files::{changed_files, folder, unapplied};
+use crate::pull_requests::merged_records;
 use crate::session::{builds, checkout};
 use crate::targets::release;
 use crate::{Session, plan};
@@ -57,8 +59,22 @@ pub fn check_request(session: &mut Session<'_>) -> Result<PullRequestCheck, Work
     let tree = &checkout::open(GIT_TIMEOUT, session)?;
     let protected = Repository::open(&base, tree.repository().environment().clone())?;
     let base = &protected.head()?.ok_or(RequestError::Unborn)?;
-    let (stage, planned, withdrawn) = (Stage::Open, &[], &[]);
-    check(CheckInputs { tree, base, trusted, stage, author: None, planned, withdrawn }, session)
+    let inputs = CheckInputs {
+        tree,
+        base,
+        trusted,
+        stage: Stage::Open,
+        author: None,
+        planned: &[],
+        withdrawn: &[],
+        records: None,
+    };
+    if !trusted.config.keeps_records_in_refs() {
+        return check(inputs, session);
+    }
+    fetch_beside(tree.repository())?;
+    let records = merged_records::of_checkout(tree, base, trusted)?;
+    check(CheckInputs { records: Some(&records), ..inputs }, session)
 }
 
 /// Checks the pull request or push that is checked out.
@@ -66,7 +82,7 @@ pub fn check(
     inputs: CheckInputs<'_>,
     session: &mut Session<'_>,
 ) -> Result<PullRequestCheck, WorkflowError> {
-    let found = request::check(inputs, &mut Checkout::new(inputs, session))?;
+    let found = request::check(inputs, &mut Checkout::new(inputs, session)?)?;
     Ok(PullRequestCheck { found, plans_folder: plans_folder(session)? })
 }
 
@@ -76,7 +92,7 @@ pub fn examine_signed_again(
     inputs: CheckInputs<'_>,
     session: &mut Session<'_>,
 ) -> Result<Option<ExaminedPlan>, WorkflowError> {
-    request::examine_signed_again(name, inputs, &mut Checkout::new(inputs, session))
+    request::examine_signed_again(name, inputs, &mut Checkout::new(inputs, session)?)
 }
 
 fn plans_folder(session: &Session<'_>) -> Result<PathBuf, WorkflowError> {
@@ -87,17 +103,37 @@ fn plans_folder(session: &Session<'_>) -> Result<PathBuf, WorkflowError> {
 /// The checkout of a command, under the rules of the protected branch.
 struct Checkout<'a, 's> {
     trusted: &'a Trusted,
+    /// The pull request's plans, if some of their records are kept beside the branch.
+    copy: Option<Scratch>,
     session: &'a mut Session<'s>,
 }
 
 impl<'a, 's> Checkout<'a, 's> {
-    fn new(inputs: CheckInputs<'a>, session: &'a mut Session<'s>) -> Self {
+    fn new(inputs: CheckInputs<'a>, session: &'a mut Session<'s>) -> Result<Self, WorkflowError> {
         // After the merge, a job has the credentials that apply. No code of the repository runs in it.
         if inputs.stage == Stage::Merged {
             builds::skip_commands(session);
         }
-        Self { trusted: inputs.trusted, session }
+        let copy =
+            inputs.records.map(|records| copy_plans(records, inputs.tree, session)).transpose()?;
+        Ok(Self { trusted: inputs.trusted, copy, session })
     }
+}
+
+/// Copies `plans/` of HEAD together with the records, so that the check writes nothing into the checkout.
+fn copy_plans(
+    records: &Records,
+    tree: &WorkTree,
+    session: &Session<'_>,
+) -> Result<Scratch, WorkflowError> {
+    let copy = checkout::temp_folder("base", session)?;
+    let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    let mut all = Records::at(tree, &head)?.only(|path| path.starts_with("plans/"));
+    all.join(&records.missing_from(tree, &head)?);
+    for (path, bytes) in all.read(tree)? {
+        copy.write(&path, &bytes)?;
+    }
+    Ok(copy)
 }
 
 impl Surroundings for Checkout<'_, '_> {
@@ -122,7 +158,10 @@ impl Surroundings for Checkout<'_, '_> {
     }
 
     fn plan_files(&mut self, name: &str) -> Result<PlanFiles, WorkflowError> {
-        let typed = plans_folder(self.session)?.join(name);
+        let typed = match &self.copy {
+            Some(copy) => copy.path().join("plans").join(name),
+            None => plans_folder(self.session)?.join(name),
+        };
         let limit = self.trusted.config.limits.max_plan_bytes;
         let folder = folder::open(&typed, limit, self.session)?;
         let attestations = folder.attestations(&[], self.session)?;

@@ -48,7 +48,7 @@ impl Reasons {
             }
         }
         let lacks_statement = |(plan, receipt): (Digest, &Receipt)| {
-            !matches!(receipt.basis, Some(Basis::Standing(_)))
+            receipt.basis.as_ref().and_then(Basis::merge).is_none()
                 && receipt
                     .approvals
                     .iter()
@@ -131,7 +131,7 @@ impl Reasons {
         };
         let mut ids: Vec<&ApprovalId> = receipt.approvals.iter().collect();
         let mut found = match &receipt.basis {
-            None => Vec::new(),
+            None | Some(Basis::Unsigned(_)) => Vec::new(),
             Some(Basis::Standing(used)) => {
                 let reason = format!("auto-approval rule {}", used.name);
                 used.signers.iter().map(|signer| approved(signer, &reason)).collect()

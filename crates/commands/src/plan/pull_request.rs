@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use countersign_change::request::{ProposalMetadata, TargetEdits, TargetName, changes_nothing};
+use countersign_change::request::{
+    ChangeSet, ProposalMetadata, TargetEdits, TargetName, changes_nothing,
+};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_gate::{Author, observe};
@@ -42,6 +44,8 @@ pub struct PullRequestOutcome {
     pub names: Vec<String>,
     /// Names of the plans that were deleted, because they no longer fit.
     pub withdrawn: Vec<String>,
+    /// What was planned; `None` if nothing could be.
+    pub changes: Option<ChangeSet>,
     /// The first error from planning an allowed module.
     pub error: Option<WorkflowError>,
 }
@@ -124,7 +128,8 @@ pub fn plan_pull_request(
     updater.names.extend(change.name);
     withdrawn.extend(change.deleted);
     updater.written.show(session);
-    Ok(PullRequestOutcome { names: updater.names, withdrawn, error: fault })
+    let names = updater.names;
+    Ok(PullRequestOutcome { names, withdrawn, changes: Some(found.changes), error: fault })
 }
 
 /// Writes the plans that a pull request lacks.

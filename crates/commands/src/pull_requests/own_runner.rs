@@ -158,6 +158,7 @@ impl RunnerCheckout {
             tree: &self.tree,
             base: &self.tip,
             trusted,
+            records: None,
             stage: Stage::Open,
             author: None,
             planned: std::slice::from_ref(&name),

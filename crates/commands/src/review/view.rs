@@ -48,7 +48,9 @@ impl<'e> PageData<'e> {
 
     /// The approval status, if the quorum could be evaluated.
     pub fn approval_status(&self) -> Option<ApprovalsView<'_>> {
-        self.examined.quorum().map(|standing| ApprovalsView {
+        // The count of an unsigned plan is only for the ledger.
+        let is_unsigned = matches!(self.examined.basis(), Some(Basis::Unsigned(_)));
+        self.examined.quorum().filter(|_| !is_unsigned).map(|standing| ApprovalsView {
             standing,
             expires: self.examined.expires_at(),
             ignored: &self.set_aside,
@@ -94,6 +96,7 @@ fn provenance(examined: &OfflineChecks) -> Vec<String> {
 fn basis(examined: &OfflineChecks) -> Vec<String> {
     let note = examined.basis().map(|basis| match basis {
         Basis::Standing(used) => format!("Auto-approval rule {} covers this change.", used.name),
+        Basis::Unsigned(_) => "Not signed: this change is below `sign-from`.".to_owned(),
         Basis::Emergency(emergency) => format!(
             "EMERGENCY: {} approved alone. The usual quorum must sign by {}.",
             emergency.signer, emergency.review_by

@@ -8,7 +8,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use countersign_change::request::{
-    RequestError, WorkTree, is_plan_record, protected_tip, split_plan_path,
+    RecordedMerges, RequestError, WorkTree, fetch_beside, is_plan_record, protected_tip,
+    split_plan_path,
 };
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
@@ -19,7 +20,8 @@ use countersign_project::files;
 use countersign_project::git::{Commit, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_verify::records::CHANGE_FILE;
+use countersign_verify::beside::REQUEST_REFS;
+use countersign_verify::records::{CHANGE_FILE, PLANS};
 
 use crate::session::checkout;
 use crate::{Context, Session};
@@ -32,6 +34,7 @@ pub(crate) struct Past {
     tree: Option<WorkTree>,
     /// Whether the checkout is the trusted side, so that its commits count beside the protected branch.
     trusts_checkout: bool,
+    has_records_in_refs: bool,
     /// Where versions of trust.json are kept for a project outside Git.
     kept: Option<PathBuf>,
     current: TrustRoot,
@@ -65,6 +68,7 @@ impl Past {
         Self {
             tree: checkout::open(GIT_TIMEOUT, session).ok(),
             trusts_checkout: whole(session.trusted_folder(false)) == whole(session.project()),
+            has_records_in_refs: trusted.config.keeps_records_in_refs(),
             kept: kept_folder(&trusted.config.name, session).ok(),
             current: trusted.root.clone(),
             roots: OnceCell::new(),
@@ -80,8 +84,7 @@ impl Past {
     }
 
     fn read_roots(&self) -> Vec<TrustRoot> {
-        let committed =
-            self.versions(&["trust.json".to_owned()]).into_iter().map(|(_, bytes)| bytes);
+        let committed = self.versions("trust.json").into_iter().map(|(_, bytes)| bytes);
         let folder = self.kept.as_ref().and_then(|path| files::open_folder(path).ok());
         let kept = folder.iter().flat_map(|folder| {
             let entries = folder.entries().unwrap_or_default().into_iter();
@@ -90,10 +93,20 @@ impl Past {
         committed.chain(kept).filter_map(|bytes| TrustRoot::parse(&bytes).ok()).collect()
     }
 
+    /// The number of the pull request that had a plan in its ref.
+    pub(crate) fn request_of(&self, plan: &str) -> Option<u64> {
+        let recorded = RecordedMerges::read(self.tree.as_ref()?).ok()?;
+        let merge =
+            recorded.all().iter().rfind(|merge| merge.records.plan_names().contains(plan))?;
+        let requests = &merge.entry.requests;
+        let by_name = requests.iter().find(|number| plan.starts_with(&format!("pr-{number}-")));
+        by_name.or(requests.first())?.parse().ok()
+    }
+
     /// The signatures that plans and their changes ever had, by the name of the plan.
     pub(crate) fn attestations(&self) -> BTreeMap<String, Attestations> {
         let mut found: BTreeMap<String, BTreeMap<String, Vec<u8>>> = BTreeMap::new();
-        for (path, bytes) in self.versions(&["plans".to_owned()]) {
+        for (path, bytes) in self.versions(PLANS) {
             if let Some((name, file)) = split_plan_path(&path) {
                 // The first version counts: a later commit cannot overwrite a signature.
                 found.entry(name.to_owned()).or_default().entry(file.to_owned()).or_insert(bytes);
@@ -111,16 +124,24 @@ impl Past {
         all
     }
 
-    /// Each version of trust.json and of the signatures at these paths of the project, oldest first.
-    fn versions(&self, paths: &[String]) -> Vec<(String, Vec<u8>)> {
+    /// Each version of trust.json and of the signatures at a path of the project, oldest first.
+    fn versions(&self, path: &str) -> Vec<(String, Vec<u8>)> {
         let read = |tree: &WorkTree| {
             let repository = tree.repository();
             let (protected, head) = (protected_tip(tree)?, repository.head()?);
             let head = head.filter(|_| self.trusts_checkout || protected.is_none());
-            let pathspecs: Vec<String> =
-                paths.iter().map(|path| format!(":(literal){}{path}", tree.prefix())).collect();
+            let pathspecs = [format!(":(literal){}{path}", tree.prefix())];
+            let mut tips = Vec::from_iter(protected.into_iter().chain(head));
+            // Signatures are verified wherever they are found. A trust.json from there would not be.
+            if path == PLANS {
+                if self.has_records_in_refs {
+                    let _only_those_of_the_clone = fetch_beside(repository);
+                }
+                tips.extend(RecordedMerges::tip(tree)?);
+                tips.extend(repository.commits_below(REQUEST_REFS)?.into_values());
+            }
             let (mut seen, mut files) = (BTreeSet::new(), Vec::<(String, ObjectId)>::new());
-            for tip in protected.into_iter().chain(head) {
+            for tip in tips {
                 let all = repository.commits(&tip)?;
                 let mut commits = Commit::first_parents(&all, &tip);
                 commits.retain(|commit| seen.insert(commit.id.clone()));

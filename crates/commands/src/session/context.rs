@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use countersign_change::request::WorkTree;
+use countersign_change::request::{NumberedRequest, WorkTree};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
@@ -64,6 +64,8 @@ pub struct ContextCache {
     pub(crate) agent_may_run_modules: Option<bool>,
     /// Whether targets with a command are judged by their signed diffs, without running it.
     pub(super) skips_render_commands: bool,
+    /// The pull request that was fetched before its project was known.
+    pub(crate) fetched_request: Option<NumberedRequest>,
     /// The target whose ledger was opened last.
     target: Option<TargetKey>,
     apply_started: bool,

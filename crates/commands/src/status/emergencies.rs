@@ -66,9 +66,13 @@ pub fn unreviewed(
         let Emergency { signer, signed_at, review_by, reason, .. } = emergency;
         let (place, signed) = (place(stored), in_work_tree(stored));
         let due = if *review_by < session.now() { "is OVERDUE since" } else { "is due by" };
-        let restore = match signed {
-            Some(_) => String::new(),
-            None => format!("`countersign ledger restore {}`, then ", stored.plan),
+        let next = match (past.request_of(stored.name.as_str()), &signed) {
+            (Some(number), _) => format!("`countersign approve --pr {number}`"),
+            (None, Some(_)) => format!("`countersign approve {place}`, and merge that"),
+            (None, None) => format!(
+                "`countersign ledger restore {}`, then `countersign approve {place}`, and merge that",
+                stored.plan
+            ),
         };
         let reviews = emergency::reviews(
             emergency,
@@ -88,7 +92,7 @@ pub fn unreviewed(
             format!("{} × {} ({})", one.count, one.role, could.join(", "))
         });
         format!(
-            "EMERGENCY: {signer} alone approved {place} for {} at {signed_at}: {}. Its review {due} {review_by}, from {}: {restore}`countersign approve {place}`, and merge that.",
+            "EMERGENCY: {signer} alone approved {place} for {} at {signed_at}: {}. Its review {due} {review_by}, from {}: {next}.",
             stored.target,
             Untrusted::value(reason),
             missing.collect::<Vec<_>>().join(" and "),

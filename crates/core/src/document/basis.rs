@@ -18,6 +18,18 @@ pub enum Basis {
     Standing(StandingUse),
     /// One person approved the plan.
     Emergency(Emergency),
+    /// Nobody signed: the class is below the environment's `sign-from`.
+    Unsigned(Merge),
+}
+
+impl Basis {
+    /// The merge that the pipeline has made the plan from; `None` if a person has signed the plan.
+    pub fn merge(&self) -> Option<&Merge> {
+        match self {
+            Self::Standing(StandingUse { merge, .. }) | Self::Unsigned(merge) => Some(merge),
+            Self::Emergency(_) => None,
+        }
+    }
 }
 
 /// A push to the protected branch.

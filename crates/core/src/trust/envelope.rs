@@ -170,6 +170,11 @@ impl Envelope {
         &self.key_id
     }
 
+    /// The payload before any verification. It may only say where to look.
+    pub fn claimed_payload(&self) -> &[u8] {
+        &self.payload
+    }
+
     /// Verifies the signature against each key, regardless of `keyid`.
     ///
     /// # Errors

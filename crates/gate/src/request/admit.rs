@@ -60,7 +60,8 @@ impl Admission {
     /// The approvals that admitting the change uses; `None` if it is refused.
     pub fn approvals(&self) -> Option<BTreeSet<ApprovalId>> {
         self.check.judgement.mergeable().ok()?;
-        let signed = self.check.plans.iter().filter(|one| one.passes() && one.standing().is_none());
+        let signed =
+            self.check.plans.iter().filter(|one| one.passes() && one.made_from().is_none());
         let approvals = signed.filter_map(ExaminedPlan::checks).flat_map(OfflineChecks::spendable);
         Some(approvals.map(|approval| approval.approval_id.clone()).collect())
     }
@@ -86,6 +87,12 @@ fn is_emergency(plan: &&ExaminedPlan) -> bool {
 /// # Errors
 /// They leave rule changes or sources unsigned.
 pub fn ensure_publishable_rules(config: &Config) -> Result<(), WorkflowError> {
+    if config.passes_unsigned_changes() {
+        let message =
+            "publishing needs every change to be signed, and an environment has `sign-from`";
+        return Err(WorkflowError::new(Code::TrustInvalid, message)
+            .hint("remove `sign-from` from countersign.toml; auto-approval rules can pass routine changes"));
+    }
     let keys = [
         ("approve-rule-changes", config.approve_rule_changes),
         ("sign-sources", config.sign_sources),
@@ -168,7 +175,7 @@ pub fn admit(
             return Ok(Admission { check, left_out, misfits });
         }
         misfits.extend(removed);
-        plans.retain(|plan| plan.standing().is_none());
+        plans.retain(|plan| plan.made_from().is_none());
     }
 }
 
@@ -227,8 +234,16 @@ fn cover_by_standing(
         return Ok(vec![format!("{} rejected it", rejection.1.principal)]);
     }
     let (stage, planned, withdrawn) = (Stage::Merged, &[], &[]);
-    let inputs =
-        CheckInputs { tree, base: before, trusted, stage, author: None, planned, withdrawn };
+    let inputs = CheckInputs {
+        tree,
+        base: before,
+        trusted,
+        stage,
+        author: None,
+        planned,
+        withdrawn,
+        records: None,
+    };
     standing::cover(changes, plans, inputs, Ledgers::Ignored, surroundings)
 }
 
@@ -242,7 +257,7 @@ fn remove_misfits(
     let mut removed = Vec::new();
     for file in judgement.coverage().uncovered.iter().filter(|file| !file.planned) {
         let is_blamed = |plan: &mut ExaminedPlan| {
-            plan.standing().is_none() && file.plan.as_deref() == Some(plan.name())
+            plan.made_from().is_none() && file.plan.as_deref() == Some(plan.name())
         };
         let is_about_plan = is_plan_record(tree.prefix(), &file.path);
         let what = if is_about_plan { "what is not yet published" } else { &file.path };

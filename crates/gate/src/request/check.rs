@@ -2,7 +2,7 @@
 //! checkout is only inspected.
 
 use countersign_change::request::{
-    Authors, ChangeSet, RequestError, WorkTree, editors, export_trusted_side, merge_result,
+    Authors, ChangeSet, Records, RequestError, WorkTree, editors, export_trusted_side, merge_result,
 };
 use countersign_core::trust::quorum::Editors;
 use countersign_project::git::ObjectId;
@@ -47,6 +47,8 @@ pub struct CheckInputs<'a> {
     pub planned: &'a [String],
     /// Plans that this job has deleted from the request, and that HEAD may still have.
     pub withdrawn: &'a [String],
+    /// The records that are kept beside the branch.
+    pub records: Option<&'a Records>,
 }
 
 /// The result of checking a request.
@@ -110,7 +112,10 @@ pub fn check(
         plans.extend(examine_in_request(name, &files, editors, &changes, inputs, surroundings)?);
     }
     let folders = stop::changed_standing(&changes, tree, &surroundings.scratch()?)?;
-    let rejections = stop::added_rejections(&changes, &folders, &trusted.root);
+    let mut rejections = stop::added_rejections(&changes, &folders, &trusted.root);
+    if let Some(records) = inputs.records {
+        rejections.extend(records.rejections(tree, trusted)?);
+    }
     // Before the merge, a rejected request keeps its cover, so that withdrawing the rejection is enough.
     let not_standing = if stage == Stage::Merged && !rejections.is_empty() {
         Vec::new()
@@ -171,7 +176,17 @@ fn find_changes(
         Stage::Open | Stage::Queued => merge_result(repository, base, head.clone())?,
         Stage::Merged => head.clone(),
     };
-    let mut changes = ChangeSet::between(tree, base, &merged, trusted)?;
+    let mut changes = match inputs.records {
+        Some(records) => ChangeSet::with_records(
+            tree,
+            base,
+            &merged,
+            records,
+            &surroundings.scratch()?,
+            trusted,
+        )?,
+        None => ChangeSet::between(tree, base, &merged, trusted)?,
+    };
     changes.plans.retain(|name| !withdrawn.contains(name));
     changes.plans.extend(planned.iter().cloned());
     if !changes.not_built.is_empty() {

@@ -1,14 +1,16 @@
 //! Examines one plan of a pull request: its signatures, who must not have given them, and whether it
 //! has been used.
 
-use countersign_change::request::{Authors, ChangeSet, WorkTree, editors, target_of_plan};
-use countersign_core::document::basis::{Basis, StandingUse};
+use countersign_change::request::{
+    Authors, ChangeSet, RecordedMerges, RequestError, WorkTree, editors, target_of_plan,
+};
+use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Outcome;
 use countersign_core::trust::quorum::Editors;
 use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
-use countersign_project::git::{GitError, ObjectId};
+use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -115,12 +117,15 @@ impl ExaminedPlan {
         &self.editors
     }
 
-    /// The standing approval that covers it. The request has no folder of such a plan.
-    pub fn standing(&self) -> Option<&StandingUse> {
-        match self.checks()?.basis()? {
-            Basis::Standing(used) => Some(used),
-            Basis::Emergency(_) => None,
-        }
+    /// The merge that it was made from, if it passes under a standing approval or `sign-from`. The
+    /// request has no folder of such a plan.
+    pub fn made_from(&self) -> Option<&Merge> {
+        self.checks()?.basis()?.merge()
+    }
+
+    /// Whether it passes under `sign-from`, with no signature at all.
+    pub fn is_unsigned(&self) -> bool {
+        matches!(self.checks().and_then(OfflineChecks::basis), Some(Basis::Unsigned(_)))
     }
 
     pub(super) fn offer(&self) -> Option<OfferedPlan<'_>> {
@@ -346,15 +351,22 @@ fn is_about_nothing(plan: &Plan, changes: &ChangeSet, trusted: &Trusted) -> bool
     !changes.differences.iter().any(|difference| paths.contains(&difference.path))
 }
 
-/// Whether the branch never had this plan up to `base`. An old one must not cover its edit twice.
+/// Whether no other merge has had this plan. An old one must not cover its edit twice.
 fn is_first_merge(
     name: &str,
     plan: &Plan,
     tree: &WorkTree,
     base: &ObjectId,
-) -> Result<bool, GitError> {
+) -> Result<bool, RequestError> {
     let paths = tree.document_paths(name);
-    for commit in tree.repository().commits_changing(base, &paths)? {
+    let mut commits = tree.repository().commits_changing(base, &paths)?;
+    let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    for merge in RecordedMerges::read(tree)?.all() {
+        if merge.entry.last != head.as_str() && merge.records.documents().contains_key(name) {
+            commits.push(merge.commit.clone());
+        }
+    }
+    for commit in commits {
         for path in &paths {
             let bytes = tree.repository().file(&commit, path, 1 << 30)?.map(crlf_to_lf);
             if bytes.as_deref() == Some(plan.bytes()) {

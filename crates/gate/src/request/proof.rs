@@ -69,6 +69,9 @@ pub(super) fn ask_verifier(
         let Some(checks) = offered.checks else { continue };
         if let Some(Basis::Standing(used)) = checks.basis() {
             evidence.add_standing(used, checks, changes, trusted);
+        } else if let Some(Basis::Unsigned(_)) = checks.basis() {
+            // The analysis has found a plan for each environment of these paths.
+            evidence.excused.extend(changes.paths_of_plan(checks.plan().bytes(), &trusted.config));
         } else {
             let OfferedPlan { name, plan, .. } = offered;
             let mut whole = whole_paths(plan, &changes.prefix, &trusted.config);

@@ -1,10 +1,11 @@
-//! Plans the edits that a merge brings without a plan, and asks for a standing approval. The plans stay
-//! in memory, so this needs no key and adds no commit.
+//! Plans the edits that a merge brings without a plan, and asks for a standing approval or `sign-from`.
+//! The plans stay in memory, so this needs no key and adds no commit.
 
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    ChangeSet, ProposalMetadata, SourceChange, TargetEdits, TargetName, changes_nothing, owners,
+    ChangeSet, ProposalMetadata, ReadState, SourceChange, TargetEdits, TargetName, changes_nothing,
+    owners,
 };
 use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::exit_code::Code;
@@ -23,6 +24,7 @@ use super::examine::ExaminedPlan;
 use super::replacements;
 use super::surroundings::Surroundings;
 use crate::standing::{FOLDER, Standing, StandingError, StandingFolder, TERMS_FILE};
+use crate::unsigned::NeedsSignature;
 use crate::{
     OfflineChecks, PastInputs, Refusal, Submission, VerifyInputs, verify_offline, verify_past,
 };
@@ -57,7 +59,7 @@ pub(super) fn cover(
     for (environment, name, target) in trusted.config.all_targets() {
         let own: Vec<&Standing> =
             all.iter().filter(|standing| standing.terms.environment == *environment).collect();
-        if own.is_empty() {
+        if own.is_empty() && trusted.config.sign_from(environment).is_none() {
             continue;
         }
         let name = (environment.clone(), name.clone());
@@ -184,15 +186,86 @@ struct Unplanned<'a> {
 
 impl Unplanned<'_> {
     fn check(&self, surroundings: &mut dyn Surroundings) -> Result<ExaminedPlan, WorkflowError> {
-        let (trusted, ledger) = (self.inputs.trusted, self.ledger);
         // Once a merge is applied, a cluster would give another plan: at worst one that takes it back.
         let earlier = if self.inputs.stage == Stage::Merged { self.stored_plan()? } else { None };
         let plan = earlier.map_or_else(|| self.plan(surroundings), Ok)?;
+        // Signed terms come first, because the verifier can prove them.
+        if !self.own.is_empty() {
+            let standing = self.check_standing(plan.clone(), surroundings);
+            if standing.is_ok() || !self.has_sign_from() {
+                return standing;
+            }
+        }
+        self.ensure_may_be_unsigned()
+            .map_err(|reason| Refusal::NotUnsigned(reason.to_string()).to_error(""))?;
+        self.examine(plan, &Submission::Unsigned(self.merge.clone()), surroundings)
+    }
+
+    fn has_sign_from(&self) -> bool {
+        self.inputs.trusted.config.sign_from(&self.edits.environment).is_some()
+    }
+
+    /// Every edited file must be understood, and concern only environments that have `sign-from`.
+    fn ensure_may_be_unsigned(&self) -> Result<(), NeedsSignature> {
+        let config = &self.inputs.trusted.config;
+        let states = self.changes.read_states(self.inputs.tree, config);
+        for change in self.sources.iter().chain(self.changes.plain_versions_of(&self.edits, config))
+        {
+            if states.get(&change.path) > Some(&ReadState::Rendered) {
+                return Err(NeedsSignature::Unknown(change.path.clone()));
+            }
+            let source = self.changes.sources.get(&change.path);
+            let mut environments = source.iter().flat_map(|source| &source.environments);
+            if let Some(strict) = environments.find(|name| config.sign_from(name).is_none()) {
+                return Err(NeedsSignature::NoSetting(strict.clone()));
+            }
+        }
+        // An edit of a plain file that changes no object may be one of a comment that is code.
+        if self.target.render_settings().is_none()
+            && let Some(file) = self.edits.files.iter().find(|file| changes_nothing(file))
+        {
+            return Err(NeedsSignature::Unknown(file.path.clone()));
+        }
+        Ok(())
+    }
+
+    fn check_standing(
+        &self,
+        plan: Plan,
+        surroundings: &mut dyn Surroundings,
+    ) -> Result<ExaminedPlan, WorkflowError> {
+        if self.has_sign_from() && self.target.as_directory().is_none() {
+            self.ensure_edits_covered(surroundings)?;
+        }
+        let examined =
+            self.examine(plan, &Submission::Standing(self.merge.clone()), surroundings)?;
+        // This builds once for each replaced value, so it comes last.
+        if let Some(checks) = examined.checks().filter(|_| self.inputs.trusted.config.sign_sources)
+        {
+            self.ensure_sources_allowed(checks)?;
+            let Self { changes, edits, sources, inputs, .. } = self;
+            replacements::ensure_only_covered_values(
+                edits,
+                sources,
+                changes,
+                *inputs,
+                surroundings,
+            )?;
+        }
+        Ok(examined)
+    }
+
+    fn examine(
+        &self,
+        plan: Plan,
+        submission: &Submission,
+        surroundings: &dyn Surroundings,
+    ) -> Result<ExaminedPlan, WorkflowError> {
+        let (trusted, ledger) = (self.inputs.trusted, self.ledger);
         let name = plan.document().proposal.name.to_string();
         let applied = ledger.filter(|one| one.outcome(plan.digest()) == Some(Outcome::Applied));
         let attempts = applied.map(|ledger| ledger.attempts(plan.digest())).transpose()?;
         let attestations = &Attestations::default();
-        let submission = &Submission::Standing(self.merge.clone());
         let checks = match attempts.unwrap_or_default().pop() {
             // It stays applied after the standing approval has expired.
             Some(attempt) => {
@@ -222,18 +295,6 @@ impl Unplanned<'_> {
         // A freeze stays among the plan's objections. The change needs no people once it has ended.
         if let Some(refusal) = checks.refusals().iter().find(|refusal| !refusal.is_freeze()) {
             return Err(refusal.to_error(&name));
-        }
-        // This builds once for each replaced value, so it comes last.
-        if trusted.config.sign_sources {
-            self.ensure_sources_allowed(&checks)?;
-            let Self { changes, edits, sources, inputs, .. } = self;
-            replacements::ensure_only_covered_values(
-                edits,
-                sources,
-                changes,
-                *inputs,
-                surroundings,
-            )?;
         }
         Ok(ExaminedPlan::made(checks, applied.is_some()))
     }
@@ -271,16 +332,20 @@ impl Unplanned<'_> {
             let reason = "an upgrade of a Helm release runs hooks, and always needs people";
             return Err(not_standing(vec![reason.to_owned()]));
         }
-        if self.target.as_directory().is_none() {
+        if self.target.as_directory().is_none() && !self.has_sign_from() {
             self.ensure_edits_covered(surroundings)?;
         }
         let TargetEdits { environment, target, sources, .. } = &self.edits;
         let id = self.merge.approval_id(environment, target);
         let names = ProposalMetadata {
             project: self.inputs.trusted.config.name.clone(),
-            name: format!("standing-{:.12}", id.as_str())
-                .parse()
-                .map_err(WorkflowError::general)?,
+            name: format!(
+                "{}-{:.12}",
+                if self.has_sign_from() { "merge" } else { "standing" },
+                id.as_str()
+            )
+            .parse()
+            .map_err(WorkflowError::general)?,
             environment: environment.clone(),
             target: target.clone(),
             planner: PLANNER.parse().map_err(WorkflowError::general)?,

@@ -6,7 +6,6 @@ mod changes;
 mod terms;
 
 use countersign_core::document::basis::{Basis, Merge, StandingUse};
-use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{QuorumStatus, RoleRequirement};
 use countersign_plan::Plan;
@@ -14,6 +13,7 @@ use countersign_project::trusted::Trusted;
 use countersign_verify::standing::SignedTerms;
 use thiserror::Error;
 
+use crate::unsigned::approval_of_merge;
 use crate::verify::Exception;
 
 pub(super) use changes::is_download_record;
@@ -113,23 +113,11 @@ pub(super) fn find(
             }
         };
         // The signatures stay valid. The ledger spends an approval of this merge in their place.
-        let approval_id = merge.approval_id(&proposal.environment, &proposal.target);
         let Some(first) = quorum.counted.first_mut() else { continue };
-        first.approval = approval_id.clone();
-        let hours = i64::from(trusted.root.approval_max_hours());
-        let approval = Approval {
-            decision: Decision::Approve,
-            approval_id,
-            principal: first.principal.clone(),
-            approved_at: now,
-            expires_at: standing.terms.expires_at.min(now.plus_seconds(hours * 3_600)),
-            policy_digest: standing.terms.policy_digest,
-            trust_version: trusted.root.version().to_string(),
-            renderer: String::new(),
-            reason: String::new(),
-            withdraws: Vec::new(),
-            accepts: Vec::new(),
-        };
+        let mut approval = approval_of_merge(plan, merge, first.principal.clone(), trusted, now);
+        approval.expires_at = approval.expires_at.min(standing.terms.expires_at);
+        approval.policy_digest = standing.terms.policy_digest;
+        first.approval = approval.approval_id.clone();
         let (signers, digest) = (standing.signed.signers(), standing.signed.digest);
         let used = StandingUse { name: standing.terms.name, digest, signers, merge: merge.clone() };
         return Ok(Exception { basis: Basis::Standing(used), approval, quorum });

@@ -26,7 +26,7 @@ use crate::quorum::{
 use crate::refusal::Refusal;
 use crate::scope::{check_target, check_trust_root};
 use crate::submission::Submission;
-use crate::{acceptance, emergency, freeze, standing};
+use crate::{acceptance, emergency, freeze, standing, unsigned};
 pub use results::{CheckedApproval, ClearedPlan, OfflineChecks, UncountedApproval};
 use results::{lapsed_approvals, valid_approvals};
 
@@ -158,7 +158,7 @@ impl OfflineChecks {
             refusals.retain(|refusal| !matches!(refusal, Refusal::TrustExpired { .. }));
         }
         check_target(&plan, trusted, &mut refusals);
-        let planned = if matches!(submission, Submission::Standing(_)) {
+        let planned = if submission.made_from().is_some() {
             // No planner vouches for what this program has made itself.
             None
         } else {
@@ -222,6 +222,11 @@ impl OfflineChecks {
             match standing::find(plan, merge, trusted, &demands.raised, now) {
                 Ok(found) => found,
                 Err(reasons) => return vec![Refusal::NotStanding(reasons)],
+            }
+        } else if let Submission::Unsigned(merge) = submission {
+            match unsigned::find(plan, merge, &demands, trusted, now) {
+                Ok(found) => found,
+                Err(reason) => return vec![Refusal::NotUnsigned(reason.to_string())],
             }
         } else {
             let all = check_approvals(plan, attestations, trusted, submission, denials, spent, now);

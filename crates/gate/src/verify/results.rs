@@ -243,8 +243,8 @@ impl OfflineChecks {
     pub fn into_cleared(self) -> Result<ClearedPlan, Refusals> {
         let approvals: Vec<Approval> = self.spendable().cloned().collect();
         let accepted = self.acceptance();
-        let is_merged =
-            matches!(self.submission, Submission::Merged { .. } | Submission::Standing(_));
+        let is_merged = matches!(self.submission, Submission::Merged { .. })
+            || self.submission.made_from().is_some();
         let Self { plan, verdict, quorum: standing, basis, refusals, trust, .. } = self;
         if let Some(refused) = Refusals::from_vec(refusals) {
             return Err(refused);

@@ -24,6 +24,7 @@ mod target;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::document::class::Class;
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_core::instant::Instant;
@@ -48,7 +49,7 @@ pub use path::TargetPath;
 pub use pipeline::{Job, PipelineSettings, PipelineStep};
 pub use policy::{Policy, PolicyFolder};
 pub use render::{HelmOptions, RenderSettings};
-pub use requests::Requests;
+pub use requests::{RecordsPlace, Requests};
 pub use target::{describe_planned, planned_lineage};
 
 /// Why a countersign.toml cannot be used.
@@ -201,6 +202,10 @@ pub struct Environment {
     /// the repository. If any environment has this key, a file that matches none needs all quorums.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paths: Option<Exclude>,
+    /// The lowest class that needs signatures. Below it, a pull request that is fully understood passes
+    /// with the Git host's review alone. By default every change needs signatures.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sign_from: Option<Class>,
     /// Overrides the ledger for this environment.
     pub ledger: Option<Ledger>,
     /// Overrides `acceptable-denials` for this environment.
@@ -335,6 +340,21 @@ impl Config {
     /// Whether a pull request gets a `change.json`, and its hunks their places.
     pub fn signs_changes(&self) -> bool {
         self.sign_sources && self.edition >= Edition::Second
+    }
+
+    /// Whether the records of pull requests are kept beside their branches.
+    pub fn keeps_records_in_refs(&self) -> bool {
+        self.requests.records == RecordsPlace::Ref
+    }
+
+    /// The `sign-from` of an environment.
+    pub fn sign_from(&self, environment: &Label) -> Option<Class> {
+        self.environments.get(environment)?.sign_from
+    }
+
+    /// Whether any environment has `sign-from`.
+    pub fn passes_unsigned_changes(&self) -> bool {
+        self.environments.values().any(|environment| environment.sign_from.is_some())
     }
 
     /// The part that the verifier reads.

@@ -21,6 +21,19 @@ pub struct Requests {
     pub logins: BTreeMap<Label, String>,
     /// Logins of bots, behind which there is no approver. Those that end in `[bot]` need no entry.
     pub bots: Vec<String>,
+    /// Where the plans and signatures of pull requests are kept. Run `ci setup` after changing it.
+    pub records: RecordsPlace,
+}
+
+/// Where the plans and signatures of a pull request are kept.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum RecordsPlace {
+    /// In `plans/` on its branch.
+    #[default]
+    Branch,
+    /// In a Git ref of its own, and after the merge on the branch `countersign-records`.
+    Ref,
 }
 
 impl Requests {

@@ -31,7 +31,15 @@ pub(super) fn check_settings(config: &Config) -> Result<(), ConfigError> {
         let message = format!("{} has `namespaces` without `input = \"object\"`", bundle.path);
         return wrong("policy.bundles".to_owned(), message);
     }
+    if let Err(message) = check_records(config) {
+        return wrong("requests.records".to_owned(), message);
+    }
     for (name, environment) in &config.environments {
+        // Only there can a pull request without a plan be rejected.
+        if environment.sign_from.is_some() && !config.keeps_records_in_refs() {
+            let message = "it needs `records = \"ref\"` under `[requests]`, which `countersign ci setup` sets for a new pipeline";
+            return wrong(format!("environments.{name}.sign-from"), message.to_owned());
+        }
         if let Err(message) = environment.freezes.iter().try_for_each(super::Freeze::validate) {
             return wrong(format!("environments.{name}.freezes"), message);
         }
@@ -61,6 +69,23 @@ pub(super) fn check_settings(config: &Config) -> Result<(), ConfigError> {
     }
     super::pipeline::check(config)?;
     check_limits(&config.limits)
+}
+
+fn check_records(config: &Config) -> Result<(), String> {
+    if !config.keeps_records_in_refs() {
+        return Ok(());
+    }
+    if !config.signs_changes() {
+        return Err("`ref` needs `edition = 2`, without `sign-sources = false`".to_owned());
+    }
+    for (environment, name, target) in config.all_targets() {
+        if target.as_module().is_some_and(|module| module.allows_saved_plan()) {
+            return Err(format!(
+                "{environment}/{name} has `saved-plan`, whose workflows look for plans on the branch; set `records = \"branch\"`"
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn check_secret(config: &Config, secret: &Secret) -> Result<(), String> {

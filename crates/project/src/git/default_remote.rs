@@ -39,6 +39,31 @@ impl Repository {
         Ok(self.config_values(&[&key])?.remove(&key))
     }
 
+    /// Gives the default remote an address.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn set_default_remote_url(&self, url: &str) -> Result<(), GitError> {
+        let key = format!("remote.{}.url", self.default_remote()?);
+        let call = GitCommand::new("git config", &["config", "--local", "--", &key, url]);
+        self.run(call)?.into_stdout().map(drop)
+    }
+
+    /// Whether the user's Git is set up for an HTTPS address: it has a password, or rewrites the address.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn knows_url(&self, url: &str) -> Result<bool, GitError> {
+        let rewritten = GitCommand::new("git ls-remote", &["ls-remote", "--get-url", "--", url]);
+        if self.run(rewritten)?.into_text()?.trim_end() != url {
+            return Ok(true);
+        }
+        let arguments = ["-c", "credential.interactive=false", "credential", "fill"];
+        let call =
+            GitCommand::new("git credential", &arguments).stdin(format!("url={url}\n").into());
+        Ok(self.run(call)?.code == Some(0))
+    }
+
     /// The full name under which this clone keeps a branch of the default remote, or its `HEAD`.
     ///
     /// # Errors

@@ -1,4 +1,6 @@
-//! Keeps small texts as the messages of commits, under refs that clones do not fetch.
+//! Reads and writes the refs that hold records, which clones do not fetch.
+
+use std::collections::BTreeMap;
 
 use super::run::GitCommand;
 use super::{GitError, ObjectId, RefName, Remote, Repository};
@@ -24,23 +26,73 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn fetch_all_below(&self, remote: &Remote, prefix: &RefName) -> Result<(), GitError> {
-        let refspec = format!("+{prefix}/*:{prefix}/*");
-        let arguments = [
+        self.fetch_refspecs(remote, "--no-prune", &[format!("+{prefix}/*:{prefix}/*")])
+    }
+
+    /// Makes local refs equal to those of a remote, in one connection. A refspec with `*` may match
+    /// nothing, and deletes the local refs that the remote lacks.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn mirror_refs(&self, remote: &Remote, refspecs: &[String]) -> Result<(), GitError> {
+        self.fetch_refspecs(remote, "--prune", refspecs)
+    }
+
+    fn fetch_refspecs(
+        &self,
+        remote: &Remote,
+        pruning: &str,
+        refspecs: &[String],
+    ) -> Result<(), GitError> {
+        let mut arguments = vec![
             "fetch",
             "--quiet",
             "--no-tags",
-            "--no-prune",
+            pruning,
+            "--no-prune-tags",
             "--no-write-fetch-head",
             "--no-recurse-submodules",
             "--no-auto-maintenance",
             "--refmap=",
             "--",
             remote.as_str(),
-            &refspec,
         ];
+        arguments.extend(refspecs.iter().map(String::as_str));
         self.run(GitCommand::new(format!("git fetch from {remote}"), &arguments))?
             .into_stdout()
             .map(drop)
+    }
+
+    /// The commit of each local ref below a prefix, by the rest of its name.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn commits_below(&self, prefix: &str) -> Result<BTreeMap<String, ObjectId>, GitError> {
+        let arguments = ["for-each-ref", "--format=%(objectname) %(objecttype) %(refname)", prefix];
+        let listed = self.run(GitCommand::new("git for-each-ref", &arguments))?.into_stdout()?;
+        let mut commits = BTreeMap::new();
+        for line in String::from_utf8_lossy(&listed).lines() {
+            if let Some((id, name)) = line.split_once(&format!(" commit {prefix}/")) {
+                commits.insert(name.to_owned(), id.parse()?);
+            }
+        }
+        Ok(commits)
+    }
+
+    /// Deletes a ref of a remote, unless it has moved from `expected`.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn delete_remote_ref(
+        &self,
+        remote: &Remote,
+        name: &RefName,
+        expected: &ObjectId,
+    ) -> Result<(), GitError> {
+        let lease = format!("--force-with-lease={name}:{expected}");
+        let arguments = ["push", "--quiet", "--no-verify", &lease, "--", remote.as_str()];
+        let call = GitCommand::new(format!("git push to {remote}"), &arguments);
+        self.run(call.argument(format!(":{name}")))?.into_stdout().map(drop)
     }
 
     /// Points a local ref at a commit, regardless of its current value.

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser as _};
-use countersign_change::request::{WorkTree, config_at};
+use countersign_change::request::{RecordedMerges, WorkTree, config_at};
 use countersign_commands::session::checkout;
 use countersign_commands::state_error;
 use countersign_core::document::exit_code::Code;
@@ -104,12 +104,16 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
         Forge::Github | Forge::Gitea => Placement::default(),
     };
     let earlier = pipeline::find_installed(&remote.top).filter(|(forge, ..)| *forge == args.forge);
+    let is_new = pipeline::find_installed(&remote.top).is_none();
     let earlier_script = earlier.as_ref().map(|(.., script)| script.as_str());
     let Choice { program, upload } =
         program::choose(args, &remote.repository, earlier_script, session)?;
     let mut pushes = Vec::from_iter(upload.as_ref().map(Upload::describe));
     if !session.trusted(false).is_ok_and(|own| !matches!(own.config.ledger, Ledger::Local(_))) {
         pushes.push("a branch for the ledger".to_owned());
+    }
+    if is_new {
+        pushes.push("a branch for the records of merges".to_owned());
     }
     program::confirm_pushes(&pushes, &remote.repository, session)?;
     if session.project().is_err() {
@@ -129,12 +133,11 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
     steps::ensure_guarded(args.forge, &tree, &before.config)?;
     let url = Some(remote.url.clone()).filter(|url| !url.is_empty());
     let team = approvers::enrol(args, url, &before, session)?;
-    let (toml, config) = settings::for_pipeline(
-        &read(&project.join("countersign.toml")).unwrap_or_default(),
-        &remote.branch,
-        &args.bots,
-        &team.logins,
-    )?;
+    let mut toml = read(&project.join("countersign.toml")).unwrap_or_default();
+    if is_new {
+        toml = settings::with_records_in_refs(toml);
+    }
+    let (toml, config) = settings::for_pipeline(&toml, &remote.branch, &args.bots, &team.logins)?;
     let needs = Needs::of(&config);
     for name in needs
         .ledger_branches
@@ -177,6 +180,9 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
     let merged = remote.tip.as_ref().map(|tip| config_at(&tree, tip)).transpose()?.flatten();
     let needs_approval = remote.is_gated(&tree, merged.as_ref(), &before, session)?;
     let ledger = settings::ensure_ledgers(&config, merged.as_ref(), session)?;
+    if config.keeps_records_in_refs() {
+        RecordedMerges::create_branch(&tree)?;
+    }
     if let Some(upload) = upload {
         upload.push(tree.repository(), session)?;
     }

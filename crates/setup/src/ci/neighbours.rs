@@ -24,7 +24,7 @@ pub(super) fn adapt(forge: Forge, top: &Path, config: &Config, written: &mut Fil
         );
     }
     match text.trim_start().strip_prefix('{') {
-        _ if text.contains(COMMIT_ADDRESS) => {}
+        _ if config.keeps_records_in_refs() || text.contains(COMMIT_ADDRESS) => {}
         Some(rest) if !text.contains(RENOVATE_SETTING) => {
             let more = if rest.trim_start().starts_with('}') { "\n" } else { "," };
             written.insert(

@@ -86,6 +86,13 @@ pub(super) fn for_pipeline(
     Ok((text, config))
 }
 
+/// Turns on records in refs, unless the project has chosen a place or cannot have them there.
+pub(super) fn with_records_in_refs(text: String) -> String {
+    // A key that is written already is now there twice, which does not parse.
+    let edited = set_in_table(&text, "requests", &[], "records = \"ref\"");
+    if Config::parse(&edited).is_ok() { edited } else { text }
+}
+
 /// Sets a person's login, in whichever way the file writes that table.
 fn with_login(
     text: &str,

@@ -62,6 +62,19 @@ impl Expected<'_> {
         );
     }
 
+    /// With `sign-from`, the Git host's review is all that a routine change gets.
+    pub(super) fn require_review(&self, is_required: bool, findings: &mut Findings) {
+        let Self { branch, again, .. } = *self;
+        if self.needs.requires_review {
+            findings.require(
+                is_required,
+                format!("{branch} requires a review of the newest commit"),
+                format!("with `sign-from`, a change can reach {branch} that nobody has reviewed"),
+                again,
+            );
+        }
+    }
+
     /// Advises against credentials that several environments fall back on.
     pub(super) fn advise_own_credentials(&self, shared: &[String], findings: &mut Findings) {
         if self.credentials().any(|credential| credential.environment.is_some()) {

@@ -30,6 +30,9 @@ pub(super) fn check(
         "a pull request can be merged after a check against an older base",
         again,
     );
+    let has_review = at(main, "/required_approvals").as_u64() > Some(0)
+        && is_set(main, "dismiss_stale_approvals");
+    expected.require_review(has_review, findings);
     // Gitea and Forgejo name this differently.
     let binds_admins =
         is_set(main, "block_admin_merge_override") || is_set(main, "apply_to_admins");

@@ -49,6 +49,14 @@ pub(super) fn check(
             again,
         );
     }
+    if expected.needs.requires_review {
+        let review = items(&rules).find(|rule| {
+            at(rule, "/parameters/required_approving_review_count").as_u64() > Some(0)
+                && at(rule, "/parameters/dismiss_stale_reviews_on_push") == true
+        });
+        let bypassing = review.map(|rule| bypassers(api, rule)).transpose()?;
+        expected.require_review(bypassing.is_some_and(|actors| actors.is_empty()), findings);
+    }
     let published = expected.needs.settings.apply_in.as_ref().map(|path| api.of_repository(path));
     let applier = published.as_ref().unwrap_or(api);
     let has_app = !applier.get("/actions/variables/COUNTERSIGN_LEDGER_APP")?.is_null();

@@ -37,6 +37,9 @@ pub(super) fn check(
         "a pull request can be merged after a check against an older base",
         "in the settings of merge requests, choose a semi-linear history or merge trains",
     );
+    if expected.needs.requires_review {
+        expected.require_review(requires_review(api, branch)?, findings);
+    }
     let rules = api.get("/protected_branches?per_page=100")?;
     let only_level_pushes = |name: &str, level: u64| -> Result<bool, ApiError> {
         let is_level = |one: &Value| {
@@ -199,4 +202,20 @@ fn is_match(pattern: &str, name: &str) -> bool {
     let parts: Vec<String> = pattern.split('*').map(regex::escape).collect();
     regex::Regex::new(&format!("^{}$", parts.join(".*")))
         .is_ok_and(|pattern| pattern.is_match(name))
+}
+
+/// Only the paid editions have these settings.
+fn requires_review(api: &Api, branch: &str) -> Result<bool, ApiError> {
+    let settings = api.get("/approvals")?;
+    let rules = api.get("/approval_rules?per_page=100")?;
+    let has_rule = items(&rules).any(|rule| {
+        let mut branches = items(at(rule, "/protected_branches")).peekable();
+        at(rule, "/approvals_required").as_u64() > Some(0)
+            && at(rule, "/rule_type") != "report_approver"
+            && (branches.peek().is_none() || branches.any(|named| at(named, "/name") == branch))
+    });
+    Ok(has_rule
+        && at(&settings, "/reset_approvals_on_push") == true
+        && at(&settings, "/merge_requests_author_approval") != true
+        && at(&settings, "/disable_overriding_approvers_per_merge_request") == true)
 }

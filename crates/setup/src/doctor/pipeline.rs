@@ -142,7 +142,7 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
     if let Some((path, text)) = pipeline::renovate_config(top) {
         let fix = format!("add \"{COMMIT_ADDRESS}\" to `{RENOVATE_SETTING}` in {path}");
         findings.advise(
-            text.contains(COMMIT_ADDRESS),
+            trusted.config.keeps_records_in_refs() || text.contains(COMMIT_ADDRESS),
             "Renovate keeps updating branches that have plans",
             "Renovate stops updating a branch once it has a plan",
             fix,

@@ -21,13 +21,27 @@ impl Api {
         context: Arc<Context>,
     ) -> Result<Self, ApiError> {
         let url = context.variable("COUNTERSIGN_FORGE_URL").or(url);
-        let (server, path) =
-            url.and_then(|url| split_web_address(forge, &url)).ok_or(ApiError::NoAddress)?;
-        // The checkout chooses the server. So no variable counts that is set for other tools, unless
-        // `gh` itself would send it there.
-        let of_gh = (forge == Forge::Github).then(|| token_of_gh(&server, &context)).flatten();
-        let token = of_gh.or_else(|| context.variable(PERSONAL_TOKEN));
-        let credential = token.map(|token| token_header(forge, &token)).unwrap_or_default();
+        Self::at_address(forge, &url.ok_or(ApiError::NoAddress)?, context)
+    }
+
+    /// The API of the repository with this web address, as the user sees it.
+    pub(super) fn at_address(
+        forge: Forge,
+        url: &str,
+        context: Arc<Context>,
+    ) -> Result<Self, ApiError> {
+        let (server, path) = split_web_address(forge, url).ok_or(ApiError::NoAddress)?;
+        let personal = || context.variable(PERSONAL_TOKEN).map(|token| token_header(forge, &token));
+        // A login through the browser gives an OAuth token, which GitLab takes only as a bearer's.
+        let of_tool = || {
+            token_of_tool(forge, &server, &context)
+                .map(|token| format!("Authorization: Bearer {token}"))
+        };
+        let credential = match forge {
+            Forge::Github => of_tool().or_else(personal),
+            Forge::Gitlab | Forge::Gitea => personal().or_else(of_tool),
+        };
+        let credential = credential.unwrap_or_default();
         Ok(Self {
             forge,
             root: api_root(forge, &server),
@@ -99,10 +113,31 @@ fn token_header(forge: Forge, token: &str) -> String {
     }
 }
 
-/// The token with which `gh` is signed in to this server. It only ever sends one over HTTPS.
-fn token_of_gh(server: &str, context: &Context) -> Option<String> {
-    let arguments = ["auth", "token", "--hostname", server.strip_prefix("https://")?];
-    let output = run_program("gh", &arguments, "", context)?;
+/// The token that `gh` or `glab` has for this server. A checkout or a link chooses the server, so their
+/// variables count only for the host that they are meant for, and only over HTTPS.
+fn token_of_tool(forge: Forge, server: &str, context: &Context) -> Option<String> {
+    let host = server.strip_prefix("https://")?;
+    let output = match forge {
+        Forge::Github => {
+            let variable =
+                context.environment("GH_TOKEN").or_else(|| context.environment("GITHUB_TOKEN"));
+            if variable.is_some() && host == "github.com" {
+                return variable;
+            }
+            run_program("gh", &["auth", "token", "--hostname", host], "", context)?
+        }
+        Forge::Gitlab => {
+            // `glab` would answer with one of these for every host.
+            let names = ["GITLAB_TOKEN", "GITLAB_ACCESS_TOKEN", "OAUTH_TOKEN"];
+            if let Some(token) = names.into_iter().find_map(|name| context.environment(name)) {
+                let meant =
+                    context.environment("GITLAB_HOST").unwrap_or_else(|| "gitlab.com".to_owned());
+                return [host, server].contains(&meant.trim_end_matches('/')).then_some(token);
+            }
+            run_program("glab", &["config", "get", "token", "--host", host], "", context)?
+        }
+        Forge::Gitea => return None,
+    };
     let token = String::from_utf8(output.stdout).ok()?.trim().to_owned();
     (output.status.success() && !token.is_empty()).then_some(token)
 }

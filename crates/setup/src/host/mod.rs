@@ -3,6 +3,7 @@
 mod connect;
 mod http;
 mod pull_requests;
+mod rerun;
 
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
@@ -13,6 +14,7 @@ use url::Url;
 
 pub use connect::JOB_TOKEN;
 pub use pull_requests::COMMENT_MARK;
+pub use rerun::{Rerun, rerun_check};
 
 use self::http::{Client, Method, Response};
 use crate::pipeline::Forge;

@@ -6,6 +6,7 @@ use std::path::Path;
 use clap::ValueEnum as _;
 use countersign_core::collect::CollectMap as _;
 use countersign_project::config::PipelineSettings;
+use countersign_project::git::{ObjectId, Repository};
 
 use super::needs::Needs;
 use super::sign_in::SignIn;
@@ -73,8 +74,19 @@ pub(crate) fn check_path(forge: Forge, folder: &str) -> String {
 
 /// The forge, folder and install script of the pipeline that `ci setup` wrote into a checkout.
 pub(crate) fn find_installed(top: &Path) -> Option<(Forge, &'static str, String)> {
+    find_pipeline(|path| super::read_text(&top.join(path)))
+}
+
+/// The forge of the pipeline in a commit.
+pub(crate) fn find_committed(repository: &Repository, commit: &ObjectId) -> Option<Forge> {
+    let found =
+        find_pipeline(|path| String::from_utf8(repository.file(commit, path, 1 << 20).ok()??).ok());
+    found.map(|(forge, ..)| forge)
+}
+
+fn find_pipeline(read: impl Fn(&str) -> Option<String>) -> Option<(Forge, &'static str, String)> {
     [".github", ".gitlab", ".gitea", ".forgejo"].into_iter().find_map(|folder| {
-        let text = super::read_text(&top.join(install_path(folder)))?;
+        let text = read(&install_path(folder))?;
         let name = text.split_once(HEADER)?.1.split('`').next()?;
         Some((Forge::from_str(name, false).ok()?, folder, text))
     })
@@ -179,6 +191,12 @@ impl Pipeline {
         values.flags.extend(self.has_drift_job.then_some("drift"));
         values.flags.extend((needs.has_modules || needs.has_commands).then_some("sandbox"));
         values.flags.extend(needs.has_modules_job().then_some("modules"));
+        if needs.has_records_in_refs {
+            values.flags.insert("refs");
+        }
+        if needs.requires_review {
+            values.flags.insert("review");
+        }
         values.flags.extend(self.is_alone.then_some("alone"));
         values.set(
             "HEADER",

@@ -17,7 +17,7 @@ pub(crate) use countersign_project::config::Job;
 pub use files::{Applier, find_applier};
 pub(crate) use files::{
     GITEA_CHECK, GITLAB_FILE, MERGED_BRANCH, Pipeline, READ_ENVIRONMENT, check_path,
-    find_installed, is_generated, pinned,
+    find_committed, find_installed, is_generated, pinned,
 };
 pub use forge::is_login;
 pub(crate) use forge::{Forge, web_address};

@@ -8,6 +8,7 @@ use countersign_manifest::document::effect::Renderer;
 use countersign_project::config::{
     Config, Job, Ledger, OpentofuTarget, PipelineSettings, Program, Target,
 };
+use countersign_verify::beside::RECORDS_BRANCH;
 
 /// A program that a job installs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,7 +120,7 @@ pub(crate) struct Needs {
     pub(crate) downloads_charts: bool,
     /// Whether the project names the source of its masking key.
     pub(crate) has_masking_key: bool,
-    /// The branches of `origin` that hold ledgers.
+    /// The branches of `origin` that hold ledgers or records.
     pub(crate) ledger_branches: BTreeSet<String>,
     /// Patterns of variables that modules take, and for which their environment lists no name.
     pub(crate) open_patterns: BTreeSet<String>,
@@ -127,6 +128,9 @@ pub(crate) struct Needs {
     pub(crate) notes: BTreeSet<String>,
     /// Whether a command renders a target, so that the check needs the sandbox.
     pub(crate) has_commands: bool,
+    pub(crate) has_records_in_refs: bool,
+    /// Whether changes can pass unsigned, so that the Git host must require a review.
+    pub(crate) requires_review: bool,
 }
 
 /// The project's ledger, and every other that a target uses.
@@ -158,6 +162,11 @@ impl Needs {
             needs.credentials = needs.credentials.into_iter().map(unscoped).collect();
         }
         ledgers(config).into_iter().for_each(|ledger| needs.add_ledger(ledger));
+        needs.requires_review = config.passes_unsigned_changes();
+        needs.has_records_in_refs = config.keeps_records_in_refs();
+        if needs.has_records_in_refs {
+            needs.ledger_branches.insert(RECORDS_BRANCH.to_owned());
+        }
         for (name, secret) in &config.secrets {
             let is_masking = name.as_str() == "masking-key" && secret.targets.is_empty();
             needs.has_masking_key |= is_masking;

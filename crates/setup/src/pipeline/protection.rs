@@ -58,6 +58,8 @@ impl Pipeline {
         values.set("URL", quoted(secrets.url));
         values.set("FORGE", self.forge.name());
         values.set("CODE_OWNERS", secrets.asks_code_owners.to_string());
+        values.set("REVIEWS", u8::from(self.needs.requires_review).to_string());
+        values.set("IS_REVIEWED", self.needs.requires_review.to_string());
         values.set("GITEA_CHECK", GITEA_CHECK);
         // Forges ignore the case of logins.
         let pair = |(person, login): &(Label, String)| {

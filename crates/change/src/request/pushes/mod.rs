@@ -37,14 +37,36 @@ const REFS: &str = "refs/countersign-pushes";
 const MAX_TRIES: usize = 5;
 
 /// Which request a record is about: its number, or else a digest of its branch's name.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(String);
+
+impl From<u64> for RequestId {
+    fn from(number: u64) -> Self {
+        Self(number.to_string())
+    }
+}
 
 impl RequestId {
     /// Bots use a branch again for their next request, so the number comes first.
     pub fn new(number: Option<u64>, branch: Option<&str>) -> Option<Self> {
         let by_branch = || branch.map(|name| Digest::of(name.as_bytes()).to_string());
         number.map(|number| number.to_string()).or_else(by_branch).map(Self)
+    }
+
+    /// The inverse of [`RequestId::as_str`].
+    pub fn parse(text: &str) -> Option<Self> {
+        let by_branch = || text.parse::<Digest>().ok().map(|digest| Self(digest.to_string()));
+        Self::new(text.parse().ok(), None).or_else(by_branch).filter(|id| id.0 == text)
+    }
+
+    /// The number of the pull request, if it has one.
+    pub fn number(&self) -> Option<u64> {
+        self.0.parse().ok()
+    }
+
+    /// Fetches the record of its pushes, if there is one.
+    pub(super) fn refspec_of_pushes(&self) -> String {
+        format!("+{REFS}/{0}*:{REFS}/{0}*", self.0)
     }
 
     /// The part of a ref's name that stands for the request.

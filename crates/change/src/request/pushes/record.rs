@@ -2,13 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::key::PublicKey;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 /// Keeps a record from being taken for anything else that a planner signs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,9 +106,8 @@ pub(super) struct Unverified {
 
 impl Unverified {
     pub(super) fn read(bytes: Vec<u8>) -> Option<Self> {
-        let envelope: Value = serde_json::from_slice(&bytes).ok()?;
-        let payload = STANDARD.decode(envelope.get("payload")?.as_str()?).ok()?;
-        let record: PushRecord = serde_json::from_slice(&payload).ok()?;
+        let envelope = Envelope::parse(&bytes).ok()?;
+        let record: PushRecord = serde_json::from_slice(envelope.claimed_payload()).ok()?;
         Some(Self { bytes, heads: record.heads })
     }
 }

@@ -82,7 +82,7 @@ impl Walk<'_> {
         let admission = self.judge.ask(question, session)?;
         let check = &admission.check;
         let is_planned = check.judgement.coverage().uncovered.iter().all(|file| file.planned);
-        let is_difference = is_planned && check.plans.iter().any(|plan| plan.standing().is_none());
+        let is_difference = is_planned && check.plans.iter().any(|plan| plan.made_from().is_none());
         let differences = check.changes.differences.clone();
         let Some(cause) = self.follow(step, admission)? else { return Ok(true) };
         // People have planned the whole difference, so they need to know what that plan lacks.

@@ -2,19 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::RequestBranch;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::trust::quorum::QuorumStatus;
 use countersign_gate::OfflineChecks;
-use countersign_gate::standing::FOLDER;
+use countersign_gate::standing::{FOLDER, Terms};
+use countersign_project::custody::masked::Masker;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::sanitize::sanitize_prose;
+use countersign_review::shell_quote;
 
-use super::{Origin, RequestPlan, RequestPlans};
+use super::{Origin, PullRequest, RequestPlan, RequestPlans};
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::session::keys;
 use crate::standing::request::ProposedStanding;
+use crate::status::overview::{in_parentheses, summary};
 use crate::status::{PlanState, derive_state};
 
 /// A plan or a standing approval of an open request.
@@ -23,6 +26,8 @@ pub struct RequestStatus {
     pub number: Option<u64>,
     /// The request's branch.
     pub branch: String,
+    /// Whether it is merged, and not applied.
+    pub is_merged: bool,
     /// Its folder in the request.
     pub folder: String,
     /// How far it has come.
@@ -40,6 +45,18 @@ pub enum RequestSubject {
 }
 
 impl RequestStatus {
+    /// Whether both are of one pull request, and in one state.
+    pub fn is_listed_with(&self, other: &Self) -> bool {
+        (self.number, &self.branch, self.state) == (other.number, &other.branch, other.state)
+    }
+
+    /// The command that approves its pull request.
+    pub fn approve_command(&self) -> String {
+        let name =
+            self.number.map_or_else(|| shell_quote(&self.branch), |number| number.to_string());
+        format!("countersign approve --request {name}")
+    }
+
     /// The digest that a signature names.
     pub fn digest(&self) -> Digest {
         match &self.subject {
@@ -63,6 +80,34 @@ impl RequestStatus {
     }
 }
 
+/// One line about the parts of a pull request that are listed together.
+pub fn describe(parts: &[RequestStatus], masker: &Masker) -> Option<String> {
+    let first @ RequestStatus { number, branch, state, .. } = parts.first()?;
+    let number = number.map(|number| format!("#{number} ")).unwrap_or_default();
+    let people = in_parentheses(&parts.iter().flat_map(RequestStatus::waits_for).collect());
+    let mut sentences = vec![format!("{number}{branch}: {}{people}.", state.label())];
+    if first.is_merged {
+        sentences.push("It is merged, and not applied.".to_owned());
+    }
+    let mut plans = Vec::new();
+    for part in parts {
+        match &part.subject {
+            RequestSubject::Plan(examined) => plans.push(&**examined),
+            RequestSubject::Standing(proposed) => {
+                let Terms { name, environment, class, expires_at, requested_by, .. } =
+                    &proposed.standing.terms;
+                sentences.push(format!(
+                    "Auto-approval rule {name} in {environment}, up to {class} until {expires_at}, by {requested_by}."
+                ));
+            }
+        }
+    }
+    if !plans.is_empty() {
+        sentences.push(summary(plans, masker));
+    }
+    Some(sanitize_prose(&sentences.join(" ")))
+}
+
 /// What all open requests bring, and who this user is. A request that cannot be read is skipped
 /// with a note, so that it does not hide the others.
 pub fn list(
@@ -79,7 +124,7 @@ pub fn list(
                 Ok(plans) => found.extend(plans),
                 Err(error) => session.note(&format!(
                     "Branch {} is left out: {}",
-                    request.branch.short(),
+                    request.branch,
                     error.message()
                 )),
             }
@@ -90,21 +135,22 @@ pub fn list(
 
 fn examine(
     origin: &Origin,
-    request: &RequestBranch,
+    request: &PullRequest,
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Vec<RequestStatus>, WorkflowError> {
-    let RequestPlans { plans, standing, files: _files, .. } =
+    let RequestPlans { plans, standing, rejections, files: _files, .. } =
         origin.plans(request, trusted, session)?;
     let status = |folder, state, subject| RequestStatus {
-        number: origin.branches.number_of(&request.head),
-        branch: request.branch.short().to_owned(),
+        number: request.number,
+        branch: request.branch.clone(),
+        is_merged: request.merged_onto.is_some(),
         folder,
-        state,
+        state: if rejections.is_empty() { state } else { PlanState::Refused },
         subject,
     };
     let mut found = Vec::new();
-    for RequestPlan { folder, trusted, submission, stale, is_relanded } in &plans {
+    for RequestPlan { folder, trusted, submission, stale, is_relanded, .. } in &plans {
         let ledger =
             LedgerSelection::for_plan(&folder.bytes).open_if_available(trusted, session)?;
         // A branch outlives a squash merge.

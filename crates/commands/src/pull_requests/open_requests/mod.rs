@@ -1,27 +1,28 @@
 //! Reads the plans of pull requests from the remote, and checks them under the rules of the protected
 //! branch. Nothing is checked out, and nothing of a request is run.
 
+mod find;
 mod list;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
 use countersign_change::request::{
-    Authors, ChangeSet, Destination, Identity, RemoteBranches, RequestBranch, RequestError,
-    RequestId, WorkTree, editors, export_change_of, export_path, merge_result, push_commit,
+    Authors, ChangeSet, Destination, Identity, RemoteBranches, RequestError, RequestId, WorkTree,
+    editors, export_change_of, export_path, merge_result, push_commit,
 };
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::statement::Approval;
 use countersign_gate::Submission;
 use countersign_gate::approval::ApprovalError;
 use countersign_gate::request::{Occasion, OfferedPlan, find_kept_change, judge};
-use countersign_gate::standing::FOLDER;
 use countersign_plan::Plan;
-use countersign_project::config::GitLedger;
 use countersign_project::files::Scratch;
-use countersign_project::git::{Edit, ObjectId};
+use countersign_project::git::{Edit, ObjectId, RefName};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::{Untrusted, shell_quote};
+use countersign_review::shell_quote;
 
 use super::rejections::RejectionCopies;
 use crate::Session;
@@ -30,17 +31,17 @@ use crate::rules::rule_history::rules_before;
 use crate::session::checkout;
 use crate::standing::request::RequestStanding;
 
-pub use list::{RequestStatus, RequestSubject, list};
+pub use find::PullRequest;
+pub use list::{RequestStatus, RequestSubject, describe, list};
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The remote, with the rules of its protected branch.
 pub(crate) struct Origin {
     pub(crate) tree: WorkTree,
-    branches: RemoteBranches,
-    tip: ObjectId,
-    /// The fetched branches that may be requests.
-    pub(crate) requests: Vec<RequestBranch>,
+    pub(crate) tip: ObjectId,
+    /// The pull requests that were asked for.
+    pub(crate) requests: Vec<PullRequest>,
 }
 
 /// The plans that a request brings or signs, copied to a temporary folder.
@@ -49,6 +50,8 @@ pub(crate) struct RequestPlans {
     /// Changed files of targets for which the request has no plan at all.
     pub(crate) unplanned: Vec<String>,
     pub(crate) standing: RequestStanding,
+    /// The rejections in its ref, by their paths in the project.
+    pub(crate) rejections: BTreeMap<String, Approval>,
     pub(crate) files: Scratch,
 }
 
@@ -64,45 +67,11 @@ pub(crate) struct RequestPlan {
     pub(crate) stale: Option<WorkflowError>,
     /// Whether the request brings it back with its edits, after the protected branch had it.
     pub(crate) is_relanded: bool,
+    /// Whether only the ref of an open pull request has it, so that no ledger need be asked.
+    pub(crate) is_unmerged: bool,
 }
 
 impl Origin {
-    /// Fetches the protected branch, and the named request or else every branch that changes plans or
-    /// standing approvals.
-    pub(crate) fn fetch(
-        named: Option<&str>,
-        session: &mut Session<'_>,
-    ) -> Result<Self, WorkflowError> {
-        session.progress("asking the remote for pull requests");
-        let tree = checkout::open(GIT_TIMEOUT, session)?;
-        let branches = RemoteBranches::list(&tree)?;
-        let protected = branches.protected()?;
-        let ledger = GitLedger::default().branch;
-        let mut requests = match named {
-            Some(name) => vec![branches.find(name)?],
-            None => branches.all().filter(|one| one.branch.short() != ledger).collect(),
-        };
-        requests.retain(|one| one.head != protected.head);
-        if let (Some(name), true) = (named, requests.is_empty()) {
-            let message = format!("{} is where the protected branch is", Untrusted::value(name));
-            return Err(WorkflowError::new(Code::Error, message).hint(
-                "to approve a merged plan, name its directory: `countersign approve plans/NAME`",
-            ));
-        }
-        let (repository, tip) = (tree.repository(), protected.head);
-        let commits: Vec<_> = requests.iter().map(|one| &one.head).chain([&tip]).collect();
-        repository.fetch_commits(&branches.remote, &commits)?;
-        let folders = ["plans", FOLDER].map(|folder| format!("{}{folder}", tree.prefix()));
-        requests.retain(|one| {
-            let changes = |folder: &String| repository.adds_changes(&tip, &one.head, folder);
-            named.is_some() || folders.iter().any(|folder| changes(folder).unwrap_or(true))
-        });
-        if !requests.is_empty() {
-            super::authors::fetch_push_records(&tree, session);
-        }
-        Ok(Self { tree, branches, tip, requests })
-    }
-
     /// Calls `work` with the rules of the protected branch, unless `--trusted` names others.
     pub(crate) fn with_rules<T>(
         &self,
@@ -123,16 +92,24 @@ impl Origin {
     /// Reads the plans of a request as its merge would have them.
     pub(crate) fn plans(
         &self,
-        request: &RequestBranch,
+        request: &PullRequest,
         trusted: &Trusted,
         session: &Session<'_>,
     ) -> Result<RequestPlans, WorkflowError> {
         let (tree, config) = (&self.tree, &trusted.config);
-        let merged = merge_result(tree.repository(), &self.tip, request.head.clone())?;
-        // Nothing is built, because that would run programs. The check does it.
-        let changes = ChangeSet::between(tree, &self.tip, &merged, trusted)?;
-        let authors = Authors::of_request(tree.repository(), &self.tip, &request.head, trusted)?;
+        let repository = tree.repository();
+        let base = request.merged_onto.as_ref().unwrap_or(&self.tip);
+        let after = merge_result(repository, base, request.head.clone())?;
+        let records =
+            request.beside.as_ref().map(|beside| beside.records.clone()).unwrap_or_default();
         let files = checkout::temp_folder("base", session)?;
+        // Nothing is built, because that would run programs. The check does it.
+        let changes = ChangeSet::with_records(tree, base, &after, &records, &files, trusted)?;
+        let merged = changes.after_with_records.clone();
+        let authors = match request.merged_onto {
+            Some(_) => Authors::of_merge(repository, base, &request.head, trusted)?,
+            None => Authors::of_request(repository, base, &request.head, trusted)?,
+        };
         let (mut plans, mut opened) = (Vec::new(), Vec::new());
         for name in changes.plans.union(&changes.signed) {
             let place = format!("plans/{name}");
@@ -147,7 +124,9 @@ impl Origin {
             let mut editors = editors(&authors, |path| paths.contains(path));
             // A plan of rules may be for ones that are merged already.
             let is_offered = |plan: &Plan| {
-                changes.plans.contains(name) && !plan.document().effect.target.is_rules()
+                changes.plans.contains(name)
+                    && request.merged_onto.is_none()
+                    && !plan.document().effect.target.is_rules()
             };
             if let Some(plan) = folder.plan().ok().filter(is_offered) {
                 let offered = OfferedPlan::unchecked(name, &plan);
@@ -156,11 +135,21 @@ impl Origin {
                     None => opened.push((name, plan)),
                 }
             }
+            let is_unmerged =
+                request.merged_onto.is_none() && records.documents().contains_key(name.as_str());
             let is_relanded = changes.plans.contains(name)
+                && request.merged_onto.is_none()
                 && changes.differences.iter().any(|one| paths.contains(&one.path))
                 && self.had_plan_before(request, name)?;
             let submission = Submission::Merged { editors };
-            plans.push(RequestPlan { folder, trusted, submission, stale: None, is_relanded });
+            plans.push(RequestPlan {
+                folder,
+                trusted,
+                submission,
+                stale: None,
+                is_relanded,
+                is_unmerged,
+            });
         }
         let offered: Vec<_> =
             opened.iter().map(|(name, plan)| OfferedPlan::unchecked(name, plan)).collect();
@@ -180,16 +169,19 @@ impl Origin {
                             .hint("wait until CI has planned the newest commit"),
                     );
                 }
-                None if is_edit_to_plan(&file.path, &changes) => unplanned.push(file.path),
+                None if request.merged_onto.is_none() && is_edit_to_plan(&file.path, &changes) => {
+                    unplanned.push(file.path)
+                }
                 None => {}
             }
         }
         let standing = RequestStanding::read(&changes, tree, &files, trusted, session.now())?;
-        Ok(RequestPlans { plans, unplanned, standing, files })
+        let rejections = records.rejections(tree, trusted)?;
+        Ok(RequestPlans { plans, unplanned, standing, rejections, files })
     }
 
     /// Whether the protected branch had a plan of this name before the request left it.
-    fn had_plan_before(&self, request: &RequestBranch, name: &str) -> Result<bool, RequestError> {
+    fn had_plan_before(&self, request: &PullRequest, name: &str) -> Result<bool, RequestError> {
         let repository = self.tree.repository();
         let Some(left_at) = repository.merge_base(&self.tip, &request.head)? else {
             return Ok(false);
@@ -200,10 +192,10 @@ impl Origin {
     /// The copies of a request's rejections.
     pub(crate) fn rejections(
         &self,
-        request: &RequestBranch,
+        request: &PullRequest,
     ) -> Result<RejectionCopies<'_>, WorkflowError> {
-        let branch = request.branch.short();
-        let id = RequestId::new(self.branches.number_of(&request.head), Some(branch));
+        let branch = request.branch.as_str();
+        let id = RequestId::new(request.number, Some(branch));
         let id = id.ok_or_else(|| RequestError::NoRequest(branch.to_owned()))?;
         RejectionCopies::fetch(&self.tree, &id)
     }
@@ -211,13 +203,17 @@ impl Origin {
     /// Pushes a commit on top of a request.
     pub(crate) fn push(
         &self,
-        request: &RequestBranch,
+        request: &PullRequest,
         edits: Vec<Edit>,
         subject: &str,
         identity: Identity,
     ) -> Result<ObjectId, RequestError> {
-        let RequestBranch { branch, head } = request.clone();
-        let to = Destination { remote: self.branches.remote.clone(), branch, parent: head };
+        let remote = self.tree.repository().default_remote()?;
+        let branch = match request.branch.starts_with('#') {
+            true => RemoteBranches::list(&self.tree)?.find(&request.branch)?.branch,
+            false => RefName::branch(&request.branch)?,
+        };
+        let to = Destination { remote, branch, parent: request.head.clone() };
         Ok(push_commit(self.tree.repository(), &to, edits, (subject, identity))?.commit)
     }
 }
@@ -229,26 +225,41 @@ fn is_edit_to_plan(path: &str, changes: &ChangeSet) -> bool {
             && changes.sources.contains_key(&format!("{}{path}", changes.prefix)))
 }
 
-/// Pushes an empty commit to each request that lacks approvals because one expired after its newest
-/// commit, and returns their branches. Needs no ledger, and so no credentials but those of Git.
+/// Ends the passed check of each pull request that lacks approvals because one has expired, and returns
+/// their branches. With records in refs `fail_check` does that, and says whether the check had passed.
+/// Otherwise an empty commit does. Needs no ledger.
 ///
 /// # Errors
 /// A push failed. The other requests have got theirs.
-pub fn expire(session: &mut Session<'_>) -> Result<Vec<String>, WorkflowError> {
+pub fn expire(
+    fail_check: impl Fn(&PullRequest) -> Result<bool, WorkflowError>,
+    session: &mut Session<'_>,
+) -> Result<Vec<String>, WorkflowError> {
     let origin = Origin::fetch(None, session)?;
     origin.with_rules(session, |trusted, session| {
         session.warn_of_expiry(&trusted.root);
         let (mut branches, mut failure) = (Vec::new(), None);
-        for request in &origin.requests {
-            let checked = origin.tree.repository().committed_at(&request.head)?;
+        for request in origin.requests.iter().filter(|request| request.merged_onto.is_none()) {
+            let checked = match request.beside {
+                Some(_) => i64::MIN,
+                None => origin.tree.repository().committed_at(&request.head)?,
+            };
             // What cannot be read has not passed the check, or cannot be merged any more.
             let Ok(copy) = origin.plans(request, trusted, session) else { continue };
             if !copy.plans.iter().any(|plan| has_expired_since(plan, checked, session)) {
                 continue;
             }
+            if request.beside.is_some() {
+                match fail_check(request) {
+                    Ok(true) => branches.push(request.branch.clone()),
+                    Ok(false) => {}
+                    Err(error) => failure = Some(error),
+                }
+                continue;
+            }
             match origin.push(request, Vec::new(), "An approval has expired", Identity::Countersign)
             {
-                Ok(_) => branches.push(request.branch.short().to_owned()),
+                Ok(_) => branches.push(request.branch.clone()),
                 Err(RequestError::Moved(_)) => {}
                 Err(error) => failure = Some(error.into()),
             }

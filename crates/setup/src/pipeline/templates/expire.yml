@@ -1,5 +1,5 @@
 # @HEADER@
-# A passed check stays until its branch gets a commit. This makes one where an approval has expired.
+# A passed check stays until its branch gets a commit. This ends it where an approval has expired.
 name: countersign expire
 
 on:
@@ -17,10 +17,22 @@ jobs:
 #end
     @RUNNER@
     permissions:
+#if refs
+#if github
+      actions: write # starts workflows
+      checks: write # fails a check that is too old to run again
+      contents: read
+#end
+#if gitea
+      contents: write # sets the status of the check
+#end
+#end
+#if !refs
       contents: write # pushes to the branches of requests
 #if github
 #if !published
       actions: write # starts countersign-merged.yml
+#end
 #end
 #end
     defaults: {run: {shell: bash}}
@@ -35,6 +47,10 @@ jobs:
       - name: Install
         run: bash @INSTALL@ "$RUNNER_TEMP/bin"
       - name: Expire
+#if refs
+        env:
+          COUNTERSIGN_API_TOKEN: ${{ github.token }}
+#end
         run: |
           export PATH="$RUNNER_TEMP/bin:$PATH"
           @COUNTERSIGN@ ci expire

@@ -20,7 +20,7 @@ jobs:
 #if github
     environment: @READ_ENVIRONMENT@
     permissions:
-      contents: write # pushes plans to the request's branch
+      contents: write # pushes the pull request's plans
       @READ_TOKENS@
 #end
 #if gitea
@@ -42,6 +42,11 @@ jobs:
           git init --quiet --bare "$RUNNER_TEMP/outbox"
           git config remote.origin.pushurl "$RUNNER_TEMP/outbox"
           git push --quiet origin "refs/remotes/origin/$BRANCH:refs/heads/$BRANCH"
+#if refs
+          git fetch --quiet --no-tags origin '+refs/countersign-requests/*:refs/countersign-requests/*'
+          git push --quiet origin 'refs/countersign-requests/*:refs/countersign-requests/*'
+          git for-each-ref refs/countersign-requests >"$RUNNER_TEMP/before"
+#end
 #end
       @READ_STEPS@
       - name: Install
@@ -66,5 +71,12 @@ jobs:
           trap 'rm -f "$RUNNER_TEMP/push-key"' EXIT
           (umask 077 && printf %s "$KEY" | base64 -d >"$RUNNER_TEMP/push-key")
           export GIT_SSH_COMMAND="ssh -i '$RUNNER_TEMP/push-key' -o IdentitiesOnly=yes -o UserKnownHostsFile='$RUNNER_TEMP/hosts'"
+#if refs
+          git --git-dir "$RUNNER_TEMP/outbox" for-each-ref refs/countersign-requests | while read -r commit _ name; do
+            grep -q "$commit" "$RUNNER_TEMP/before" || git --git-dir "$RUNNER_TEMP/outbox" push --quiet "$REPOSITORY" "$name:$name"
+          done
+#end
+#if !refs
           git --git-dir "$RUNNER_TEMP/outbox" push --quiet "$REPOSITORY" "refs/heads/$BRANCH:refs/heads/$BRANCH"
+#end
 #end

@@ -113,6 +113,10 @@ for branch in "${ledgers[@]}"; do
 done
 protect "$project" @BRANCH@ '. + {enable_push: false, enable_force_push: false, block_on_outdated_branch: true,
   block_admin_merge_override: true, apply_to_admins: true}'
+#if review
+# With `sign-from`, this review is all that a routine change gets.
+protect "$project" @BRANCH@ '.required_approvals |= ([., 1] | max) | .dismiss_stale_approvals = true'
+#end
 
 has_check_passed() {
   local commit

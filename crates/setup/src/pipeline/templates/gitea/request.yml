@@ -14,7 +14,7 @@ jobs:
   request:
     @RUNNER@
     permissions:
-      contents: write # pushes plans to the request's branch
+      contents: write # pushes the pull request's plans
       issues: write # comments
       pull-requests: write
     steps:

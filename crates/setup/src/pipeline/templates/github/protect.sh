@@ -147,7 +147,9 @@ ruleset() {
     .rules |= ($old.rules + . | group_by(.type) | map(first as $kept | last as $ours |
       if $kept.type == "required_status_checks" then $kept * $ours | .parameters.required_status_checks |=
         (. + $kept.parameters.required_status_checks | unique_by(.context))
-      elif $ours.parameters.require_code_owner_review then $kept | .parameters.require_code_owner_review = true
+      elif $kept.type == "pull_request" then
+        reduce ($ours.parameters | to_entries[] | select(.value == true or .value == 1)) as $wanted
+          ($kept; .parameters[$wanted.key] |= ([., $wanted.value] | max))
       else $kept end))')
   id=$(api "rulesets${id:+/$id}" ${id:+--method PUT} --jq .id --input - <<<"$wanted")
   [ "$(api "rulesets/$id" --jq "[.bypass_actors[].actor_type] == ([$2] | map(.actor_type))")" = true ] ||
@@ -177,11 +179,17 @@ is_member() { api "collaborators/$1" --silent 2>/dev/null; }
 is_check_required() {
   [ "$(api 'rules/branches/@BRANCH@?per_page=100' --jq 'any(.[].parameters.required_status_checks[]?; .context == "countersign")')" = true ]
 }
-rules="$history"', {"type": "pull_request", "parameters": {"required_approving_review_count": 0, "require_code_owner_review": @CODE_OWNERS@,
-  "dismiss_stale_reviews_on_push": false, "require_last_push_approval": false, "required_review_thread_resolution": false}}'
+rules="$history"', {"type": "pull_request", "parameters": {"required_approving_review_count": @REVIEWS@, "require_code_owner_review": @CODE_OWNERS@,
+  "dismiss_stale_reviews_on_push": @IS_REVIEWED@, "require_last_push_approval": false, "required_review_thread_resolution": false}}'
 if may_require_check; then
   rules="$rules"', {"type": "required_status_checks", "parameters": {"strict_required_status_checks_policy": true,
     "required_status_checks": [{"context": "countersign", "integration_id": '"$reporter"'}]}}'
 fi
 ruleset countersign "" "$rules" @BRANCH@
+#if review
+# With `sign-from`, that review is all that a routine change gets. So no workflow may give it.
+[ "$(api 'rules/branches/@BRANCH@?per_page=100' --jq 'any(.[].parameters; .required_approving_review_count > 0 and .dismiss_stale_reviews_on_push)')" = true ] ||
+  fail "GitHub did not keep the required review"
+api actions/permissions/workflow --method PUT --silent -F can_approve_pull_request_reviews=false
+#end
 @PROTECT_END@

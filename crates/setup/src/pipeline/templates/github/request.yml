@@ -15,7 +15,7 @@ jobs:
     name: countersign
     @RUNNER@
     permissions:
-      contents: write # pushes plans to the request's branch
+      contents: write # pushes the pull request's plans
       pull-requests: write # comments
       @REQUEST_TOKENS@
     defaults: {run: {shell: bash}}

@@ -103,7 +103,7 @@ countersign merged:
       @APPLY_EXPORTS@
       @COUNTERSIGN@ ci merged
 
-# A passed pipeline stays until its branch gets a commit. This makes one where an approval has expired.
+# A passed pipeline stays until its branch gets a commit. This ends it where an approval has expired.
 countersign expire:
   extends: .countersign
   stage: @STAGE@
@@ -118,6 +118,9 @@ countersign expire:
     - export COUNTERSIGN_BUILD="$CI_PROJECT_DIR/.countersign-build"
 #end
     - bash @INSTALL@ "$bin"
+#if refs
+    - export COUNTERSIGN_API_TOKEN="${COUNTERSIGN_EXPIRE_TOKEN:-}"
+#end
     - @COUNTERSIGN@ ci expire
 #if drift
 

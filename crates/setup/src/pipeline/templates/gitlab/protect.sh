@@ -48,6 +48,10 @@ of_applier=$(for_applier list /variables) || refuse "you are not a Maintainer of
 [ -f "$keys/ci-applier" ] || holds 'any(.key == "COUNTERSIGN_APPLIER_KEY")' <<<"$of_applier" ||
   refuse "@PUBLISHED@ needs a new key of the applier" "run 'countersign trust remove ci-applier' and 'countersign ci setup gitlab', and merge that"
 #end
+#if review
+approval_rules=$(list /approval_rules 2>/dev/null) ||
+  refuse "this edition of GitLab cannot require a review, which sign-from relies on" "remove sign-from from countersign.toml, or upgrade"
+#end
 rules=$(list /protected_branches)
 # wildcards BRANCH: the other rules that match it. The most permissive of all counts.
 wildcards() {
@@ -77,12 +81,18 @@ new_token() {
       "set COUNTERSIGN_REQUEST_TOKEN to a Developer's token and COUNTERSIGN_LEDGER_TOKEN to a Maintainer's, each with the scope write_repository" \
       "for comments, also set COUNTERSIGN_API_TOKEN to a Reporter's token with the scope api"
 }
-old_tokens=$(list /access_tokens 2>/dev/null | jq '.[] | select(.revoked != true and (.name | test("^countersign (request|ledger|comments)$"))) | .id' || true)
+old_tokens=$(list /access_tokens 2>/dev/null | jq '.[] | select(.revoked != true and (.name | test("^countersign (request|ledger|comments|expire)$"))) | .id' || true)
 request=${COUNTERSIGN_REQUEST_TOKEN:-$(new_token "countersign request" 30 write_repository)}
 ledger=${COUNTERSIGN_LEDGER_TOKEN:-$(new_token "countersign ledger" 40 write_repository)}
 # Every branch can read this one. A Reporter can neither push nor merge.
 comments=${COUNTERSIGN_API_TOKEN:-}
 [ -n "$comments${COUNTERSIGN_REQUEST_TOKEN:-}" ] || comments=$(new_token "countersign comments" 20 api)
+#if refs
+# This one retries the checks whose approvals have expired. Only @BRANCH@ can read it.
+expire=${COUNTERSIGN_EXPIRE_TOKEN:-}
+[ -n "$expire${COUNTERSIGN_REQUEST_TOKEN:-}" ] || expire=$(new_token "countersign expire" 30 api)
+[ -n "$expire" ] || echo "A check stays green after its approval has expired, unless you set COUNTERSIGN_EXPIRE_TOKEN to a Developer's token with the scope api."
+#end
 
 # Variables of a pipeline could run commands in the applier's job, so Developers may set none. A stricter role stays.
 # shellcheck disable=SC2016
@@ -111,6 +121,9 @@ variable() {
 line() { base64 | tr -d '\n'; }
 printf %s "$request" | variable COUNTERSIGN_REQUEST_TOKEN '*' false
 [ -z "$comments" ] || printf %s "$comments" | variable COUNTERSIGN_API_TOKEN '*' false
+#if refs
+[ -z "$expire" ] || printf %s "$expire" | variable COUNTERSIGN_EXPIRE_TOKEN request true
+#end
 printf %s "$ledger" | for_applier variable COUNTERSIGN_LEDGER_TOKEN apply true
 [ ! -f "$keys/ci-applier" ] || line <"$keys/ci-applier" | for_applier variable COUNTERSIGN_APPLIER_KEY apply true
 #if published
@@ -160,6 +173,22 @@ record_start
 mark_start
 for branch in "${ledgers[@]}"; do protect "$branch" 40 0; done
 protect @BRANCH@ 0 30
+#if review
+# With `sign-from`, this review is all that a routine change gets.
+has_review='any(.approvals_required > 0 and .rule_type != "report_approver" and (.protected_branches // [] | length == 0 or any(.name == "@BRANCH@")))'
+if ! holds "$has_review" <<<"$approval_rules"; then
+  # A project has at most one rule for any approver.
+  id=$(jq -r '.[] | select(.rule_type == "any_approver") | .id' <<<"$approval_rules")
+  if [ -n "$id" ]; then
+    api PUT "/approval_rules/$id" '{"approvals_required": 1}'
+  else
+    api POST /approval_rules '{"name": "countersign", "rule_type": "any_approver", "approvals_required": 1}'
+  fi >/dev/null
+fi
+list /approval_rules | holds "$has_review" || fail "GitLab did not keep the required review"
+reviews='{"reset_approvals_on_push": true, "merge_requests_author_approval": false, "disable_overriding_approvers_per_merge_request": true}'
+api POST /approvals "$reviews" | holds "contains($reviews)" || fail "GitLab did not keep the settings of reviews"
+#end
 
 schedule() {
 #if alone

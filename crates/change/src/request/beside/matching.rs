@@ -1,0 +1,155 @@
+//! Finds the pull requests that a merge has, by their diffs. A merge queue gives no numbers, and a squash
+//! keeps no commits. A wrong match signs nothing, because the gate verifies the records that it is given.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceLine};
+use countersign_project::git::Difference;
+use countersign_project::trusted::Trusted;
+use countersign_verify::approval;
+use countersign_verify::path_change::PathChange;
+use countersign_verify::records::split_plan_path;
+
+use super::{RecordedMerges, RequestRef};
+use crate::request::sources::read_path_changes;
+use crate::request::{RequestError, WorkTree};
+
+/// The changed files of the merge that a candidate has diffs of, by their paths.
+type Versions = BTreeMap<String, PathChange>;
+
+/// A pull request that changes only paths of the merge.
+struct Candidate {
+    request: RequestRef,
+    edits: Vec<SourceEdit>,
+}
+
+/// Among pull requests with the same diffs, the one that could pass its check is the lowest.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    is_rejected: bool,
+    has_unsigned_plans: bool,
+    diffs: Reverse<usize>,
+    /// People who open a pull request again sign the new one.
+    last_signed: Reverse<Option<i64>>,
+    number: Reverse<Option<u64>>,
+}
+
+impl RequestRef {
+    /// The pull requests that make up the `differences` of a merge, among the fetched refs that are not
+    /// `recorded` yet. Runs no renderer.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn matching(
+        tree: &WorkTree,
+        differences: &[Difference],
+        recorded: &RecordedMerges,
+        trusted: &Trusted,
+    ) -> Result<Vec<Self>, RequestError> {
+        let changed: BTreeSet<&String> = differences.iter().map(|file| &file.path).collect();
+        let committed_plans: BTreeSet<&str> = (changed.iter())
+            .filter_map(|path| Some(split_plan_path(path.strip_prefix(tree.prefix())?)?.0))
+            .collect();
+        let mut matches = Vec::new();
+        let mut candidates = Vec::new();
+        for request in Self::all(tree)? {
+            if recorded.of_request(&request).is_some() {
+                continue;
+            }
+            let edits = request.summary(tree).map(|summary| summary.sources).unwrap_or_default();
+            if edits.is_empty() {
+                // A proposal or a fork has its plans on its branch, and only their signatures here.
+                if !request.records.plan_names().is_disjoint(&committed_plans) {
+                    matches.push(request);
+                }
+            } else if edits.iter().all(|edit| changed.contains(&edit.path)) {
+                candidates.push(Candidate { request, edits });
+            }
+        }
+
+        let edits = candidates.iter().flat_map(|candidate| &candidate.edits);
+        let paths: BTreeSet<&String> = edits.map(|edit| &edit.path).collect();
+        let wanted = differences.iter().filter(|file| paths.contains(&file.path)).cloned();
+        let versions = read_path_changes(tree, wanted.collect(), &trusted.config)?;
+        candidates
+            .retain(|candidate| candidate.edits.iter().all(|edit| is_part_of(edit, &versions)));
+        if candidates.len() > 1 {
+            candidates.sort_by_cached_key(|candidate| candidate.rank(tree, trusted));
+        }
+        matches.extend(without_duplicates(candidates, &versions));
+        Ok(matches)
+    }
+}
+
+impl Candidate {
+    fn rank(&self, tree: &WorkTree, trusted: &Trusted) -> Rank {
+        let records = &self.request.records;
+        let files = records.decisions(tree).unwrap_or_default();
+        let signed =
+            files.iter().filter_map(|file| approval::read_for_audit(file, &trusted.root).ok());
+        let last_signed = signed.map(|signed| signed.predicate.approved_at.unix_seconds()).max();
+        Rank {
+            is_rejected: !records.rejections(tree, trusted).is_ok_and(|all| all.is_empty()),
+            has_unsigned_plans: last_signed.is_none() && !records.documents().is_empty(),
+            diffs: Reverse(self.edits.len()),
+            last_signed: Reverse(last_signed),
+            number: Reverse(self.request.id.number()),
+        }
+    }
+
+    /// Whether `others` have each of its diffs, or all that the merge does to that path.
+    fn is_explained_by(&self, others: &[Self], versions: &Versions) -> bool {
+        self.edits.iter().all(|own| {
+            let theirs = others.iter().flat_map(|other| &other.edits);
+            let theirs = Vec::from_iter(theirs.filter(|edit| edit.path == own.path));
+            theirs.contains(&own)
+                || versions.get(&own.path).is_some_and(|change| change.is_result_of(&theirs))
+        })
+    }
+}
+
+/// Drops the pull requests that repeat others, as stacked or reopened ones do. The best come first.
+fn without_duplicates(candidates: Vec<Candidate>, versions: &Versions) -> Vec<RequestRef> {
+    let mut chosen: Vec<Candidate> = Vec::new();
+    for candidate in candidates {
+        if !candidate.is_explained_by(&chosen, versions) {
+            chosen.retain(|earlier| {
+                !earlier.is_explained_by(std::slice::from_ref(&candidate), versions)
+            });
+            chosen.push(candidate);
+        }
+    }
+    chosen.into_iter().map(|candidate| candidate.request).collect()
+}
+
+/// Whether an edit can be made in the old file, and undone in the new one. Other pull requests of a
+/// queue may have edited the same file.
+fn is_part_of(edit: &SourceEdit, versions: &Versions) -> bool {
+    let Some(change) = versions.get(&edit.path) else { return false };
+    if change.is_result_of(&[edit]) {
+        return true;
+    }
+    let Some(undoing) = inverse(edit) else { return false };
+    let PathChange { path, before, after } = change.clone();
+    let (_, can_be_made) = change.remainder_after(&[edit]);
+    let (_, can_be_undone) =
+        PathChange { path, before: after, after: before }.remainder_after(&[&undoing]);
+    can_be_made && can_be_undone
+}
+
+/// `None` for an edit that is known only by its digests.
+fn inverse(edit: &SourceEdit) -> Option<SourceEdit> {
+    let mut hunks: Vec<Vec<SourceLine>> =
+        edit.hunks()?.iter().map(|hunk| hunk.lines.to_vec()).collect();
+    for line in hunks.iter_mut().flatten() {
+        let (SourceLine::Shown(text) | SourceLine::Hidden { start: text, .. }) = line;
+        if text.starts_with('+') {
+            text.replace_range(..1, "-");
+        } else if text.starts_with('-') {
+            text.replace_range(..1, "+");
+        }
+    }
+    let content = SourceContent::Hunks(hunks);
+    Some(SourceEdit { path: edit.path.clone(), before: edit.after, after: edit.before, content })
+}

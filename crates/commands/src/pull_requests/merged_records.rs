@@ -1,0 +1,209 @@
+//! Moves the records of merged pull requests from their refs to the records branch.
+//!
+//! A ref stays until nobody has to sign there any more: until its plans are applied, and its emergency
+//! is reviewed.
+
+use std::collections::BTreeSet;
+
+use countersign_change::request::{
+    RecordedMerge, RecordedMerges, Records, RequestError, RequestRef, WorkTree, merge_result,
+    protected_tip,
+};
+use countersign_core::document::statement::Purpose;
+use countersign_core::trust::envelope;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::approval;
+use countersign_verify::beside::{EntryFormat, MergeEntry};
+
+use crate::Session;
+use crate::plan_files::unapplied::Unapplied;
+use crate::session::keys;
+use crate::status::emergencies;
+
+/// The records of the open pull requests that merging HEAD into `base` would bring.
+///
+/// # Errors
+/// The two cannot be merged, or Git fails.
+pub fn of_checkout(
+    tree: &WorkTree,
+    base: &ObjectId,
+    trusted: &Trusted,
+) -> Result<Records, RequestError> {
+    let repository = tree.repository();
+    let merged = merge_result(repository, base, repository.head()?.ok_or(RequestError::Unborn)?)?;
+    let differences = repository.differences(base, &merged)?;
+    let mut records = Records::default();
+    for request in RequestRef::matching(tree, &differences, &RecordedMerges::read(tree)?, trusted)?
+    {
+        records.join(&request.records);
+    }
+    Ok(records)
+}
+
+/// Copies the records of the merge from `base` to HEAD to the records branch, and returns them. That does
+/// not say that they approve it.
+///
+/// # Errors
+/// There is no applier key, or the branch does not take the commit.
+pub fn record(
+    tree: &WorkTree,
+    base: &ObjectId,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<Records, WorkflowError> {
+    let last = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    let recorded = RecordedMerges::read(tree)?;
+    let earlier = recorded.ending_at(&last);
+    // The rules of the base judge the merge. A key that was removed since must not sign it afterwards.
+    if let Some(earlier) = earlier
+        && !is_current_trust(tree, base)?
+    {
+        return Ok(earlier.records.clone());
+    }
+    let mut records = earlier.map(|merge| merge.records.clone()).unwrap_or_default();
+    let mut ids = earlier.map(|merge| merge.entry.requests.clone()).unwrap_or_default();
+    if ids.is_empty() {
+        let differences = tree.repository().differences(base, &last)?;
+        for request in RequestRef::matching(tree, &differences, &recorded, trusted)? {
+            ids.insert(request.id.as_str().to_owned());
+            records.join(&request.records);
+        }
+    }
+    for (request, merge) in remaining_refs(tree, &recorded)? {
+        if merge.entry.last == last.as_str() {
+            // People may have signed again since the last try, or withdrawn a rejection.
+            let directory = format!("{}/approvals/", request.directory());
+            records = records.only(|path| !path.starts_with(&directory));
+            records.join(&request.records.only(|path| path.contains("/approvals/")));
+        }
+    }
+    if earlier.is_none_or(|earlier| earlier.records != records) {
+        let files = records.decisions(tree)?;
+        let decisions =
+            files.iter().filter_map(|file| approval::read_for_audit(file, &trusted.root).ok());
+        let entry = MergeEntry {
+            format: EntryFormat::First,
+            project: trusted.config.name.clone(),
+            base: base.to_string(),
+            last: last.to_string(),
+            time: session.now(),
+            requests: ids,
+            approvals: decisions.map(|decision| decision.predicate.approval_id).collect(),
+        };
+        push(&entry, &records, tree, trusted, session)?;
+    }
+    Ok(records)
+}
+
+fn is_current_trust(tree: &WorkTree, base: &ObjectId) -> Result<bool, RequestError> {
+    let Some(tip) = protected_tip(tree)? else { return Ok(false) };
+    let path = format!("{}trust.json", tree.prefix());
+    Ok(tree.repository().differences(base, &tip)?.iter().all(|file| file.path != path))
+}
+
+fn push(
+    entry: &MergeEntry,
+    records: &Records,
+    tree: &WorkTree,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    let applier = keys::load_machine("applier", "COUNTERSIGN_APPLIER_KEY", trusted, session)?;
+    let payload = serde_json::to_vec(entry).map_err(WorkflowError::general)?;
+    let envelope = envelope::seal(&payload, &applier.signer).map_err(WorkflowError::general)?;
+    Ok(RecordedMerges::push(tree, &entry.last, envelope, records)?)
+}
+
+/// The refs of the pull requests that HEAD has merged, each with its merge.
+fn remaining_refs<'r>(
+    tree: &WorkTree,
+    recorded: &'r RecordedMerges,
+) -> Result<Vec<(RequestRef, &'r RecordedMerge)>, RequestError> {
+    let repository = tree.repository();
+    let head = repository.head()?.ok_or(RequestError::Unborn)?;
+    let mut remaining = Vec::new();
+    for request in RequestRef::all(tree)? {
+        if let Some(merge) = recorded.of_request(&request)
+            && let Ok(last) = merge.entry.last.parse()
+            && repository.contains(&last)?
+            && repository.is_ancestor(&last, &head)?
+        {
+            remaining.push((request, merge));
+        }
+    }
+    Ok(remaining)
+}
+
+/// Writes the merged plans that may not be applied yet into the job's work tree. There a correction finds
+/// what it supersedes, and an emergency what it would carry through a freeze.
+///
+/// # Errors
+/// [`RequestError`].
+pub fn unpack_unfinished(tree: &WorkTree) -> Result<(), RequestError> {
+    let recorded = RecordedMerges::read(tree)?;
+    remaining_refs(tree, &recorded)?.iter().try_for_each(|(_, merge)| merge.records.unpack(tree))
+}
+
+/// Records the reviews of emergencies that have come in, and deletes the refs that are finished.
+///
+/// # Errors
+/// A push fails. The next job tries again.
+pub fn settle(
+    tree: &WorkTree,
+    unapplied: &[Unapplied],
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    let recorded = RecordedMerges::read(tree)?;
+    for (request, _) in remaining_refs(tree, &recorded)? {
+        record_reviews(&request, tree, trusted)?;
+        let is_applied = unapplied
+            .iter()
+            .all(|plan| !request.records.plan_names().iter().any(|name| plan.path.ends_with(name)));
+        let awaits_review = !signed_for(Purpose::Emergency, &request.records, tree, trusted)?
+            .is_empty()
+            && !emergencies::unreviewed(trusted, session)?.is_empty();
+        if is_applied && !awaits_review {
+            request.delete(tree)?;
+        }
+    }
+    Ok(())
+}
+
+/// A review allows nothing, so it is recorded with the entry that the merge has already.
+fn record_reviews(
+    request: &RequestRef,
+    tree: &WorkTree,
+    trusted: &Trusted,
+) -> Result<(), RequestError> {
+    let reviews = signed_for(Purpose::Review, &request.records, tree, trusted)?;
+    if reviews.is_empty() {
+        return Ok(());
+    }
+    // Another pull request of the same queue may just have added its own.
+    let recorded = RecordedMerges::read(tree)?;
+    let Some(merge) = recorded.of_request(request) else { return Ok(()) };
+    let mut records = merge.records.clone();
+    records.join(&request.records.only(|path| reviews.contains(path.trim_end_matches(".sig"))));
+    if records == merge.records {
+        return Ok(());
+    }
+    RecordedMerges::push(tree, &merge.entry.last, merge.envelope.clone(), &records)
+}
+
+/// The paths of the authentic decisions with a purpose.
+fn signed_for(
+    wanted: Purpose,
+    records: &Records,
+    tree: &WorkTree,
+    trusted: &Trusted,
+) -> Result<BTreeSet<String>, RequestError> {
+    let paths = records.decisions(tree)?.into_iter().filter_map(|file| {
+        let subject = approval::read_for_audit(&file, &trusted.root).ok()?.plan;
+        let (purpose, _) = approval::authenticate(&file, subject, &trusted.root).ok()?;
+        (purpose == wanted).then_some(file.name)
+    });
+    Ok(paths.collect())
+}

@@ -1,0 +1,165 @@
+//! `sign-from`: lets a harmless change pass without a signature. This is the one place where the
+//! analysis opens the gate, so everything that it does not fully understand needs people.
+
+use countersign_core::document::basis::{Basis, Merge};
+use countersign_core::document::ids::Label;
+use countersign_core::document::statement::{Approval, Decision};
+use countersign_core::instant::Instant;
+use countersign_core::trust::quorum::{CountedApproval, QuorumStatus};
+use countersign_ledger::MAX_STORED_BYTES;
+use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::{Change, Class, Flag, PreviewState};
+use countersign_manifest::object::display_id;
+use countersign_plan::Plan;
+use countersign_project::config::Config;
+use countersign_project::trusted::Trusted;
+use countersign_risk::objects::assessment::Assessment;
+use thiserror::Error;
+
+use crate::quorum::Demands;
+use crate::verify::Exception;
+
+/// Flags that need signatures at every class: they are about access, and the class is about availability.
+const ALWAYS_SIGNED: [Flag; 10] = [
+    Flag::Admission,
+    Flag::EffectUnknown,
+    Flag::Escalation,
+    Flag::Exposure,
+    Flag::GuardRemoved,
+    Flag::Host,
+    Flag::Identity,
+    Flag::Privilege,
+    Flag::RunsCommands,
+    Flag::SecretAccess,
+];
+/// Stands in the ledger where the name of an approver would.
+const NOBODY: &str = "unsigned";
+
+/// Why a plan needs signatures in spite of `sign-from`. Names in it are untrusted text.
+#[derive(Debug, Error)]
+pub(crate) enum NeedsSignature {
+    /// Its environment lacks the setting.
+    #[error("environment {0} has no `sign-from`")]
+    NoSetting(Label),
+    /// It is about rules, a root module, a stack, a command, or files that could not be rendered.
+    #[error("only rendered or plain Kubernetes objects can pass unsigned")]
+    OtherTarget,
+    /// The ledger could not keep it.
+    #[error("the plan is too large for the ledger")]
+    TooLarge,
+    /// A policy denies it, or asks for approvers.
+    #[error("a policy asks for people")]
+    Policy,
+    /// A change reaches `sign-from`.
+    #[error("{0} has the class {1}")]
+    Class(String, Class),
+    /// A change has a flag about access.
+    #[error("{0} has the flag {1}")]
+    Flag(String, Flag),
+    /// No rule knows what a change does, or a file cannot be read.
+    #[error("the effect of {0} is not fully known")]
+    Unknown(String),
+}
+
+fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), NeedsSignature> {
+    let proposal = &plan.document().proposal;
+    let effect = &plan.document().effect;
+    let has_objects = config.target(&proposal.environment, &proposal.target).is_ok_and(|target| {
+        (target.as_directory().is_some() || target.as_cluster().is_some())
+            && target.render_command().is_none()
+    });
+    if !has_objects || effect.target.source_scope().is_some() || !proposal.tracking.is_empty() {
+        return Err(NeedsSignature::OtherTarget);
+    }
+    if plan.bytes().len() > MAX_STORED_BYTES {
+        return Err(NeedsSignature::TooLarge);
+    }
+    if let Some(file) = effect.unread.first() {
+        return Err(NeedsSignature::Unknown(file.path.clone()));
+    }
+    // A comment can be code, and an object that only moves may end in a file that is not deployed.
+    if effect.changes.is_empty() {
+        return Err(NeedsSignature::Unknown("an edit that changes no object".to_owned()));
+    }
+    let mut changes = effect.changes.iter().zip(plan.assessments());
+    changes.try_for_each(|(change, assessment)| ensure_harmless(change, assessment, sign_from))
+}
+
+fn ensure_harmless(
+    change: &Change,
+    assessment: &Assessment,
+    sign_from: Class,
+) -> Result<(), NeedsSignature> {
+    let name = display_id(&change.id);
+    if change.class >= sign_from {
+        return Err(NeedsSignature::Class(name, change.class));
+    }
+    if let Some(flag) = ALWAYS_SIGNED.iter().find(|flag| change.flags.contains(flag)) {
+        return Err(NeedsSignature::Flag(name, *flag));
+    }
+    let is_object =
+        edited_file::path_of(&change.id).is_none() && !edited_file::is_unknown_effect(&change.id);
+    let is_previewed = matches!(change.preview.state, PreviewState::Server | PreviewState::Local)
+        && change.unknown.is_empty()
+        && change.force.is_empty();
+    let is_examined = !assessment.is_in_doubt() && !assessment.is_guess();
+    let has_hidden_values = matches!(change.id.kind.as_str(), "Secret" | "SealedSecret");
+    if is_object && is_previewed && is_examined && !has_hidden_values {
+        Ok(())
+    } else {
+        Err(NeedsSignature::Unknown(name))
+    }
+}
+
+/// What takes the place of the quorum, if the plan of a merge needs none.
+pub(super) fn find(
+    plan: &Plan,
+    merge: &Merge,
+    demands: &Demands<'_>,
+    trusted: &Trusted,
+    now: Instant,
+) -> Result<Exception, NeedsSignature> {
+    let proposal = &plan.document().proposal;
+    let setting = trusted.config.sign_from(&proposal.environment);
+    let (Some(sign_from), Ok(nobody)) = (setting, NOBODY.parse::<Label>()) else {
+        return Err(NeedsSignature::NoSetting(proposal.environment.clone()));
+    };
+    ensure_below(plan, sign_from, &trusted.config)?;
+    if !demands.raised.is_empty() || !demands.denials.is_empty() {
+        return Err(NeedsSignature::Policy);
+    }
+    let approval = approval_of_merge(plan, merge, nobody.clone(), trusted, now);
+    let counted = vec![CountedApproval {
+        principal: nobody.clone(),
+        role: nobody,
+        approval: approval.approval_id.clone(),
+        self_approved: false,
+    }];
+    let quorum =
+        QuorumStatus { required: Vec::new(), counted, missing: Vec::new(), rejected: Vec::new() };
+    Ok(Exception { basis: Basis::Unsigned(merge.clone()), approval, quorum })
+}
+
+/// What the ledger spends for a plan that nobody has signed, so that it is applied once.
+pub(super) fn approval_of_merge(
+    plan: &Plan,
+    merge: &Merge,
+    principal: Label,
+    trusted: &Trusted,
+    now: Instant,
+) -> Approval {
+    let proposal = &plan.document().proposal;
+    Approval {
+        decision: Decision::Approve,
+        approval_id: merge.approval_id(&proposal.environment, &proposal.target),
+        principal,
+        approved_at: now,
+        expires_at: now.plus_seconds(i64::from(trusted.root.approval_max_hours()) * 3_600),
+        policy_digest: trusted.bundle.digest(),
+        trust_version: trusted.root.version().to_string(),
+        renderer: String::new(),
+        reason: String::new(),
+        withdraws: Vec::new(),
+        accepts: Vec::new(),
+    }
+}

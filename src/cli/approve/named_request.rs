@@ -1,0 +1,64 @@
+//! The pull request that `approve` or `reject` is about, and the new run of its check.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use countersign_commands::pull_requests::own_clone::{self, RequestUrl};
+use countersign_commands::{ApproveOutcome, Context};
+use countersign_core::document::statement::Purpose;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_setup::host::{Rerun, rerun_check};
+use countersign_terminal::session::Session;
+
+pub(super) struct NamedRequest {
+    /// Its number or its branch.
+    pub(super) name: String,
+    /// Set if it was named by its address.
+    pub(super) url: Option<RequestUrl>,
+    /// Is in a clone of its repository.
+    pub(super) context: Arc<Context>,
+}
+
+impl NamedRequest {
+    /// Either argument may be a URL. `None` if the command is about plans in the checkout.
+    pub(super) fn find(
+        plan: Option<&Path>,
+        request: Option<&str>,
+        session: &mut Session<'_, '_>,
+    ) -> Result<Option<Self>, WorkflowError> {
+        let typed = plan.and_then(Path::to_str).or(request).unwrap_or_default();
+        let Some(url) = RequestUrl::parse(typed)? else {
+            return Ok(request.map(|name| Self {
+                name: name.to_owned(),
+                url: None,
+                context: session.context(),
+            }));
+        };
+        let context = own_clone::open(&url, &mut session.workflow())?;
+        Ok(Some(Self { name: url.number.to_string(), url: Some(url), context }))
+    }
+
+    /// Has the Git host run the check again, unless the push of the signatures has done that.
+    pub(super) fn run_check(
+        &self,
+        outcome: &ApproveOutcome,
+        session: &mut Session<'_, '_>,
+    ) -> Result<(), WorkflowError> {
+        let Some(to_check) = &outcome.to_check else { return Ok(()) };
+        let next = if to_check.request.merged_onto.is_none() {
+            let address = self.url.as_ref().map(|url| url.repository.to_string());
+            match rerun_check(to_check, address, session.context())? {
+                Rerun::Started => "The check is running again.".to_owned(),
+                Rerun::NoHost => "Run the check again, so that it sees your decision.".to_owned(),
+            }
+        } else if outcome.signed.iter().all(|signed| signed.purpose == Purpose::Review) {
+            "The job of the next merge records your signature.".to_owned()
+        } else {
+            format!("To apply the change, run the job `merged` of {} again.", to_check.request.head)
+        };
+        if !session.json() {
+            session.print_line(&format!("Pushed. {next}"));
+        }
+        Ok(())
+    }
+}

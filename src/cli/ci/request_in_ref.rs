@@ -1,0 +1,195 @@
+//! `ci request` where the records of a pull request are in its ref. Nothing is pushed to its branch.
+
+use std::collections::BTreeSet;
+
+use countersign_change::request::{
+    ChangeSet, Records, RemoteBranches, RequestError, RequestRef, RequestSummary, WorkTree,
+    config_at, fetch_beside, merge_result, split_plan_path, with_their_changes,
+};
+use countersign_commands::check::{PullRequestCheck, check};
+use countersign_commands::pull_requests::merged_records;
+use countersign_core::document::exit_code::Code;
+use countersign_gate::request::{CheckInputs, NamedBase, Stage, choose_base};
+use countersign_project::git::ObjectId;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
+use countersign_terminal::session::Session;
+
+use super::event::CiEvent;
+use super::{CiContext, RequestArgs, request};
+
+/// The base for the job of a pull request. A job that runs again gets its old event and its old checkout,
+/// and keys may have been revoked since. So this checks out the merge with the newest commit instead.
+pub(super) fn follow_protected_branch(
+    tree: &WorkTree,
+    event: &CiEvent,
+    base: ObjectId,
+) -> Result<ObjectId, WorkflowError> {
+    let repository = tree.repository();
+    let (Some(branch), Some(head)) = (&event.merges_into, &event.head) else { return Ok(base) };
+    // The project may have switched since the event.
+    let fetched = repository.resolve_revision(&repository.tracking_ref(branch)?)?;
+    let mut uses_refs = false;
+    for commit in fetched.iter().chain([&base]) {
+        uses_refs |= config_at(tree, commit)?.is_some_and(|config| config.keeps_records_in_refs());
+    }
+    if !uses_refs {
+        return Ok(base);
+    }
+    let named = NamedBase { option: None, request_head: None, branch: Some(branch), commit: None };
+    let tip = choose_base(tree, named)?;
+    if !repository.is_ancestor(&tip, &repository.head()?.ok_or(RequestError::Unborn)?)? {
+        let head: ObjectId = head.parse()?;
+        let merged = merge_result(repository, &tip, head.clone())?;
+        let date = repository.committed_at(&tip)?.max(repository.committed_at(&head)?);
+        repository.switch_to(&repository.commit_of_tree(
+            &merged,
+            &[&tip, &head],
+            "Merge",
+            date,
+        )?)?;
+    }
+    Ok(tip)
+}
+
+pub(super) fn plan_and_check(
+    args: &RequestArgs,
+    step: &CiContext,
+    session: &mut Session<'_, '_>,
+) -> Result<PullRequestCheck, WorkflowError> {
+    let CiContext { tree, base, trusted, event, .. } = step;
+    // The check builds the pull request's files, so a commit that was not allowed must stop here.
+    request::is_allowed(args, step)?;
+    request::ensure_build_allowed(args, step)?;
+    fetch_beside(tree.repository())?;
+    if event.is_queue {
+        return check_with(&merged_records::of_checkout(tree, base, trusted)?, step, session);
+    }
+    let branch = request::required_branch(args, step)?;
+    let beside = match event.number {
+        Some(number) => RequestRef::read(tree, number.into())?,
+        None => RemoteBranches::list(tree)?.ref_of(tree, &branch)?,
+    };
+    let head = request::head_commit(step)?;
+    let merged = merge_result(tree.repository(), base, head.clone())?;
+    // After the merge, a late job would find no edits, and delete the plans before they are recorded.
+    if tree.repository().differences(base, &merged)?.is_empty() {
+        return check_with(
+            &beside.records.only(|path| split_plan_path(path).is_none()),
+            step,
+            session,
+        );
+    }
+    if !request::can_plan(step, session)? {
+        return check_with(&beside.records, step, session);
+    }
+    Planning { args, step, branch, head, beside }.run(session)
+}
+
+fn check_with(
+    records: &Records,
+    step: &CiContext,
+    session: &mut Session<'_, '_>,
+) -> Result<PullRequestCheck, WorkflowError> {
+    merged_records::unpack_unfinished(&step.tree)?;
+    let inputs = step.inputs(if step.event.is_queue { Stage::Queued } else { Stage::Open });
+    check(CheckInputs { records: Some(records), ..inputs }, &mut session.workflow())
+}
+
+/// A job that has the planner key.
+struct Planning<'a> {
+    args: &'a RequestArgs,
+    step: &'a CiContext,
+    branch: String,
+    head: ObjectId,
+    beside: RequestRef,
+}
+
+impl Planning<'_> {
+    fn run(mut self, session: &mut Session<'_, '_>) -> Result<PullRequestCheck, WorkflowError> {
+        let step = self.step;
+        let CiContext { tree, trusted, .. } = step;
+        let mut covered = Vec::new();
+        let mut reasons = Vec::new();
+        // What passes without signatures gets no plan. Errors show in the last check.
+        if (!trusted.standing.is_empty() || trusted.config.passes_unsigned_changes())
+            && let Ok(unplanned) = check(step.inputs(Stage::Open), &mut session.workflow())
+        {
+            let has_own_plans = unplanned.found.plans.iter().any(|plan| plan.made_from().is_none());
+            if unplanned.verdict().is_ok() && !has_own_plans && self.args.allow.is_none() {
+                self.push(&BTreeSet::new(), &unplanned.found.changes, session)?;
+                if self.beside.records.rejections(tree, trusted)?.is_empty() {
+                    return Ok(unplanned);
+                }
+                return check_with(&self.beside.records, step, session);
+            }
+            covered = request::covered_targets(&unplanned);
+            reasons = unplanned.found.not_standing;
+        }
+
+        self.beside.records.unpack(tree)?;
+        let name = match self.beside.id.number() {
+            Some(number) => format!("pr-{number}-{}", self.branch),
+            None => self.branch.clone(),
+        };
+        let outcome = request::plan_edits(self.args, step, &name, &covered, session)?;
+        let mut names = with_their_changes(tree, &outcome.names)?;
+        // Another job may have planned a root module. What no longer fits is gone from the work tree.
+        names.extend(self.beside.records.plan_names().into_iter().map(str::to_owned));
+        if let Some(changes) = &outcome.changes {
+            self.push(&names, changes, session)?;
+        }
+        outcome.error.map_or(Ok(()), Err)?;
+        ensure_committed_plans_fit(tree)?;
+
+        let mut checked = check_with(&self.beside.records, step, session)?;
+        if checked.found.not_standing.is_empty() && checked.verdict().is_err() {
+            checked.found.not_standing = reasons;
+        }
+        Ok(checked)
+    }
+
+    fn push(
+        &mut self,
+        names: &BTreeSet<String>,
+        changes: &ChangeSet,
+        session: &mut Session<'_, '_>,
+    ) -> Result<(), WorkflowError> {
+        let tree = &self.step.tree;
+        if request::pull_request_head(self.step).is_some() {
+            let newest = RemoteBranches::list(tree)?.branch(&self.branch).map(|branch| branch.head);
+            if newest.as_ref() != Some(&self.head) {
+                session
+                    .note("The branch has moved on or is gone, so its plans are left as they are.");
+                return Ok(());
+            }
+        }
+        let summary = RequestSummary::new(&self.branch, &self.head, changes);
+        Ok(self.beside.push_plans(tree, names, &summary)?)
+    }
+}
+
+/// Fails if planning has replaced a plan that the branch has. Only the author can remove it there.
+fn ensure_committed_plans_fit(tree: &WorkTree) -> Result<(), WorkflowError> {
+    let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    let plans = format!("{}plans", tree.prefix());
+    let mut stale = BTreeSet::new();
+    for file in tree.repository().work_tree_changes(&head, Some(&plans))? {
+        if let Some((name, _)) = file.path.strip_prefix(tree.prefix()).and_then(split_plan_path)
+            && file.before.is_some()
+        {
+            stale.insert(shell_quote(&format!("{plans}/{name}")));
+        }
+    }
+    if stale.is_empty() {
+        return Ok(());
+    }
+    Err(WorkflowError::new(
+        Code::PlanStale,
+        "the branch has committed plans that do not fit its edits",
+    )
+    .hint(format!(
+        "the check keeps its own plans beside the branch, so remove them: `git rm -r {}`",
+        Vec::from_iter(stale).join(" ")
+    )))
+}
