@@ -64,6 +64,7 @@ colleague() {
   mkdir -p "$ROOT/$1/shop" && mkdir -m 700 "$ROOT/$1/.ssh"
   ssh-keygen -q -t ed25519 -N '' -f "$ROOT/$1/.ssh/id_ed25519"
   printf '[user]\nname = %s\nemail = %s@shop.example\n' "${1^}" "$1" >"$ROOT/$1/.gitconfig"
+  git config --file "$ROOT/$1/.gitconfig" "url.$ROOT/shop.git.insteadOf" https://git.example/team/shop.git
   cp "$ROOT/$1/.ssh/id_ed25519.pub" "$ROOT/alice/$1.pub"
 }
 
@@ -99,13 +100,16 @@ runner() {
 # check BRANCH AUTHOR: the job of a pull request. It writes its comment to ROOT/comment.md.
 check() (
   runner "$1" && git switch -q --detach || return
-  printf '{"number": 12, "repository": {"full_name": "team/shop"}, "pull_request": {"user": {"login": "%s"},
+  grep -qsxF "$1" "$ROOT/requests" || echo "$1" >>"$ROOT/requests"
+  local number=$((11 + $(grep -nxF "$1" "$ROOT/requests" | cut -d : -f 1)))
+  printf '{"number": %s, "repository": {"full_name": "team/shop"}, "pull_request": {"user": {"login": "%s"},
+    "html_url": "https://git.example/team/shop/pull/%s",
     "base": {"ref": "main", "sha": "%s"}, "head": {"ref": "%s", "sha": "%s", "repo": {"full_name": "team/shop"}}}}' \
-    "$2" "$(git rev-parse origin/main)" "$1" "$(git rev-parse "origin/$1")" >../event.json
+    $number "$2" $number "$(git rev-parse origin/main)" "$1" "$(git rev-parse "origin/$1")" >../event.json
   GITHUB_EVENT_PATH=../event.json COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner \
     command countersign ci request --comment "$ROOT/comment.md"
   local code=$?
-  git -C "$ROOT/shop.git" update-ref refs/pull/12/head "refs/heads/$1"
+  git -C "$ROOT/shop.git" update-ref refs/pull/$number/head "refs/heads/$1"
   return $code
 )
 
@@ -118,7 +122,6 @@ pull_request() {
 merge() {
   (runner "$1" && git push -q origin main ":$1" &&
     COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier command countersign ci merged --base HEAD^) || return
-  git -C "$ROOT/shop.git" update-ref -d refs/pull/12/head
   for who in alice bob carol; do
     (cd "$ROOT/$who/shop" && git switch -q main && git pull -q --prune) || return
   done

@@ -18,7 +18,7 @@ try_merge() {
 
 # Logins differ from names here: alice is alice-dev.
 serve_gitea() {
-  serve gitea.py serve {alice,bob,carol}-dev
+  serve gitea.py serve {alice,bob,carol,bot}-dev
   found "http://%s-dev:only-for-this-test@${URL#http://}/team/shop.git"
   scopes='["write:repository", "write:organization", "write:user"]'
   COUNTERSIGN_FORGE_TOKEN=$(gitea api alice-dev POST users/alice-dev/tokens "{\"name\": \"set-up\", \"scopes\": $scopes}" | jq -r .body.sha1)
@@ -78,6 +78,7 @@ a_team_works_on_a_real_gitea() {
   says '"status": 405'
   exits 0 countersign status
   says "countersign approve --request 2"
+  git config --global "url.$(git remote get-url origin).insteadOf" "$URL/team/shop.git"
   exits 0 approve alice one "$URL/team/shop/pulls/2"
   says "The check is running again"
   exits 0 gitea work request

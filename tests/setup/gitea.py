@@ -39,6 +39,12 @@ SQLITE_TIMEOUT = 60000
 [security]
 INSTALL_LOCK = true
 PASSWORD_HASH_ALGO = pbkdf2_v1
+[repository.signing]
+SIGNING_FORMAT = ssh
+SIGNING_KEY = {folder}/host.pub
+SIGNING_NAME = Gitea
+SIGNING_EMAIL = gitea@example.com
+MERGES = commitssigned
 [oauth2]
 ENABLED = false
 [picture]

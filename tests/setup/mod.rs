@@ -29,6 +29,7 @@ fn run(file: &str, function: &str) {
         .env("TESTS", Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/setup"))
         .env("TEST_PROGRAM", std::env::current_exe().unwrap())
         .env("RUST_TOOLS", Path::new(env!("CARGO")).parent().unwrap())
+        .env("RENOVATE", std::env::var_os("RENOVATE").unwrap_or_default())
         .env("PYTHON", installed("venv/bin").join("python"))
         .env("GITLAB_CI_LOCAL", installed("gitlab/node_modules/.bin/gitlab-ci-local"))
         .stdin(Stdio::null())
@@ -36,6 +37,12 @@ fn run(file: &str, function: &str) {
         .unwrap();
     let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     assert!(output.status.success(), "{out}\n{err}");
+}
+
+#[test]
+#[ignore = "takes ten minutes"]
+fn a_month_on_a_strict_gitea() {
+    run("month", "a_month_takes_one_signature_for_each_approver_and_pull_request");
 }
 
 macro_rules! scripts {
@@ -109,6 +116,7 @@ scripts! {
         gitlab_applies_from_the_published_repository,
     ]
     refs: [
+        a_ref_adds_no_plan_to_a_merge_and_its_damage_can_be_mended,
         an_approval_outlasts_a_rebase_and_its_ref,
         a_rejection_holds_until_its_signer_withdraws_it,
         two_people_who_sign_at_once_both_count,

@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2329 # `exits` and `rules` call functions by their names.
 # Pull requests whose plans and signatures are in their refs.
 
 remote() { git -C "$ROOT/remote.git" "$@"; }
@@ -11,7 +12,9 @@ land() { squash "$1" && exits 0 merged; }
 
 # rules BRANCH COMMAND...: alice changes the configuration with bob's approval.
 rules() {
-  as alice && branch "$1" && "${@:2}" && push
+  as alice && branch "$1"
+  "${@:2}"
+  push
   sign "$1" bob alice
   land "$1"
 }
@@ -118,11 +121,10 @@ END
 a_queue_finds_its_pull_requests_by_their_diffs() {
   team github
   as carol && branch long
-  printf 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c, namespace: shop}\ndata:\n  value: one\n---\n' >manifests/both.yaml
-  printf 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: d, namespace: shop}\ndata:\n  value: two\n' >>manifests/both.yaml
+  printf 'echo %s\n' one a b c two >deploy.sh
   push && sign long && land long
   for pair in first:s/one/three/ second:s/two/four/ twin:s/two/four/ other:s/two/five/; do
-    as carol && branch "${pair%:*}" && sed -i "${pair#*:}" manifests/both.yaml && git commit -qam "$pair" && push
+    as carol && branch "${pair%:*}" && sed -i "${pair#*:}" deploy.sh && git commit -qam "$pair" && push
     exits 11 check "${pair%:*}" carol
   done
   approve bob second
@@ -150,7 +152,7 @@ a_job_that_runs_again_has_the_newest_rules() {
   exits 0 again
   git clean -qfd
   id=$(remote archive refs/countersign-requests/1 plans/pr-1-one-change/approvals | tar -xO | jq -r '.payload | @base64d | fromjson.predicate.approvalId')
-  rules revoke countersign -q trust revoke --approval "$id"
+  rules revoke countersign -q trust revoke "$id"
   exits 12 again
   says revoked
 
@@ -321,6 +323,34 @@ a_ref_cannot_hide_what_the_branch_has() {
   lacks Applied
 }
 
+# into_ref NUMBER COMMAND...: somebody with push access edits the records of a pull request.
+into_ref() (
+  runner && git fetch -q origin "refs/countersign-requests/$1" && git switch -q --detach FETCH_HEAD
+  "${@:2}"
+  git add -A && forge commit -qm Edit && git push -q origin "HEAD:refs/countersign-requests/$1"
+)
+
+a_ref_adds_no_plan_to_a_merge_and_its_damage_can_be_mended() {
+  team github
+  start=$(tip main)
+  edit b 9 && push
+  branch keep
+  countersign -q plan --base "$start" --name keep
+  HOME=$ROOT/bob countersign -q approve plans/keep --digest "$(sha256sum <plans/keep/plan.json | cut -c 1-64)"
+  change carol one a 2
+  sign one
+  into_ref 1 cp -r "$ROOT/alice/shop/plans/keep" plans
+  whole=$(remote rev-parse refs/countersign-requests/1)
+  into_ref 1 rm plans/pr-1-one/plan.json
+  squash one
+  exits 11 merged
+  lacks Applied
+  remote update-ref refs/countersign-requests/1 "$whole"
+  exits 0 merged
+  says "Applied plans/pr-1-one"
+  lacks "Applied plans/keep"
+}
+
 web() {
   cat >manifests/web.yaml <<END
 apiVersion: apps/v1
@@ -387,8 +417,8 @@ requires_review() {
   facts '{"passed": "check"}'
   team "$1"
   protect
-  sign_from
-  push
+  rules less sign_from
+  branch main
   exits 1 countersign -q doctor
   says "that nobody has reviewed"
   countersign -q ci setup "$1" --program "$ROOT/program"

@@ -19,19 +19,8 @@ use thiserror::Error;
 use crate::quorum::Demands;
 use crate::verify::Exception;
 
-/// Flags that need signatures at every class: they are about access, and the class is about availability.
-const ALWAYS_SIGNED: [Flag; 10] = [
-    Flag::Admission,
-    Flag::EffectUnknown,
-    Flag::Escalation,
-    Flag::Exposure,
-    Flag::GuardRemoved,
-    Flag::Host,
-    Flag::Identity,
-    Flag::Privilege,
-    Flag::RunsCommands,
-    Flag::SecretAccess,
-];
+/// Every other flag needs signatures at any class. Most are about access, which the class does not measure.
+const HARMLESS_FLAGS: [Flag; 4] = [Flag::Moves, Flag::Renamed, Flag::System, Flag::UnpinnedImage];
 /// Stands in the ledger where the name of an approver would.
 const NOBODY: &str = "unsigned";
 
@@ -53,7 +42,7 @@ pub(crate) enum NeedsSignature {
     /// A change reaches `sign-from`.
     #[error("{0} has the class {1}")]
     Class(String, Class),
-    /// A change has a flag about access.
+    /// A change has a flag that is not harmless.
     #[error("{0} has the flag {1}")]
     Flag(String, Flag),
     /// No rule knows what a change does, or a file cannot be read.
@@ -94,7 +83,7 @@ fn ensure_harmless(
     if change.class >= sign_from {
         return Err(NeedsSignature::Class(name, change.class));
     }
-    if let Some(flag) = ALWAYS_SIGNED.iter().find(|flag| change.flags.contains(flag)) {
+    if let Some(flag) = change.flags.iter().find(|flag| !HARMLESS_FLAGS.contains(flag)) {
         return Err(NeedsSignature::Flag(name, *flag));
     }
     let is_object =

@@ -15,9 +15,7 @@ use countersign_commands::{ApplyRequest, PlanOrigin};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Outcome;
 use countersign_directory::preview::drifted_files;
-use countersign_gate::request::{
-    CheckInputs, ExaminedPlan, Objection, PathState, RequestCheck, Stage,
-};
+use countersign_gate::request::{CheckInputs, ExaminedPlan, PathState, RequestCheck, Stage};
 use countersign_gate::{OfflineChecks, Refusal, Submission, freeze};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::plan::PlanDocument;
@@ -53,8 +51,8 @@ pub(super) fn run(
         let plan = shell_quote(&path.display().to_string());
         session.warn(&if is_begun {
             format!("{plan} is begun, and not finished. {BEGUN_IN_PIPELINE}")
-} else if records.is_some() {
-format!("{plan} is merged, and not applied: see `countersign status --requests`, approve its pull request again if it waits, and run its job again")
+        } else if records.is_some() {
+            format!("{plan} is merged, and not applied: see `countersign status --requests`, approve its pull request again if it waits, and run its job again")
         } else {
             format!("{plan} is merged, and not applied: merge a new approval, or see `countersign status {plan}`")
         });
@@ -92,8 +90,8 @@ fn check_and_apply(
     let checked =
         check(CheckInputs { records, ..step.inputs(Stage::Merged) }, &mut session.workflow())?;
     // This rejection is beside no plan, so the plans themselves would pass.
-    if records.is_some()
-        && matches!(checked.found.judgement.mergeable(), Err(Objection::Rejected(_)))
+    if let Some(records) = records
+        && !records.rejections(tree, trusted)?.is_empty()
     {
         checked.verdict()?;
     }

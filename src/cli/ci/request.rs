@@ -218,6 +218,7 @@ pub(super) fn plan_edits(
     step: &CiContext,
     name: &str,
     covered: &[TargetName],
+    in_ref: &[&str],
     session: &mut Session<'_, '_>,
 ) -> Result<plan::PullRequestOutcome, WorkflowError> {
     // Nothing is planned for a fork, so this is a branch of the repository.
@@ -227,6 +228,7 @@ pub(super) fn plan_edits(
         branch: name,
         may_run,
         covered,
+        in_ref,
         plans_rules: step.trusted.config.approve_rule_changes,
     };
     plan::plan_pull_request(asked, step.author.as_ref(), &mut session.workflow())
@@ -240,7 +242,7 @@ fn plan_and_push(
     session: &mut Session<'_, '_>,
 ) -> Result<plan::PullRequestOutcome, WorkflowError> {
     let branch = required_branch(args, step)?;
-    let mut outcome = plan_edits(args, step, &branch, covered, session)?;
+    let mut outcome = plan_edits(args, step, &branch, covered, &[], session)?;
     let mut names = [outcome.names.as_slice(), &outcome.withdrawn].concat();
     let parent = head_commit(step)?;
     let remote = step.tree.repository().default_remote()?;

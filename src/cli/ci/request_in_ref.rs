@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    ChangeSet, Records, RemoteBranches, RequestError, RequestRef, RequestSummary, WorkTree,
-    config_at, fetch_beside, merge_result, split_plan_path, with_their_changes,
+    ChangeSet, RecordedMerges, Records, RemoteBranches, RequestError, RequestRef, RequestSummary,
+    WorkTree, config_at, fetch_beside, merge_result, split_plan_path, with_their_changes,
 };
 use countersign_commands::check::{PullRequestCheck, check};
 use countersign_commands::pull_requests::merged_records;
@@ -14,6 +14,7 @@ use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 use countersign_terminal::session::Session;
+use countersign_verify::records::PLAN_FILE;
 
 use super::event::CiEvent;
 use super::{CiContext, RequestArgs, request};
@@ -93,7 +94,10 @@ fn check_with(
 ) -> Result<PullRequestCheck, WorkflowError> {
     merged_records::unpack_unfinished(&step.tree)?;
     let inputs = step.inputs(if step.event.is_queue { Stage::Queued } else { Stage::Open });
-    check(CheckInputs { records: Some(records), ..inputs }, &mut session.workflow())
+    let mut checked =
+        check(CheckInputs { records: Some(records), ..inputs }, &mut session.workflow())?;
+    checked.number_with_ref = step.event.number;
+    Ok(checked)
 }
 
 /// A job that has the planner key.
@@ -127,22 +131,35 @@ impl Planning<'_> {
             reasons = unplanned.found.not_standing;
         }
 
-        self.beside.records.unpack(tree)?;
+        // A plan that has been merged has spent its approvals.
+        let recorded = RecordedMerges::read(tree)?;
+        let merged: BTreeSet<&str> =
+            recorded.all().iter().flat_map(|merge| merge.records.plan_names()).collect();
+        let mut own = self.beside.records.missing_from(tree, &tree.base(None)?)?;
+        own =
+            own.only(|path| split_plan_path(path).is_some_and(|(name, _)| !merged.contains(name)));
+        own.unpack(tree)?;
+        let plans = own
+            .paths()
+            .filter_map(|path| split_plan_path(path).filter(|(_, file)| *file == PLAN_FILE));
+        let plans = Vec::from_iter(plans.map(|(name, _)| name));
         let name = match self.beside.id.number() {
             Some(number) => format!("pr-{number}-{}", self.branch),
             None => self.branch.clone(),
         };
-        let outcome = request::plan_edits(self.args, step, &name, &covered, session)?;
-        let mut names = with_their_changes(tree, &outcome.names)?;
-        // Another job may have planned a root module. What no longer fits is gone from the work tree.
-        names.extend(self.beside.records.plan_names().into_iter().map(str::to_owned));
+        let outcome = request::plan_edits(self.args, step, &name, &covered, &plans, session)?;
+        // What no longer fits is gone from the work tree.
+        let mut names = outcome.names.clone();
+        names.extend(own.plan_names().into_iter().map(str::to_owned));
+        let names = with_their_changes(tree, &names)?;
         if let Some(changes) = &outcome.changes {
             self.push(&names, changes, session)?;
         }
         outcome.error.map_or(Ok(()), Err)?;
-        ensure_committed_plans_fit(tree)?;
+        ensure_committed_plans_fit(tree, &outcome.names)?;
 
         let mut checked = check_with(&self.beside.records, step, session)?;
+        checked.number_with_ref = self.beside.id.number();
         if checked.found.not_standing.is_empty() && checked.verdict().is_err() {
             checked.found.not_standing = reasons;
         }
@@ -170,7 +187,7 @@ impl Planning<'_> {
 }
 
 /// Fails if planning has replaced a plan that the branch has. Only the author can remove it there.
-fn ensure_committed_plans_fit(tree: &WorkTree) -> Result<(), WorkflowError> {
+fn ensure_committed_plans_fit(tree: &WorkTree, kept: &[String]) -> Result<(), WorkflowError> {
     let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
     let plans = format!("{}plans", tree.prefix());
     let mut stale = BTreeSet::new();
@@ -178,7 +195,10 @@ fn ensure_committed_plans_fit(tree: &WorkTree) -> Result<(), WorkflowError> {
         if let Some((name, _)) = file.path.strip_prefix(tree.prefix()).and_then(split_plan_path)
             && file.before.is_some()
         {
-            stale.insert(shell_quote(&format!("{plans}/{name}")));
+            let mut names = tree.plans_signed_in(&head, name)?;
+            names.retain(|listed| !kept.contains(listed));
+            names.push(name.to_owned());
+            stale.extend(names.iter().map(|name| shell_quote(&format!("{plans}/{name}"))));
         }
     }
     if stale.is_empty() {

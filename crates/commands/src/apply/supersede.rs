@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{WorkTree, split_plan_path};
+use countersign_change::request::{RecordedMerges, WorkTree, split_plan_path};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Fate;
@@ -178,6 +178,17 @@ fn committed_plan(
         // A file that is too large or missing is not the plan that was applied.
         let bytes = repository.blobs(&[id], limit).unwrap_or_default().pop().flatten();
         if let Some(bytes) = bytes.map(crlf_to_lf).filter(|bytes| Digest::of(bytes) == digest) {
+            return Ok(Some(bytes));
+        }
+    }
+    let recorded = RecordedMerges::read(tree)?;
+    let merges = recorded.all().iter().rev();
+    for merge in merges.filter(|merge| {
+        merge.entry.last.parse().is_ok_and(|last: ObjectId| all.contains_key(&last))
+    }) {
+        let mut plans =
+            merge.records.only(|path| path.ends_with("/plan.json")).read(tree)?.into_values();
+        if let Some(bytes) = plans.find(|bytes| Digest::of(bytes) == digest) {
             return Ok(Some(bytes));
         }
     }

@@ -1,6 +1,8 @@
 //! Approves or rejects a pull request whose records are in its ref.
 
-use countersign_change::request::{Identity, RemoteBranches, RequestError, RequestRef, WorkTree};
+use countersign_change::request::{
+    Identity, RemoteBranches, RequestError, RequestRef, WorkTree, merge_result,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Decision, Purpose, Statement};
 use countersign_project::git::ObjectId;
@@ -13,6 +15,7 @@ use super::request::{approve_plans, signature_edits, warn_of_unplanned};
 use super::{
     ApproveOutcome, ApproveRequest, SignedDecision, confirm, new_decision, signature_files,
 };
+use crate::pull_requests::merged_records::{has_same_trust, signed_for};
 use crate::pull_requests::open_requests::{Origin, PullRequest, RequestPlans};
 use crate::session::keys;
 use crate::standing::request::StandingSigner;
@@ -52,6 +55,7 @@ impl<'a> InRef<'a> {
     ) -> Result<ApproveOutcome, WorkflowError> {
         session.warn_of_expiry(&trusted.root);
         let tree = &self.origin.tree;
+        self.ensure_not_too_late(trusted)?;
         let RequestPlans { plans, unplanned, standing, rejections, files } =
             self.origin.plans(self.request, trusted, session)?;
         let person = keys::load_person(args.key.as_deref(), false, trusted, session)?;
@@ -71,6 +75,13 @@ impl<'a> InRef<'a> {
         warn_of_unplanned(&plans, &unplanned, session);
         let mut signed = approve_plans(plans, args, &person, withdraws, session)?;
         edits.extend(signature_edits(&signed, tree.prefix(), &files)?);
+        if withdraws
+            && signed.is_empty()
+            && session.can_prompt()
+            && !session.confirms("Withdraw your rejection? [y/N]")
+        {
+            return Err(WorkflowError::new(Code::Error, "your rejection stays"));
+        }
         if !edits.is_empty() {
             session.progress("pushing the signatures");
             self.beside.push_decisions(tree, &edits, "Approve").map_err(discarded)?;
@@ -146,6 +157,19 @@ impl<'a> InRef<'a> {
         Ok(self.outcome(vec![signed]))
     }
 
+    /// A merge is judged by the trust.json before it, under which nobody can sign once it is replaced.
+    fn ensure_not_too_late(&self, trusted: &Trusted) -> Result<(), WorkflowError> {
+        let Origin { tree, tip, .. } = self.origin;
+        let Some(base) = &self.request.merged_onto else { return Ok(()) };
+        let is_emergency =
+            !signed_for(Purpose::Emergency, &self.beside.records, tree, trusted)?.is_empty();
+        if is_emergency || has_same_trust(tree, base, tip)? {
+            return Ok(());
+        }
+        Err(WorkflowError::new(Code::Error, "the pull request is merged, and trust.json has changed since")
+            .hint(format!("if it is not applied: on a new branch, run `countersign plan --base {base}`, and merge that plan with its approvals")))
+    }
+
     fn outcome(self, signed: Vec<SignedDecision>) -> ApproveOutcome {
         let Origin { tree, tip, .. } = self.origin;
         let to_check =
@@ -162,6 +186,16 @@ impl<'a> InRef<'a> {
             return Ok(error.hint(
                 "its check has made none; the check's comment says whether it passes without one",
             ));
+        }
+        let tip = &self.origin.tip;
+        if tree
+            .repository()
+            .differences(tip, &merge_result(tree.repository(), tip, head.clone())?)?
+            .is_empty()
+        {
+            return Ok(error
+                .because("its edits are merged, and its records are missing")
+                .hint("the job `merged` says how to approve them afterwards"));
         }
         let is_fork = RemoteBranches::list(tree)?.all().all(|branch| branch.head != *head);
         Ok(match number.filter(|_| is_fork) {

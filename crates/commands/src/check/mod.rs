@@ -40,6 +40,8 @@ const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 pub struct PullRequestCheck {
     /// What the gate has found.
     pub found: RequestCheck,
+    /// The number of the pull request, if its plans are in its ref. Hints then name no directory.
+    pub number_with_ref: Option<u64>,
     /// The folder of plans, as the user would type it.
     pub(super) plans_folder: PathBuf,
 }
@@ -83,7 +85,7 @@ pub fn check(
     session: &mut Session<'_>,
 ) -> Result<PullRequestCheck, WorkflowError> {
     let found = request::check(inputs, &mut Checkout::new(inputs, session)?)?;
-    Ok(PullRequestCheck { found, plans_folder: plans_folder(session)? })
+    Ok(PullRequestCheck { found, number_with_ref: None, plans_folder: plans_folder(session)? })
 }
 
 /// Examines a plan of an earlier push that has new approvals.

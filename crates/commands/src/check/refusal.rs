@@ -69,6 +69,14 @@ impl PullRequestCheck {
                     "let one person open a new pull request with all of the edits as their own, so that the others count again; or add another approver with `countersign trust add`",
                 )
             }
+            PlanObjection::Refused(refusal) if let Some(number) = self.number_with_ref => {
+                let error = explain_for_ref(refusal, number, &shown);
+                if has_uncounted_approval(plan) {
+                    error.because(AUTHORS_DO_NOT_COUNT)
+                } else {
+                    error
+                }
+            }
             PlanObjection::Refused(refusal @ Refusal::BelowQuorum(_))
                 if has_uncounted_approval(plan) =>
             {
@@ -197,6 +205,21 @@ impl PullRequestCheck {
             }
         }
         error
+    }
+}
+
+/// Nobody has a checkout with the plans of a ref, so the next step is about the pull request.
+fn explain_for_ref(refusal: &Refusal, number: u64, folder: &str) -> WorkflowError {
+    let error = WorkflowError::from_error(refusal.code(), refusal).because_all(refusal.details());
+    if matches!(refusal, Refusal::BelowQuorum(_)) {
+        error.hint(format!("an approver runs `countersign approve --pr {number}`"))
+    } else if matches!(refusal, Refusal::Stale { readable: true, .. }) {
+        error.hint("have it planned again: run this check again, or for a root module the job `modules`")
+            .hint(format!("if the branch has committed the plan, run `countersign plan --again {folder}`"))
+    } else if refusal.awaits_approvals() || refusal.is_freeze() {
+        refusal.to_error(&format!("--pr {number}"))
+    } else {
+        refusal.to_error(folder)
     }
 }
 

@@ -35,6 +35,8 @@ pub struct PullRequestOptions<'r> {
     pub plans_rules: bool,
     /// The targets whose edits have a standing approval, and get no plan.
     pub covered: &'r [TargetName],
+    /// The plans that are in its ref. No author can delete one there, so planning does.
+    pub in_ref: &'r [&'r str],
 }
 
 /// The result of planning a pull request.
@@ -118,6 +120,7 @@ pub fn plan_pull_request(
             fault = fault.or(made.err());
         }
     }
+    withdrawn.extend(updater.delete_left_over()?);
     let change = planning.update_change(
         &found,
         &updater.names,
@@ -127,7 +130,10 @@ pub fn plan_pull_request(
     )?;
     updater.names.extend(change.name);
     withdrawn.extend(change.deleted);
-    updater.written.show(session);
+    // The review would name directories that nobody has. The check's comment has the review too.
+    if !planning.trusted.config.keeps_records_in_refs() {
+        updater.written.show(session);
+    }
     let names = updater.names;
     Ok(PullRequestOutcome { names, withdrawn, changes: Some(found.changes), error: fault })
 }
@@ -167,6 +173,28 @@ impl Updater<'_> {
                 Some(vec![name.clone()])
             }
         }
+    }
+
+    /// Deletes the plans of the ref that this run has neither kept nor written, and returns their names.
+    fn delete_left_over(&self) -> Result<Vec<String>, WorkflowError> {
+        let mut deleted = Vec::new();
+        for name in self.asked.in_ref {
+            // It takes a maintainer to plan a root module again, so its plan stays while the module is edited.
+            let is_of_edited_module = self.valid.iter().any(|(valid, plan)| {
+                let proposal = &plan.document().proposal;
+                let target = (proposal.environment.clone(), proposal.target.clone());
+                valid == name
+                    && self.found.changes.modules.iter().any(|module| module.text.name() == target)
+            });
+            if !is_of_edited_module
+                && !self.names.iter().any(|kept| kept == name)
+                && self.context.root.folder(&format!("plans/{name}")).is_ok()
+            {
+                self.context.root.folder("plans")?.remove_folder(name)?;
+                deleted.push((*name).to_owned());
+            }
+        }
+        Ok(deleted)
     }
 
     /// Writes a plan unless the pull request has one that does the same.

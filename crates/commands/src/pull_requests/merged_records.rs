@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    RecordedMerge, RecordedMerges, Records, RequestError, RequestRef, WorkTree, merge_result,
-    protected_tip,
+    RecordedMerge, RecordedMerges, Records, RequestError, RequestRef, WorkTree, is_document,
+    merge_result, protected_tip, split_plan_path,
 };
+use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Purpose;
 use countersign_core::trust::envelope;
 use countersign_project::git::ObjectId;
@@ -18,6 +19,7 @@ use countersign_verify::approval;
 use countersign_verify::beside::{EntryFormat, MergeEntry};
 
 use crate::Session;
+use crate::ledger::selection::LedgerSelection;
 use crate::plan_files::unapplied::Unapplied;
 use crate::session::keys;
 use crate::status::emergencies;
@@ -58,21 +60,24 @@ pub fn record(
     let earlier = recorded.ending_at(&last);
     // The rules of the base judge the merge. A key that was removed since must not sign it afterwards.
     if let Some(earlier) = earlier
-        && !is_current_trust(tree, base)?
+        && !protected_tip(tree)?.map_or(Ok(false), |tip| has_same_trust(tree, base, &tip))?
     {
         return Ok(earlier.records.clone());
     }
     let mut records = earlier.map(|merge| merge.records.clone()).unwrap_or_default();
     let mut ids = earlier.map(|merge| merge.entry.requests.clone()).unwrap_or_default();
-    if ids.is_empty() {
+    // A ref may have been missing or damaged at the last try. That can be mended until an apply has begun.
+    if !is_begun(&records, tree, trusted, session)? {
         let differences = tree.repository().differences(base, &last)?;
-        for request in RequestRef::matching(tree, &differences, &recorded, trusted)? {
-            ids.insert(request.id.as_str().to_owned());
-            records.join(&request.records);
+        let requests = RequestRef::matching(tree, &differences, &recorded.without(&last), trusted)?;
+        if !requests.is_empty() {
+            ids = requests.iter().map(|request| request.id.as_str().to_owned()).collect();
+            records = Records::default();
+            requests.iter().for_each(|request| records.join(&request.records));
         }
     }
     for (request, merge) in remaining_refs(tree, &recorded)? {
-        if merge.entry.last == last.as_str() {
+        if merge.entry.last == last.as_str() && ids.contains(request.id.as_str()) {
             // People may have signed again since the last try, or withdrawn a rejection.
             let directory = format!("{}/approvals/", request.directory());
             records = records.only(|path| !path.starts_with(&directory));
@@ -97,10 +102,31 @@ pub fn record(
     Ok(records)
 }
 
-fn is_current_trust(tree: &WorkTree, base: &ObjectId) -> Result<bool, RequestError> {
-    let Some(tip) = protected_tip(tree)? else { return Ok(false) };
+fn is_begun(
+    records: &Records,
+    tree: &WorkTree,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<bool, WorkflowError> {
+    let documents = records
+        .only(|path| split_plan_path(path).is_some_and(|(name, file)| is_document(name, file)));
+    for bytes in documents.read(tree)?.into_values() {
+        let ledger = LedgerSelection::for_plan(&bytes).open(trusted, session)?;
+        if !ledger.attempts(Digest::of(&bytes))?.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Whether two commits have the same trust.json.
+pub(crate) fn has_same_trust(
+    tree: &WorkTree,
+    base: &ObjectId,
+    tip: &ObjectId,
+) -> Result<bool, RequestError> {
     let path = format!("{}trust.json", tree.prefix());
-    Ok(tree.repository().differences(base, &tip)?.iter().all(|file| file.path != path))
+    Ok(tree.repository().differences(base, tip)?.iter().all(|file| file.path != path))
 }
 
 fn push(
@@ -143,7 +169,11 @@ fn remaining_refs<'r>(
 /// [`RequestError`].
 pub fn unpack_unfinished(tree: &WorkTree) -> Result<(), RequestError> {
     let recorded = RecordedMerges::read(tree)?;
-    remaining_refs(tree, &recorded)?.iter().try_for_each(|(_, merge)| merge.records.unpack(tree))
+    for (_, merge) in remaining_refs(tree, &recorded)? {
+        // What cannot be unpacked has never been applied, and must not stop other pull requests.
+        let _not_applicable = merge.records.unpack(tree);
+    }
+    Ok(())
 }
 
 /// Records the reviews of emergencies that have come in, and deletes the refs that are finished.
@@ -194,7 +224,7 @@ fn record_reviews(
 }
 
 /// The paths of the authentic decisions with a purpose.
-fn signed_for(
+pub(crate) fn signed_for(
     wanted: Purpose,
     records: &Records,
     tree: &WorkTree,

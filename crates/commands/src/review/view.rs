@@ -46,11 +46,15 @@ impl<'e> PageData<'e> {
         show(&self.page(standing.as_ref(), place))
     }
 
+    fn is_unsigned(&self) -> bool {
+        matches!(self.examined.basis(), Some(Basis::Unsigned(_)))
+    }
+
     /// The approval status, if the quorum could be evaluated.
     pub fn approval_status(&self) -> Option<ApprovalsView<'_>> {
         // The count of an unsigned plan is only for the ledger.
-        let is_unsigned = matches!(self.examined.basis(), Some(Basis::Unsigned(_)));
-        self.examined.quorum().filter(|_| !is_unsigned).map(|standing| ApprovalsView {
+
+        self.examined.quorum().filter(|_| !self.is_unsigned()).map(|standing| ApprovalsView {
             standing,
             expires: self.examined.expires_at(),
             ignored: &self.set_aside,
@@ -72,7 +76,7 @@ impl<'e> PageData<'e> {
             assessments: plan.assessments(),
             verdict: self.examined.verdict(),
             approvals: standing,
-            folder: place,
+            folder: place.filter(|_| !self.is_unsigned()),
             in_pull_request: false,
             draft: None,
             notes: &self.notes,

@@ -11,6 +11,7 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::account::PathState;
 use super::base::trust_rollback_error;
+use super::cover::is_made_of_edits;
 use super::examine::{ExaminedPlan, examine_in_request};
 use super::judge::{Findings, Judgement, Occasion, judge};
 use super::surroundings::Surroundings;
@@ -110,6 +111,20 @@ pub fn check(
         let paths = changes.paths_of_plan(&files.bytes, &trusted.config);
         let editors = editors(&authors, |path| paths.contains(path));
         plans.extend(examine_in_request(name, &files, editors, &changes, inputs, surroundings)?);
+    }
+    // A ref can change after the check, and no diff shows it. So it brings no plan of its own accord, which
+    // would be applied without anybody knowing its author.
+    if inputs.records.is_some() {
+        plans.retain(|plan| {
+            let documents = tree.document_paths(plan.name());
+            changes
+                .differences
+                .iter()
+                .any(|file| documents.contains(&file.path) && file.after.is_some())
+                || plan
+                    .offer()
+                    .is_some_and(|offered| is_made_of_edits(&offered, &changes, &trusted.config))
+        });
     }
     let folders = stop::changed_standing(&changes, tree, &surroundings.scratch()?)?;
     let mut rejections = stop::added_rejections(&changes, &folders, &trusted.root);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{
-    ChangedFile, ProposalMetadata, has_operations, object_proposal, owners,
+    ChangeSet, ChangedFile, ProposalMetadata, has_operations, object_proposal, owners,
 };
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
@@ -133,6 +133,33 @@ impl Coverage {
         }
         found
     }
+}
+
+/// Whether a plan does what the edits of a change ask of its target, and nothing else.
+pub(super) fn is_made_of_edits(
+    offered: &OfferedPlan<'_>,
+    changes: &ChangeSet,
+    config: &Config,
+) -> bool {
+    let document = offered.plan.document();
+    let name = offered.target();
+    // Such a plan has no operations.
+    if document.effect.target.source_scope().is_some() {
+        return true;
+    }
+    if document.effect.module().is_some() {
+        return changes.modules.iter().any(|module| module.text.name() == name);
+    }
+    if document.effect.target.folder().is_some() {
+        return document.proposal.edit().is_some();
+    }
+    if document.proposal.tracking.release.is_some() {
+        return offered.is_current && changes.sources_of(&name).next().is_some();
+    }
+    let files = changes.built.get(&name).map_or(&changes.files, |built| &built.files);
+    let changed = files.iter().map(|file| (file.path.as_str(), file)).collect_map();
+    candidate(offered.name, offered.plan, offered.approved, &changed, config)
+        .is_some_and(|candidate| !candidate.files.is_empty() && candidate.differs.is_none())
 }
 
 fn candidate<'p>(

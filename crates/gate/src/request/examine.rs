@@ -2,7 +2,7 @@
 //! has been used.
 
 use countersign_change::request::{
-    Authors, ChangeSet, RecordedMerges, RequestError, WorkTree, editors, target_of_plan,
+    Authors, ChangeSet, RecordedMerges, RequestError, editors, target_of_plan,
 };
 use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::ids::Digest;
@@ -10,7 +10,6 @@ use countersign_core::document::statement::Outcome;
 use countersign_core::trust::quorum::Editors;
 use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
-use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -167,7 +166,7 @@ pub(super) fn examine_in_request(
         Some(Outcome::Applied) => awaits_merge(&examined, files, inputs, surroundings)?,
         Some(_) | None => None,
     };
-    let is_applied = past.is_some() && is_first_merge(name, plan, inputs.tree, inputs.base)?;
+    let is_applied = past.is_some() && is_first_merge(name, plan, inputs)?;
     let kept = kept_change(name, plan, changes, inputs, surroundings)?;
     // The plan of a root module was compared with the checkout.
     let (proposal, compared) =
@@ -355,13 +354,13 @@ fn is_about_nothing(plan: &Plan, changes: &ChangeSet, trusted: &Trusted) -> bool
 fn is_first_merge(
     name: &str,
     plan: &Plan,
-    tree: &WorkTree,
-    base: &ObjectId,
+    CheckInputs { tree, base, records, .. }: CheckInputs<'_>,
 ) -> Result<bool, RequestError> {
     let paths = tree.document_paths(name);
     let mut commits = tree.repository().commits_changing(base, &paths)?;
     let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
-    for merge in RecordedMerges::read(tree)?.all() {
+    let recorded = records.map(|_| RecordedMerges::read(tree)).transpose()?.unwrap_or_default();
+    for merge in recorded.all() {
         if merge.entry.last != head.as_str() && merge.records.documents().contains_key(name) {
             commits.push(merge.commit.clone());
         }

@@ -226,6 +226,7 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
         ledger,
         script_path,
         needs_approval,
+        is_planned_by_check: merged.is_some_and(|config| config.keeps_records_in_refs()),
         notes,
     }
     .print(session);

@@ -25,6 +25,8 @@ pub(super) struct Report {
     pub(super) script_path: PathBuf,
     /// Whether the new rules need the approval of a colleague.
     pub(super) needs_approval: bool,
+    /// Whether the check of the protected branch plans them, and keeps that plan beside the branch.
+    pub(super) is_planned_by_check: bool,
     pub(super) notes: Vec<String>,
 }
 
@@ -68,7 +70,8 @@ impl Report {
             _ if self.written.is_empty() => Vec::new(),
             false => [&commit[..], &[&push]].concat(),
             true => [
-                &["git switch -c set-up-countersign", "countersign plan"][..],
+                &["git switch -c set-up-countersign"][..],
+                if self.is_planned_by_check { &[] } else { &["countersign plan"] },
                 &commit,
                 &[&push, "# An approver runs `countersign approve --request set-up-countersign`. After the merge:"],
             ]

@@ -53,9 +53,15 @@ pub(super) fn check(
         let review = items(&rules).find(|rule| {
             at(rule, "/parameters/required_approving_review_count").as_u64() > Some(0)
                 && at(rule, "/parameters/dismiss_stale_reviews_on_push") == true
+                && at(rule, "/parameters/require_last_push_approval") == true
         });
         let bypassing = review.map(|rule| bypassers(api, rule)).transpose()?;
-        expected.require_review(bypassing.is_some_and(|actors| actors.is_empty()), findings);
+        let workflows = api.get("/actions/permissions/workflow")?;
+        let is_by_people = at(&workflows, "/can_approve_pull_request_reviews") != true;
+        expected.require_review(
+            is_by_people && bypassing.is_some_and(|actors| actors.is_empty()),
+            findings,
+        );
     }
     let published = expected.needs.settings.apply_in.as_ref().map(|path| api.of_repository(path));
     let applier = published.as_ref().unwrap_or(api);

@@ -217,5 +217,6 @@ fn requires_review(api: &Api, branch: &str) -> Result<bool, ApiError> {
     Ok(has_rule
         && at(&settings, "/reset_approvals_on_push") == true
         && at(&settings, "/merge_requests_author_approval") != true
+        && at(&settings, "/merge_requests_disable_committers_approval") == true
         && at(&settings, "/disable_overriding_approvers_per_merge_request") == true)
 }

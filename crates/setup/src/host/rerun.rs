@@ -8,9 +8,10 @@ use std::sync::Arc;
 use countersign_commands::Context;
 use countersign_commands::approve::RequestToCheck;
 use countersign_core::document::exit_code::Code;
-use countersign_project::git::ObjectId;
+use countersign_project::git::{ObjectId, Repository};
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::{Value, json};
+use url::Url;
 
 use super::http::Method;
 use super::{Api, ApiError, at, items};
@@ -43,6 +44,7 @@ pub fn rerun_check(
     context: Arc<Context>,
 ) -> Result<Rerun, WorkflowError> {
     let repository = tree.repository();
+    let is_known = address.as_ref().is_none_or(|typed| is_known_host(typed, repository, &context));
     let address = address.or_else(|| context.variable("COUNTERSIGN_FORGE_URL"));
     let Some(address) =
         address.or(web_address(&repository.address(&repository.default_remote()?)?))
@@ -53,8 +55,9 @@ pub fn rerun_check(
     let (Some(forge), Some(number)) = (find_committed(repository, tip), request.number) else {
         return Err(failure.hint(format!("run it again in your pipeline at {address}")));
     };
-    let started =
-        Api::at_address(forge, &address, context).and_then(|api| api.rerun(number, &request.head));
+    let api =
+        if is_known { Api::at_address(forge, &address, context) } else { Err(ApiError::NoToken) };
+    let started = api.and_then(|api| api.rerun(number, &request.head));
     let Err(error) = started else { return Ok(Rerun::Started) };
     let address = address.trim_end_matches('/');
     let failure = failure.hint(match forge {
@@ -66,7 +69,11 @@ pub fn rerun_check(
             format!("re-run the check, or edit the description, at {address}/pulls/{number}")
         }
     });
-    Err(if matches!(error, ApiError::NoToken) {
+    Err(if !is_known {
+        failure.hint(format!(
+            "or, to send your token to that host, set COUNTERSIGN_FORGE_URL={address}"
+        ))
+    } else if matches!(error, ApiError::NoToken) {
         failure.hint(
             "or sign in to `gh` or `glab`, or set COUNTERSIGN_FORGE_TOKEN, and run this again",
         )
@@ -75,12 +82,22 @@ pub fn rerun_check(
     })
 }
 
+/// A link in a comment can name any host, and a token in a variable names none. So a token goes only to a
+/// host that the user has named, or for which Git has a login or SSH a known key.
+fn is_known_host(address: &str, repository: &Repository, context: &Context) -> bool {
+    let origin = |text: &str| Url::parse(text).ok().map(|url| url.origin());
+    let remote = repository.default_remote_url().ok().flatten().unwrap_or_default();
+    context.variable("COUNTERSIGN_FORGE_URL").is_some_and(|named| origin(&named) == origin(address))
+        || remote.starts_with("ssh://")
+        || repository.knows_url(&remote).unwrap_or_default()
+}
+
 impl Api {
     fn rerun(&self, number: u64, head: &ObjectId) -> Result<(), ApiError> {
         match self.forge {
             // GitHub refuses a run that is not finished, or older than 30 days.
             Forge::Github => {
-                let rerun = self.newest_run(head).and_then(|run| self.rerun_workflow(&run));
+                let rerun = self.newest_run(number, head).and_then(|run| self.rerun_workflow(&run));
                 rerun.or_else(|_| self.edit_description(number))
             }
             // Gitea 1.25 has no API for it.
@@ -99,7 +116,7 @@ impl Api {
         const REASON: &str = "An approval has expired";
         match self.forge {
             Forge::Github => {
-                let run = self.newest_run(head)?;
+                let run = self.newest_run(number, head)?;
                 if at(&run, "/conclusion") != "success" {
                     return Ok(false);
                 }
@@ -138,10 +155,16 @@ impl Api {
     }
 
     /// Null if the commit has none.
-    fn newest_run(&self, head: &ObjectId) -> Result<Value, ApiError> {
+    fn newest_run(&self, number: u64, head: &ObjectId) -> Result<Value, ApiError> {
         let runs =
             format!("/actions/workflows/countersign.yml/runs?event=pull_request&head_sha={head}");
-        Ok(at(&self.get_newest(&runs)?, "/workflow_runs/0").clone())
+        let runs = self.get_newest(&runs)?;
+        // Two pull requests can be at one commit. The runs of a fork name none.
+        let run = items(at(&runs, "/workflow_runs")).find(|run| {
+            let mut requests = items(at(run, "/pull_requests")).peekable();
+            requests.peek().is_none() || requests.any(|request| at(request, "/number") == number)
+        });
+        Ok(run.cloned().unwrap_or_default())
     }
 
     fn rerun_workflow(&self, run: &Value) -> Result<(), ApiError> {

@@ -86,6 +86,12 @@ impl RecordedMerges {
         &self.0
     }
 
+    /// The same without the merge that ends in a commit, whose pull requests then count as open.
+    #[must_use]
+    pub fn without(&self, last: &ObjectId) -> Self {
+        Self(self.0.iter().filter(|merge| merge.entry.last != last.as_str()).cloned().collect())
+    }
+
     /// The newest records of the merge that ends in a commit.
     pub fn ending_at(&self, last: &ObjectId) -> Option<&RecordedMerge> {
         self.0.iter().rfind(|merge| merge.entry.last == last.as_str())

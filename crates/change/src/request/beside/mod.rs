@@ -21,6 +21,8 @@ pub use request_ref::{RequestRef, RequestSummary};
 
 use super::RequestError;
 
+/// The file of a [`RequestSummary`].
+const SUMMARY_FILE: &str = "request.json";
 /// How often a commit is pushed while others push to the same ref.
 const MAX_PUSHES: usize = 8;
 /// The most that is read at once, in bytes.

@@ -11,8 +11,11 @@ use countersign_verify::approval::ApprovalFile;
 use countersign_verify::beside::{REQUESTS, rejection_in};
 use countersign_verify::records::{PLANS, RecordFiles, approval_files, is_record, split_plan_path};
 
-use super::MAX_BYTES;
+use super::{MAX_BYTES, SUMMARY_FILE};
 use crate::request::{RequestError, WorkTree, is_document};
+
+/// A longer name might not fit into a file system.
+const MAX_NAME_BYTES: usize = 200;
 
 /// The records of one or more pull requests. Anybody with push access may have written them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,7 +43,9 @@ impl Records {
     pub(super) fn set(&mut self, path: &str, blob: Option<ObjectId>) {
         let is_of_plan = split_plan_path(path).is_some() && is_record("", path);
         // Git trees can have `..` and `.git` as names.
-        let is_plain = path.split('/').all(|name| !name.is_empty() && !name.starts_with('.'));
+        let is_plain = path
+            .split('/')
+            .all(|name| (1..=MAX_NAME_BYTES).contains(&name.len()) && !name.starts_with('.'));
         match blob.filter(|_| is_plain && (is_of_plan || split_request_path(path).is_some())) {
             Some(blob) => self.files.insert(path.to_owned(), blob),
             None => self.files.remove(path),
@@ -221,5 +226,6 @@ impl Records {
 
 /// The pull request that a file belongs to, and its path in that directory.
 fn split_request_path(path: &str) -> Option<(&str, &str)> {
-    path.strip_prefix(REQUESTS)?.strip_prefix('/')?.split_once('/')
+    let (request, file) = path.strip_prefix(REQUESTS)?.strip_prefix('/')?.split_once('/')?;
+    (file == SUMMARY_FILE || file.starts_with("approvals/")).then_some((request, file))
 }

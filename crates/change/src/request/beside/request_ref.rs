@@ -9,7 +9,9 @@ use countersign_verify::beside::{REQUEST_REFS, REQUESTS};
 use countersign_verify::records::{PLANS, is_record, split_plan_path};
 use serde::{Deserialize, Serialize};
 
-use super::{MAX_BYTES, MAX_PUSHES, Records, contended_error, fetch_beside, push_on_top};
+use super::{
+    MAX_BYTES, MAX_PUSHES, Records, SUMMARY_FILE, contended_error, fetch_beside, push_on_top,
+};
 use crate::request::{ChangeSet, RequestError, RequestId, WorkTree};
 
 /// What the check last saw of a pull request. Nobody signs it, so it only helps to find records.
@@ -50,8 +52,17 @@ impl RequestRef {
     /// [`RequestError`].
     pub fn read(tree: &WorkTree, id: RequestId) -> Result<Self, RequestError> {
         let commit = tree.repository().resolve(&ref_name(&id)?)?;
-        let records = commit.as_ref().map(|commit| Records::at(tree, commit)).transpose()?;
-        Ok(Self { id, commit, records: records.unwrap_or_default() })
+        match commit {
+            Some(commit) => Self::at(tree, id, commit),
+            None => Ok(Self { id, commit, records: Records::default() }),
+        }
+    }
+
+    fn at(tree: &WorkTree, id: RequestId, commit: ObjectId) -> Result<Self, RequestError> {
+        let own_directory = format!("{REQUESTS}/{}/", id.as_str());
+        let records = Records::at(tree, &commit)?
+            .only(|path| split_plan_path(path).is_some() || path.starts_with(&own_directory));
+        Ok(Self { id, commit: Some(commit), records })
     }
 
     /// Reads those of all pull requests. One that cannot be read must not stop the others.
@@ -60,10 +71,8 @@ impl RequestRef {
     /// [`RequestError`].
     pub fn all(tree: &WorkTree) -> Result<Vec<Self>, RequestError> {
         let listed = tree.repository().commits_below(REQUEST_REFS)?.into_iter();
-        let readable = listed.filter_map(|(name, commit)| {
-            let records = Records::at(tree, &commit).ok()?;
-            Some(Self { id: RequestId::parse(&name)?, commit: Some(commit), records })
-        });
+        let readable = listed
+            .filter_map(|(name, commit)| Self::at(tree, RequestId::parse(&name)?, commit).ok());
         Ok(readable.filter(|request| !request.records.files.is_empty()).collect())
     }
 
@@ -73,7 +82,7 @@ impl RequestRef {
     }
 
     pub(super) fn summary_path(&self) -> String {
-        format!("{}/request.json", self.directory())
+        format!("{}/{SUMMARY_FILE}", self.directory())
     }
 
     /// `None` if no job that can push has checked it, as with a fork.

@@ -135,10 +135,13 @@ fn find_with_refs(
     // Bots use a branch again, and only its newest pull request is open.
     refs.sort_by_key(|beside| std::cmp::Reverse(beside.id.number()));
     for beside in refs {
+        // Anybody can write a summary, so the Git host's word comes first.
+        let of_host = beside.id.number().and_then(|number| branches.head_of(number));
         let head = match beside.summary(tree) {
+            _ if branches.all().any(|branch| Some(&branch.head) == of_host) => of_host.cloned(),
             Some(seen) if requests.iter().any(|newer| newer.branch == seen.branch) => None,
             Some(seen) => branches.branch(&seen.branch).map(|branch| branch.head),
-            None => beside.id.number().and_then(|number| branches.head_of(number)).cloned(),
+            None => of_host.cloned(),
         };
         requests.extend(PullRequest::of_ref(beside, head, &recorded, tree));
     }

@@ -209,9 +209,10 @@ impl Origin {
         identity: Identity,
     ) -> Result<ObjectId, RequestError> {
         let remote = self.tree.repository().default_remote()?;
-        let branch = match request.branch.starts_with('#') {
-            true => RemoteBranches::list(&self.tree)?.find(&request.branch)?.branch,
-            false => RefName::branch(&request.branch)?,
+        // The name in a ref's summary is unsigned.
+        let branch = match request.number.filter(|_| request.beside.is_some()) {
+            Some(number) => RemoteBranches::list(&self.tree)?.find(&number.to_string())?.branch,
+            None => RefName::branch(&request.branch)?,
         };
         let to = Destination { remote, branch, parent: request.head.clone() };
         Ok(push_commit(self.tree.repository(), &to, edits, (subject, identity))?.commit)

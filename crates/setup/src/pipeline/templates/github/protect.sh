@@ -180,7 +180,7 @@ is_check_required() {
   [ "$(api 'rules/branches/@BRANCH@?per_page=100' --jq 'any(.[].parameters.required_status_checks[]?; .context == "countersign")')" = true ]
 }
 rules="$history"', {"type": "pull_request", "parameters": {"required_approving_review_count": @REVIEWS@, "require_code_owner_review": @CODE_OWNERS@,
-  "dismiss_stale_reviews_on_push": @IS_REVIEWED@, "require_last_push_approval": false, "required_review_thread_resolution": false}}'
+  "dismiss_stale_reviews_on_push": @IS_REVIEWED@, "require_last_push_approval": @IS_REVIEWED@, "required_review_thread_resolution": false}}'
 if may_require_check; then
   rules="$rules"', {"type": "required_status_checks", "parameters": {"strict_required_status_checks_policy": true,
     "required_status_checks": [{"context": "countersign", "integration_id": '"$reporter"'}]}}'

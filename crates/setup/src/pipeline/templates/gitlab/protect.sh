@@ -186,7 +186,8 @@ if ! holds "$has_review" <<<"$approval_rules"; then
   fi >/dev/null
 fi
 list /approval_rules | holds "$has_review" || fail "GitLab did not keep the required review"
-reviews='{"reset_approvals_on_push": true, "merge_requests_author_approval": false, "disable_overriding_approvers_per_merge_request": true}'
+reviews='{"reset_approvals_on_push": true, "merge_requests_author_approval": false,
+  "merge_requests_disable_committers_approval": true, "disable_overriding_approvers_per_merge_request": true}'
 api POST /approvals "$reviews" | holds "contains($reviews)" || fail "GitLab did not keep the settings of reviews"
 #end
 
