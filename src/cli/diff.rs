@@ -14,6 +14,7 @@ use countersign_change::request::ReadState;
 use countersign_commands::diff::{
     self, Checkout, Diff, Range, Rules, TreeComparer, TypedCommand, judge_history,
 };
+use countersign_commands::session::is_yes;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Class;
@@ -420,7 +421,7 @@ fn is_download_wanted(
         report::list(missing)
     ));
     let answer = workflow.ask("Download them, and what they refer to? [y/N]", "--download")?;
-    Ok(matches!(answer.to_lowercase().as_str(), "y" | "yes"))
+    Ok(is_yes(&answer))
 }
 
 /// A part without a review is an error, because it may hide anything that `--fail-on` looks for.

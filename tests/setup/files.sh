@@ -290,6 +290,7 @@ EOF
 }
 
 the_doctor_names_each_fix() {
+  export RECORDS=branch
   git init -q --bare -b main "$ROOT/remote.git"
   found "$ROOT/remote.git"
   exits 1 countersign doctor

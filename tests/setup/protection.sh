@@ -82,7 +82,7 @@ gitlab_community_is_checked_first_and_locked_last() {
   facts '{"passed": "check"}'
   exits 0 protect
   says Done
-  same "$(gitlab /access_tokens | jq -c 'map([.access_level, .scopes[]])')" '[[30,"write_repository"],[40,"write_repository"],[20,"api"]]'
+  same "$(gitlab /access_tokens | jq -c 'map([.access_level, .scopes[]])')" '[[30,"write_repository"],[40,"write_repository"],[20,"api"],[30,"api"]]'
   exits 0 countersign doctor
 
   printf 'include:\n- local: lint.yml\nworkflow:\n  rules:\n    - if: $%s\n' CI_COMMIT_BRANCH >.gitlab-ci.yml
@@ -149,7 +149,7 @@ approvers_are_enrolled_only_with_confirmed_keys() {
   edit b 2
   push
   runner one
-  exits 11 countersign ci request --base origin/main --comment "$ROOT/comment.md"
+  exits 11 countersign ci request --base origin/main --branch one --comment "$ROOT/comment.md"
   exits 0 cat "$ROOT/comment.md"
   says "Approvals: 1 of 1" manifests/b.yaml
   lacks APPROVED

@@ -14,6 +14,7 @@ use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 use countersign_terminal::session::Session;
+use countersign_verify::beside::REQUEST_REFS;
 use countersign_verify::records::PLAN_FILE;
 
 use super::event::CiEvent;
@@ -182,7 +183,13 @@ impl Planning<'_> {
             }
         }
         let summary = RequestSummary::new(&self.branch, &self.head, changes);
-        Ok(self.beside.push_plans(tree, names, &summary)?)
+        let before = self.beside.records.clone();
+        self.beside.push_plans(tree, names, &summary)?;
+        if self.beside.records.documents() != before.documents() {
+            session
+                .note(&format!("Pushed the plans to {REQUEST_REFS}/{}", self.beside.id.as_str()));
+        }
+        Ok(())
     }
 }
 

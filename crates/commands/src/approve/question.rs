@@ -9,6 +9,7 @@ use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
 
 use crate::Session;
+use crate::session::is_yes;
 
 /// What an approver is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,7 +78,7 @@ impl Question {
         match &self.name {
             Some(name) if answer == *name => Ok(()),
             Some(name) => Err(declined.because(format!("the answer was {answer:?}, not {name:?}"))),
-            None if matches!(answer.to_lowercase().as_str(), "y" | "yes") => Ok(()),
+            None if is_yes(&answer) => Ok(()),
             None => Err(declined),
         }
     }

@@ -193,7 +193,7 @@ impl<'u> Session<'u> {
     /// Whether the user answers a question with yes. Without a terminal, they do not.
     pub fn confirms(&mut self, question: &str) -> bool {
         let answer = self.ask(question, "").unwrap_or_default();
-        matches!(answer.to_lowercase().as_str(), "y" | "yes")
+        is_yes(&answer)
     }
 
     pub(super) fn review(&mut self, pages: &[Page<'_>]) -> bool {
@@ -211,6 +211,11 @@ impl<'u> Session<'u> {
     pub fn progress_callback(&self) -> ProgressCallback {
         self.user.progress_callback()
     }
+}
+
+/// Whether the answer to a question with `[y/N]` is yes.
+pub fn is_yes(answer: &str) -> bool {
+    matches!(answer.to_lowercase().as_str(), "y" | "yes")
 }
 
 impl Deref for Session<'_> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use countersign_commands::session::keys;
+use countersign_commands::session::{is_yes, keys};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::fingerprint::Fingerprint;
@@ -214,7 +214,7 @@ fn confirm(
             lines.join("\n  ")
         ));
         let answer = session.workflow().ask("Let them approve? [y/N]", "--fingerprint")?;
-        if matches!(answer.to_lowercase().as_str(), "y" | "yes") {
+        if is_yes(&answer) {
             return Ok(());
         }
     }

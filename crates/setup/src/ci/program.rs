@@ -1,5 +1,6 @@
 //! Chooses where runners get Countersign, and pushes it to the repository if they get it from there.
 
+use countersign_commands::session::is_yes;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_project::files;
@@ -206,7 +207,7 @@ pub(super) fn confirm_pushes(
         return Ok(());
     }
     let answer = session.workflow().ask(&format!("{notice} Go on? [y/N]"), "--no-input")?;
-    if matches!(answer.to_lowercase().as_str(), "y" | "yes") {
+    if is_yes(&answer) {
         return Ok(());
     }
     Err(WorkflowError::new(Code::Error, "nothing was pushed or written")
