@@ -25,6 +25,7 @@ pub mod status;
 mod verify;
 
 // What several commands share.
+mod history;
 pub mod ledger;
 pub mod plan_files;
 pub mod pull_requests;

@@ -129,7 +129,7 @@ impl Walk<'_> {
             }
         }
         if let Some((examined, step)) = refused {
-            let step = step.and_then(|step| self.steps.get(step));
+            let step = step.and_then(|step| self.history.steps.get(step));
             row.commit = step.map(|step| step.id.to_string()).unwrap_or_default();
             let proposal = &examined.checks.plan().document().proposal;
             row.requester = all_rules
@@ -158,7 +158,7 @@ impl Walk<'_> {
         Ok((Some(row), run))
     }
 
-    /// The first commit whose signatures review an emergency, under the rules of that commit.
+    /// The first signatures that review an emergency, under the rules of their time.
     fn find_review(&self, row: &Row, now: Instant) -> Result<Option<Review>, WorkflowError> {
         let (Some((environment, found)), Some(plan)) = (&row.emergency, row.digest) else {
             return Ok(None);
@@ -169,22 +169,47 @@ impl Walk<'_> {
         }
         let by = found.review_by;
         for snapshot in self.snapshots.get(&plan).into_iter().flatten() {
-            let (Some((_, rules)), Some(step)) =
-                (self.rules.get(snapshot.rules), self.steps.get(snapshot.step))
-            else {
-                continue;
-            };
-            let signed = Attestations::from_files(&plans::read(self.tree, &snapshot.listing)?);
-            let reviews = emergency::reviews(found, plan, environment, &signed, &rules.root);
-            if let Some(status) =
-                emergency::count_reviews(found, environment, &reviews, &rules.root)
-                    .ok()
-                    .filter(|status| status.is_met())
-            {
-                let reviewers = status.counted.into_iter().map(|one| one.principal).collect();
-                return Ok(Some(Review::Done { by, at: step.time, reviewers }));
+            let Some(step) = self.history.steps.get(snapshot.step) else { continue };
+            let in_folder = Attestations::from_files(&plans::read(self.tree, &snapshot.listing)?);
+            let is_beside = self
+                .rules
+                .get(snapshot.rules)
+                .is_some_and(|(_, rules)| rules.config.keeps_records_in_refs());
+            for (signed, rules) in self.possible_reviews(snapshot, in_folder)? {
+                let reviews = emergency::reviews(found, plan, environment, &signed, &rules.root);
+                let status = emergency::count_reviews(found, environment, &reviews, &rules.root);
+                let Some(status) = status.ok().filter(|status| status.is_met()) else { continue };
+                let reviewers: BTreeSet<_> =
+                    status.counted.into_iter().map(|counted| counted.principal).collect();
+                // No commit of the branch dates a signature in a ref.
+                let dated = reviews
+                    .iter()
+                    .filter(|review| is_beside && reviewers.contains(&review.principal));
+                let at = dated.map(|review| review.approved_at).fold(step.time, Instant::max);
+                return Ok(Some(Review::Done { by, at, reviewers }));
             }
         }
         Ok(Some(if now > by { Review::Overdue { by } } else { Review::Due { by } }))
+    }
+
+    /// The signatures of a plan's folder, and those that its merge got later, each with rules to judge by.
+    fn possible_reviews(
+        &self,
+        snapshot: &Snapshot,
+        mut signed: Attestations,
+    ) -> Result<Vec<(Attestations, &Trusted)>, WorkflowError> {
+        let since = self.rules.iter().skip(snapshot.rules).map(|(_, rules)| rules);
+        let Some(merge) = self.history.recorded_at(snapshot.step) else {
+            return Ok(since.take(1).map(|rules| (signed.clone(), rules)).collect());
+        };
+        // The applier records a review only while its signer is enrolled, which may have begun later.
+        signed.approvals.extend(merge.records.decisions(self.tree)?);
+        let mut all = Vec::from_iter(since.map(|rules| (signed.clone(), rules)));
+        // Anybody can still write the ref, so only today's keys count there.
+        signed
+            .approvals
+            .extend(self.history.records.with_late_decisions(merge).decisions(self.tree)?);
+        all.extend(self.rules.last().map(|(_, rules)| (signed, rules)));
+        Ok(all)
     }
 }

@@ -57,7 +57,7 @@ impl Walk<'_> {
         rules: &Trusted,
         session: &mut Session<'_>,
     ) -> Result<Built, WorkflowError> {
-        let (config, steps) = (&rules.config, self.slice(range));
+        let (config, steps) = (&rules.config, self.history.slice(range));
         if changes.not_built.is_empty()
             || changes.source_differences(self.tree, config).next().is_none()
         {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use countersign_change::request::{
-    Authors, ChangeSet, TextChange, editors, is_plan_record, split_standing_path,
+    Authors, ChangeSet, RequestError, TextChange, editors, is_plan_record, split_standing_path,
 };
 use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::Label;
@@ -16,13 +16,14 @@ use countersign_project::git::{AuthoredCommit, Difference};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::branch::{self, Step};
 use super::builds::Built;
 use super::plans::{self, Examined, Examiner};
 use super::row::{Kind, Row};
 use super::walk::Walk;
 use crate::Session;
-use crate::rules::rule_history::{decides, is_plan_of, needs_approval};
+use crate::history::{self, Merge, Step};
+use crate::rules::rule_history::{deciding_differences, is_plan_of, needs_approval};
+use crate::session::checkout;
 
 /// How many causes an uncovered row names.
 const MAX_CAUSES: usize = 5;
@@ -30,7 +31,10 @@ const MAX_CAUSES: usize = 5;
 /// The verdict on consecutive commits. Nothing is recorded until the walk accepts it.
 pub(super) struct Judged {
     pub(super) range: RangeInclusive<usize>,
+    /// What they change, and then the records that are kept beside them.
     pub(super) differences: Vec<Difference>,
+    /// Whether somebody has rejected their pull request.
+    pub(super) is_rejected: bool,
     pub(super) rows: Vec<Row>,
     /// The plans that cover a part of the change.
     pub(super) covering: Vec<Examined>,
@@ -50,13 +54,14 @@ impl Judged {
 impl Walk<'_> {
     pub(super) fn judge(
         &self,
-        range: RangeInclusive<usize>,
+        merge: &Merge,
         session: &mut Session<'_>,
     ) -> Result<Judged, WorkflowError> {
-        let (tree, steps) = (self.tree, self.slice(&range));
+        let (tree, steps) = (self.tree, self.history.slice(&merge.range));
         let mut judged = Judged {
-            range,
-            differences: branch::combine(steps).0,
+            range: merge.range.clone(),
+            is_rejected: false,
+            differences: history::combine(steps).0,
             rows: Vec::new(),
             covering: Vec::new(),
             waiting: BTreeMap::new(),
@@ -76,7 +81,7 @@ impl Walk<'_> {
             return Ok(judged);
         };
         let commits: Vec<AuthoredCommit> =
-            steps.iter().flat_map(|step| step.commits.clone()).collect();
+            self.commits.get(merge.range.clone()).unwrap_or_default().concat();
         let author = commits.iter().find(|one| !one.files.is_empty()).or(commits.last());
         let row = Row::new(
             Kind::Outside,
@@ -85,26 +90,47 @@ impl Walk<'_> {
             author.map(|one| one.commit.name.clone()).unwrap_or_default(),
         );
         let mut row = Row { commits: steps.len(), step: Some(*judged.range.end()), ..row };
-        let differences = judged.differences.clone();
-        let mut request = match ChangeSet::of_differences(tree, base, &last.id, differences, rules)
-        {
+        let request = if merge.records.plan_names().is_empty() {
+            ChangeSet::of_differences(tree, base, &last.id, judged.differences.clone(), rules)
+        } else {
+            let scratch = checkout::temp_folder("base", session)?;
+            ChangeSet::with_records(tree, base, &last.id, &merge.records, &scratch, rules)
+        };
+        let mut request = match request {
             Ok(request) => request,
-            Err(error) if error.is_too_large() => {
-                judged.rows.push(Row {
-                    kind: Kind::Uncovered,
-                    reason: "it is too large to be checked".to_owned(),
-                    ..row
-                });
+            Err(error) if error.is_too_large() || matches!(error, RequestError::InTheWay(_)) => {
+                let reason = if error.is_too_large() {
+                    "it is too large to be checked".to_owned()
+                } else {
+                    error.to_string()
+                };
+                judged.rows.push(Row { kind: Kind::Uncovered, reason, ..row });
                 judged.rules_approved = Some(false);
                 return Ok(judged);
             }
             Err(error) => return Err(error.into()),
         };
+        if request.after_with_records != last.id {
+            judged
+                .differences
+                .extend(tree.repository().differences(&last.id, &request.after_with_records)?);
+        }
         let authors = Authors::of_commits(&commits, Some(base), &self.push_records, rules);
-        let mut examined = self.examine_plans(&request, &authors, last, rules, session)?;
+        let mut examined =
+            self.examine_plans(&request, &judged.differences, &authors, merge, rules, session)?;
         if request.count_paperwork_as_rules(tree, rules, |text| has_plan(text, &examined))? {
             // Those who edited these files are authors of the plan too.
-            examined = self.examine_plans(&request, &authors, last, rules, session)?;
+            examined =
+                self.examine_plans(&request, &judged.differences, &authors, merge, rules, session)?;
+        }
+        let mut causes = Vec::new();
+        for rejection in merge.records.rejections(tree, rules)?.values() {
+            causes.push(format!(
+                "{} rejected the pull request: {}",
+                rejection.principal, rejection.reason
+            ));
+            judged.is_rejected = true;
+            examined.clear();
         }
         let built = self.build_if_needed(&mut request, &judged.range, &examined, rules, session)?;
         let has_sources = request.source_differences(tree, &rules.config).next().is_some();
@@ -143,7 +169,9 @@ impl Walk<'_> {
             !is_plan_record(tree.prefix(), path)
                 || request.files.iter().any(|one| path.ends_with(&one.path))
         };
-        let mut causes = if let Built::Failed(cause) = built { vec![cause] } else { Vec::new() };
+        if let Built::Failed(cause) = built {
+            causes.push(cause);
+        }
         if coverage
             .states
             .iter()
@@ -219,12 +247,14 @@ impl Walk<'_> {
     fn examine_plans(
         &self,
         request: &ChangeSet,
+        differences: &[Difference],
         all_authors: &Authors,
-        last: &Step,
+        merge: &Merge,
         rules: &Trusted,
         session: &Session<'_>,
     ) -> Result<Vec<Examined>, WorkflowError> {
-        let mut folders = plans::changed_plans(self.tree, &self.plans, &request.differences)?;
+        let Some(last) = self.history.slice(&merge.range).last() else { return Ok(Vec::new()) };
+        let mut folders = plans::changed_plans(self.tree, &self.plans, differences)?;
         for (name, paths) in &self.pending {
             if request.differences.iter().any(|one| paths.contains(&one.path))
                 && !folders.contains_key(name)
@@ -237,7 +267,7 @@ impl Walk<'_> {
             rules,
             receipts: &self.receipts,
             used: &self.used,
-            merged_at: Some(last.date),
+            merged_at: Some(merge.seen_at.map_or(last.date, |time| time.max(last.time))),
         };
         for (name, listing) in &folders {
             let files = plans::read(self.tree, listing)?;
@@ -307,9 +337,7 @@ impl Walk<'_> {
         else {
             return Ok(Some(Vec::new()));
         };
-        let differences = self.tree.repository().differences(from, &last.id)?;
-        let mut changed = self.tree.changed_rules(&differences, &last.id, &rules.config)?;
-        changed.retain(|one| decides(&one.path));
+        let changed = deciding_differences(self.tree, from, &last.id, rules)?;
         let plan_of = |text| {
             let mut approved = examined.iter().filter(|one| one.passes());
             approved

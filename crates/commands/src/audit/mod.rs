@@ -2,7 +2,7 @@
 //! It asks the gate as the required check does, and reads only Git and the ledgers.
 
 mod applies;
-mod branch;
+mod authors;
 mod builds;
 mod change;
 mod plans;
@@ -18,10 +18,10 @@ use countersign_core::instant::Instant;
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 
-use self::branch::Step;
 use self::receipts::Receipts;
 use self::walk::Walk;
 use crate::Session;
+use crate::history::{self, Step};
 use crate::session::checkout;
 
 pub use row::{Kind, Review, Row};
@@ -102,9 +102,11 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
         })?,
     };
     session.progress("reading the history");
-    let steps = branch::read(&tree, &tip, session.now())?;
+    let fetched = history::fetch_if_used(&tree, &tip);
+    let (history, commits) = authors::read_history(&tree, &tip, session.now())?;
+    let steps = &history.steps;
     let limit = |bound: &Option<Bound>| {
-        bound.as_ref().map(|bound| find_limit(bound, &tree, &steps)).transpose()
+        bound.as_ref().map(|bound| find_limit(bound, &tree, steps)).transpose()
     };
     let (since, until) = (limit(&args.since)?, limit(&args.until)?);
     if since.zip(until).is_some_and(|(since, until)| {
@@ -115,9 +117,13 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     let rules_since =
         limit(&args.rules_since.clone().map(Bound::Commit))?.and_then(|limit| limit.step);
     session.progress("reading the ledger");
-    let (receipts, mut not_checked) = Receipts::read(&tree, &steps, session)?;
+    let (receipts, mut not_checked) = Receipts::read(&tree, steps, session)?;
     let has_unread_ledger = !not_checked.is_empty();
-    let mut walk = Walk::new(&tree, &steps, receipts, args.rebuild);
+    let mut walk = Walk::new(&tree, &history, commits, receipts, args.rebuild);
+    if fetched.is_err() {
+        let text = "origin cannot be reached, so the plans and signatures of pull requests are known only as far as this clone has them";
+        not_checked.push(text.to_owned());
+    }
     if countersign_change::request::fetch_records(tree.repository()).is_err() {
         let text = "origin cannot be reached, so who pushed the edits of pull requests is known only as far as this clone has it";
         not_checked.push(text.to_owned());
@@ -141,6 +147,10 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     rows.sort_by_key(|row| row.time);
     let count = |is: fn(&Row) -> bool| rows.iter().filter(|row| is(row)).count();
     for (count, text) in [
+        (
+            count(|row| row.kind == Kind::Unsigned),
+            "rows are signed by nobody: they passed under `sign-from`, and only the Git host knows who reviewed them",
+        ),
         (
             count(|row| !row.rebuilt),
             "rows were not rebuilt: signatures are checked, but what Kustomize, Helm or a root module makes of the files rests on the receipt; --rebuild builds manifests again",

@@ -17,7 +17,7 @@ use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::branch::Step;
+use crate::history::Step;
 use crate::ledger::open::{self, OpenMode};
 use crate::plan_files::receipts::verify_receipt;
 use crate::{Session, log};

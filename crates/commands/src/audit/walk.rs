@@ -12,24 +12,23 @@ use countersign_core::instant::Instant;
 use countersign_gate::standing::{StandingFolder, TERMS_FILE};
 use countersign_ledger::StoredPlan;
 use countersign_project::attestations::Attestations;
-use countersign_project::git::{Difference, ObjectId};
+use countersign_project::git::{AuthoredCommit, Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::Limit;
-use super::branch::{self, Step};
 use super::change::Judged;
 use super::plans::{self, Listing};
 use super::receipts::Receipts;
 use super::row::{Kind, Row};
 use crate::Session;
+use crate::history::{self, History, MAX_COMMITS, Merge, Step};
 use crate::session::checkout;
 
 /// How many commits are read from Git at once, and the most that their files may have, in bytes.
 pub(super) const BATCH: usize = 200;
 pub(super) const BATCH_BYTES: u64 = 256 << 20;
-/// How many commits a rebased request may have, and how many of them are tried as its last.
-const MAX_COMMITS: usize = 100;
+/// How many commits are tried as the last of a rebased pull request.
 const MAX_ENDS: usize = 8;
 
 /// A plan's folder, as a commit left it.
@@ -44,7 +43,9 @@ pub(super) struct Snapshot {
 /// What is known about the branch up to the commit being judged.
 pub(super) struct Walk<'w> {
     pub(super) tree: &'w WorkTree,
-    pub(super) steps: &'w [Step],
+    pub(super) history: &'w History<'w>,
+    /// What each commit of the history brings.
+    pub(super) commits: Vec<Vec<AuthoredCommit>>,
     pub(super) receipts: Receipts,
     pub(super) push_records: PushRecords,
     pub(super) rebuild: bool,
@@ -70,13 +71,15 @@ pub(super) struct Walk<'w> {
 impl<'w> Walk<'w> {
     pub(super) fn new(
         tree: &'w WorkTree,
-        steps: &'w [Step],
+        history: &'w History<'w>,
+        commits: Vec<Vec<AuthoredCommit>>,
         receipts: Receipts,
         rebuild: bool,
     ) -> Self {
         Self {
             tree,
-            steps,
+            history,
+            commits,
             receipts,
             push_records: PushRecords::default(),
             rebuild,
@@ -97,30 +100,62 @@ impl<'w> Walk<'w> {
 
     pub(super) fn run(&mut self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
         let (mut at, mut loaded) = (0, 0);
-        while at < self.steps.len() {
+        while at < self.history.steps.len() {
             if at >= loaded && !self.rules.is_empty() {
-                session.progress(&format!("judging commit {at} of {}", self.steps.len()));
+                session.progress(&format!("judging commit {at} of {}", self.history.steps.len()));
                 self.preload(at)?;
                 loaded = at + BATCH;
             }
-            let mut judged = self.judge(at..=at, session)?;
-            if judged.is_uncovered() {
-                for end in self.possible_ends(at) {
-                    let whole = self.judge(at..=end, session)?;
-                    if !whole.is_uncovered() && !whole.covering.is_empty() {
-                        judged = whole;
-                        break;
-                    }
-                }
-            }
+            let judged = self.judge_from(at, session)?;
             at = judged.range.end() + 1;
             self.accept(judged, session)?;
         }
         Ok(())
     }
 
-    pub(super) fn slice(&self, range: &RangeInclusive<usize>) -> &'w [Step] {
-        self.steps.get(range.clone()).unwrap_or_default()
+    /// Judges the merge that begins with a commit.
+    fn judge_from(&self, at: usize, session: &mut Session<'_>) -> Result<Judged, WorkflowError> {
+        let mut refused = None;
+        for merge in self.possible_merges(at) {
+            let judged = self.judge(&merge, session)?;
+            let is_alone = *merge.range.end() == at;
+            // Only a plan excuses commits together. An applier's entry alone must not hide a reverted push.
+            if !judged.is_uncovered() && (is_alone || !judged.covering.is_empty()) {
+                return Ok(judged);
+            }
+            if judged.is_uncovered() && (is_alone || merge.seen_at.is_some()) {
+                refused.get_or_insert(judged);
+            }
+        }
+        let judged = match refused {
+            Some(judged) if judged.is_rejected => return Ok(judged),
+            Some(judged) => judged,
+            None => self.judge(&Merge::of_commits(at..=at), session)?,
+        };
+        if judged.is_uncovered() {
+            for end in self.possible_ends(at) {
+                let whole = self.judge(&Merge::of_commits(at..=end), session)?;
+                if !whole.is_uncovered() && !whole.covering.is_empty() {
+                    return Ok(whole);
+                }
+            }
+        }
+        Ok(judged)
+    }
+
+    /// The merges from a commit on that have records beside the branch.
+    fn possible_merges(&self, at: usize) -> Vec<Merge> {
+        let Some((_, rules)) = self.rules.last() else { return Vec::new() };
+        let mut merges = self.history.recorded_from(at, rules);
+        if merges.iter().any(|merge| merge.seen_at.is_some()) {
+            merges.retain(|merge| merge.seen_at.is_some());
+            return merges;
+        }
+        if rules.config.keeps_records_in_refs() {
+            merges.extend(self.history.unrecorded_from(at, rules));
+        }
+        merges.retain(|merge| self.hides_nothing(&merge.range, rules));
+        merges
     }
 
     /// Whether a row at this time and place is reported.
@@ -131,7 +166,7 @@ impl<'w> Walk<'w> {
     }
 
     fn preload(&mut self, at: usize) -> Result<(), WorkflowError> {
-        let steps = self.steps.iter().skip(at);
+        let steps = self.history.steps.iter().skip(at);
         let is_read = |one: &&Difference| {
             let config = self.rules.last().map(|(_, rules)| &rules.config);
             let path = one.path.strip_prefix(self.tree.prefix()).unwrap_or_default();
@@ -156,14 +191,13 @@ impl<'w> Walk<'w> {
     }
 
     /// The later commits with which an uncovered one may have been pushed: the last of a rebased request
-    /// brings a signature, and the receipt of a standing approval names its push. Nothing on the way
-    /// may be taken back, because that would hide it.
+    /// brings a signature, and the receipt of a standing approval names its push.
     fn possible_ends(&self, at: usize) -> Vec<usize> {
         let Some((_, rules)) = self.rules.last() else { return Vec::new() };
         let is_before =
-            |base: &str| self.steps.iter().take(at).any(|step| step.id.as_str() == base);
+            |base: &str| self.history.steps.iter().take(at).any(|step| step.id.as_str() == base);
         let can_end = |end: &usize| {
-            let steps = self.slice(&(at..=*end));
+            let steps = self.history.slice(&(at..=*end));
             let Some(last) = steps.last() else { return false };
             let merges = self.receipts.standing.get(last.id.as_str());
             let signs = |one: &Difference| {
@@ -174,6 +208,16 @@ impl<'w> Walk<'w> {
             merges.is_some_and(|all| all.values().any(|merge| is_before(&merge.base)))
                 || (steps.iter().all(|step| !step.is_merge) && last.differences.iter().any(signs))
         };
+        (at + 1..self.history.steps.len())
+            .take(MAX_COMMITS)
+            .filter(can_end)
+            .take(MAX_ENDS)
+            .take_while(|end| self.hides_nothing(&(at..=*end), rules))
+            .collect()
+    }
+
+    /// Whether no commit takes back what another has changed. Judging them together would hide that.
+    fn hides_nothing(&self, range: &RangeInclusive<usize>, rules: &Trusted) -> bool {
         let builds = rules
             .config
             .environments
@@ -190,25 +234,26 @@ impl<'w> Walk<'w> {
                     || rules.config.sign_sources
                     || self.tree.is_rule(path, &rules.config))
         };
-        let hides_nothing =
-            |end: &usize| !branch::combine(self.slice(&(at..=*end))).1.iter().any(matters);
-        (at + 1..self.steps.len())
-            .take(MAX_COMMITS)
-            .filter(can_end)
-            .take(MAX_ENDS)
-            .take_while(hides_nothing)
-            .collect()
+        !history::combine(self.history.slice(range)).1.iter().any(matters)
     }
 
     /// Moves past a change.
     fn accept(&mut self, judged: Judged, session: &mut Session<'_>) -> Result<(), WorkflowError> {
-        let Judged { range, differences, rows, covering, waiting, rules_approved, rule_editors } =
-            judged;
+        let Judged {
+            range,
+            differences,
+            rows,
+            covering,
+            waiting,
+            rules_approved,
+            rule_editors,
+            ..
+        } = judged;
         let (prefix, step) = (self.tree.prefix(), *range.end());
         self.rows.extend(rows);
         let is_reset = self.rules_since.is_some_and(|since| range.contains(&since));
         if let Some(last) =
-            self.slice(&range).last().filter(|_| rules_approved == Some(true) || is_reset)
+            self.history.slice(&range).last().filter(|_| rules_approved == Some(true) || is_reset)
         {
             self.load_rules(last, step, session)?;
         } else if rules_approved == Some(false) {
@@ -253,8 +298,12 @@ impl<'w> Walk<'w> {
             return Ok(());
         };
         if self.rules.is_empty() {
-            let author =
-                last.commits.first().map(|one| one.commit.name.clone()).unwrap_or_default();
+            let author = self
+                .commits
+                .get(step)
+                .and_then(|commits| commits.first())
+                .map(|one| one.commit.name.clone())
+                .unwrap_or_default();
             let row = Row::new(Kind::RuleChange, last.time, last.id.to_string(), author);
             self.rows.push(Row { reason: "the first rules".to_owned(), step: Some(step), ..row });
         }

@@ -99,6 +99,7 @@ impl<'a> Judge<'a> {
             trusted: &rules,
             plans,
             authors: &step.authors,
+            rejected: &step.rejected,
             is_used,
             later_roots: &self.later_roots,
         };
@@ -106,7 +107,7 @@ impl<'a> Judge<'a> {
             repositories: self.repositories,
             builds: &self.builds,
             rules: &rules,
-            commit: &step.waiting.commit,
+            commit: &step.with_records,
             after,
             first_seen: step.waiting.first_seen,
             session,

@@ -7,6 +7,7 @@
 //! The record is written before a push and after it. So a publisher that is killed finds the published
 //! repository either as it was, or at a commit that the record knows.
 
+mod backlog;
 mod controllers;
 mod hold;
 mod judge;
@@ -30,6 +31,7 @@ pub use own_commits::count_waiting;
 pub use start::{Confirmation, StartRequest, start};
 
 use crate::Session;
+use backlog::Backlog;
 use record::{Publication, Record, RecordStore};
 use repositories::Repositories;
 
@@ -96,9 +98,10 @@ pub fn round(
     let settled = publisher.settle(session);
     let tip = publisher.repositories.fetch_source(session)?;
     let is_continued = publisher.note_commits(&tip, session)?;
+    let backlog = is_continued.then(|| publisher.read_backlog(session.now()));
     settled?;
-    let hold = if is_continued {
-        publisher.publish_admitted(&tip, session)?
+    let hold = if let Some(backlog) = backlog {
+        publisher.publish_admitted(&backlog?, &tip, session)?
     } else {
         Some(Hold::rewritten(&tip, publisher.record.last_kept(), route))
     };
@@ -185,11 +188,13 @@ impl Publisher<'_> {
     /// it takes a walk of its own.
     fn publish_admitted(
         &mut self,
+        backlog: &Backlog,
         tip: &ObjectId,
         session: &mut Session<'_>,
     ) -> Result<Option<Hold>, WorkflowError> {
         while !self.record.waiting.is_empty() {
-            let walked = walk::judge_waiting(&self.record, &self.repositories, tip, session)?;
+            let walked =
+                walk::judge_waiting(&self.record, backlog, &self.repositories, tip, session)?;
             if !walked.rule_changes.is_empty() {
                 walked.rule_changes.into_iter().for_each(|change| self.record.accept_rules(change));
                 self.store.write(&self.record)?;

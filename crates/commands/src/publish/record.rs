@@ -50,12 +50,29 @@ pub(super) struct Publication {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Waiting {
     pub(super) commit: ObjectId,
-    /// The time at which its approvals must be valid.
+    /// The time at which its approvals must be valid: when it was first seen with all of them.
     pub(super) first_seen: Instant,
+    /// The digests of the signatures that it had beside the branch by then.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    signatures: BTreeSet<Digest>,
     /// The rule files that were accepted as this commit has them. They are not judged again.
     pub(super) accepted_rules: BTreeSet<String>,
     /// Whether it may have taken effect, so that the branch must keep it.
     is_kept: bool,
+}
+
+impl Waiting {
+    /// A signature in a ref comes without a commit, and must not be judged at a time before it arrived.
+    /// Returns whether one is new.
+    pub(super) fn note_signatures(&mut self, signatures: BTreeSet<Digest>, now: Instant) -> bool {
+        // What may have taken effect must pass again as it did then.
+        if self.is_kept || signatures.is_subset(&self.signatures) {
+            return false;
+        }
+        self.signatures.extend(signatures);
+        self.first_seen = now;
+        true
+    }
 }
 
 /// An approved change of the rules in a waiting commit.
@@ -126,6 +143,7 @@ impl Record {
             self.waiting.push(known.remove(&commit).unwrap_or(Waiting {
                 commit,
                 first_seen: now,
+                signatures: BTreeSet::new(),
                 accepted_rules: BTreeSet::new(),
                 is_kept: false,
             }));

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use countersign_change::request::{WorkTree, export_trusted_side, fetch_records_from};
+use countersign_change::request::{
+    WorkTree, export_trusted_side, fetch_records_from, refspecs_beside,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
@@ -151,6 +153,24 @@ impl<'r> Repositories<'r> {
             session.warn(&format!("Who pushed the edits of pull requests is not known: {cause}"));
         }
         Ok(tip)
+    }
+
+    /// Fetches the plans and signatures that are kept beside the branch. An older copy may lack a rejection,
+    /// so a failure is an error if the `rules` keep them there.
+    pub(super) fn fetch_beside(&self, rules: &Trusted) -> Result<(), WorkflowError> {
+        let from = &self.route.from;
+        match self.repository().mirror_refs(from, &refspecs_beside(self.repository())?) {
+            Err(error) if rules.config.keeps_records_in_refs() => {
+                let message =
+                    format!("the signatures of pull requests cannot be fetched from {from}");
+                Err(WorkflowError::new(Code::Error, message)
+                    .because(error_chain::to_line(&error))
+                    .hint(
+                        "if a ref below refs/countersign-requests/ is malformed, delete that ref",
+                    ))
+            }
+            Ok(()) | Err(_) => Ok(()),
+        }
     }
 
     fn fetch(&self, remote: &Remote, to: &str) -> Result<ObjectId, WorkflowError> {

@@ -6,16 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_change::request::{WorkTree, is_plan_record};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::ApprovalId;
+use countersign_core::instant::Instant;
 use countersign_core::trust::root::TrustRoot;
 use countersign_gate::approval::read_for_audit;
 use countersign_project::attestations::Attestations;
-use countersign_project::git::ObjectId;
+use countersign_project::git::{Commit, ObjectId};
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::record::{Position, Record, RecordStore, UsedApprovals};
 use super::repositories::Repositories;
 use super::{Route, own_commits, requirements};
 use crate::Session;
+use crate::history::{History, MAX_COMMITS};
 
 /// The most that is read of all approvals in a history.
 const MAX_APPROVAL_BYTES: u64 = 1 << 30;
@@ -78,6 +81,8 @@ pub fn start(
     confirm(&rules.root, session)?;
 
     let mut approvals = approvals_in_history(&repositories.tree, commit, &rules.root)?;
+    repositories.fetch_beside(&rules)?;
+    approvals.extend(approvals_beside(&repositories.tree, commit, &rules, session.now())?);
     approvals.extend(earlier.map(|record| record.approvals).unwrap_or_default());
     let published = position.published.clone();
     repositories.hand_over(&published, store.folder(), session)?;
@@ -168,6 +173,33 @@ fn approvals_in_history(
             let mut candidates = signatures.into_iter().flatten().map(Some).chain([None]);
             let id = candidates.find_map(|signature| approval_id(path, statement, signature, root));
             approvals.extend(id.map(|id| (id, commit.clone())));
+        }
+    }
+    Ok(approvals)
+}
+
+/// The same for the approvals beside the branch. Only the newest merges may not be recorded yet.
+fn approvals_beside(
+    tree: &WorkTree,
+    commit: &ObjectId,
+    rules: &Trusted,
+    now: Instant,
+) -> Result<UsedApprovals, WorkflowError> {
+    let all = tree.repository().commits(commit)?;
+    let line = Commit::first_parents(&all, commit);
+    let history = History::of(tree, line.rchunks(MAX_COMMITS).next().unwrap_or_default(), now)?;
+    let mut merged = history.newest_records(rules).concat();
+    for merge in history.records.recorded.all() {
+        if merge.entry.last.parse().is_ok_and(|last: ObjectId| all.contains_key(&last)) {
+            merged.push(merge.records.clone());
+        }
+    }
+    let mut approvals = UsedApprovals::new();
+    for records in merged {
+        for file in records.decisions(tree)? {
+            if let Ok(statement) = read_for_audit(&file, &rules.root) {
+                approvals.insert(statement.predicate.approval_id, commit.clone());
+            }
         }
     }
     Ok(approvals)

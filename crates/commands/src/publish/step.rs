@@ -1,15 +1,17 @@
 //! Reads what one waiting commit is about.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::{Authors, WorkTree, split_plan_path};
+use countersign_change::request::{Authors, Records, WorkTree, split_plan_path};
+use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file;
 use countersign_plan::Plan;
-use countersign_project::git::{Difference, ObjectId};
+use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::record::{Position, Waiting};
+use super::backlog::Brought;
+use super::record::Waiting;
 use super::surroundings::read_plan;
 
 /// A waiting commit. Its paths and plans only choose what is tried; the gate decides.
@@ -17,7 +19,11 @@ pub(super) struct Step<'a> {
     pub(super) waiting: &'a Waiting,
     /// The step before it.
     pub(super) previous: &'a ObjectId,
-    /// The plans whose folders it changes.
+    /// The commit, or a tree that also has the records beside the branch. Plans are read from here.
+    pub(super) with_records: ObjectId,
+    /// Who has rejected a waiting pull request up to here, by the paths that it changes.
+    pub(super) rejected: BTreeMap<String, Label>,
+    /// The plans that it brings or signs.
     pub(super) plans: BTreeSet<String>,
     /// The paths that it changes, and those that its plans are about: the last commit of a rebased
     /// request has only a signature.
@@ -26,34 +32,44 @@ pub(super) struct Step<'a> {
     pub(super) authors: Authors,
 }
 
-impl<'a> Step<'a> {
-    /// `differences` are those from what is admitted to the commit.
-    pub(super) fn read(
-        waiting: &'a Waiting,
-        previous: &'a ObjectId,
-        differences: &[Difference],
-        position: &Position,
+/// What the commits since the last one that can be published have had beside the branch.
+#[derive(Default)]
+pub(super) struct OpenRecords {
+    pub(super) records: Records,
+    /// See [`Step::rejected`].
+    pub(super) rejected: BTreeMap<String, Label>,
+}
+
+impl OpenRecords {
+    /// Adds those of a commit. Returns the directories of `plans/` that it brings or signs, without those
+    /// of a rejected pull request.
+    pub(super) fn add(
+        &mut self,
+        brought: &Brought,
         rules: &Trusted,
         tree: &WorkTree,
-    ) -> Result<Self, WorkflowError> {
-        let (repository, commit) = (tree.repository(), &waiting.commit);
-        let own = repository.differences(previous, commit)?;
-        let mut paths: BTreeSet<String> = own.into_iter().map(|one| one.path).collect();
-        let inner = paths.iter().filter_map(|path| path.strip_prefix(tree.prefix()));
-        let folders: BTreeSet<&str> =
-            inner.filter_map(split_plan_path).map(|(name, _)| name).collect();
-        let mut plans = BTreeSet::new();
-        for name in folders {
-            plans.extend(tree.plans_signed_in(commit, name)?);
-        }
-        if differences.iter().any(|difference| !paths.contains(&difference.path)) {
-            for name in &plans {
-                paths.extend(planned_paths(name, commit, rules, tree));
+    ) -> Result<BTreeSet<String>, WorkflowError> {
+        let paths = brought.differences.iter().map(|difference| &difference.path);
+        let in_plans =
+            paths.clone().filter_map(|path| split_plan_path(path.strip_prefix(tree.prefix())?));
+        let mut committed: BTreeSet<&str> = in_plans.map(|(name, _)| name).collect();
+        let mut beside = BTreeSet::new();
+        for records in &brought.records {
+            if let Some((_, rejection)) = records.rejections(tree, rules)?.pop_first() {
+                self.rejected
+                    .extend(paths.clone().map(|path| (path.clone(), rejection.principal.clone())));
+                committed.clear();
+                continue;
             }
+            // A later pull request may use the same names again.
+            let names = records.plan_names();
+            self.records = self
+                .records
+                .only(|path| split_plan_path(path).is_some_and(|(name, _)| !names.contains(name)));
+            self.records.join(records);
+            beside.extend(names);
         }
-        paths.extend(waiting.accepted_rules.iter().cloned());
-        let authors = Authors::of_merge(repository, &position.source, commit, rules)?;
-        Ok(Self { waiting, previous, plans, paths, authors })
+        Ok(committed.into_iter().chain(beside).map(str::to_owned).collect())
     }
 }
 

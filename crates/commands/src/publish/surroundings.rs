@@ -40,7 +40,7 @@ pub(super) struct Objects<'a, 's> {
     pub(super) repositories: &'a Repositories<'a>,
     pub(super) builds: &'a Arc<Builds>,
     pub(super) rules: &'a Trusted,
-    /// The commit that has the plans.
+    /// The commit or tree that has the plans.
     pub(super) commit: &'a ObjectId,
     /// The commit or tree that has the files after the change.
     pub(super) after: &'a ObjectId,

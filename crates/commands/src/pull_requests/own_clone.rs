@@ -195,7 +195,7 @@ fn ensure_trust_follows(
     } else if !config_at(tree, earlier)?.is_some_and(|config| config.approve_rule_changes) {
         vec![format!("commit {earlier} does not have this project with `approve-rule-changes`")]
     } else {
-        match rule_history::ensure_approved(tree, tip, Some(earlier), session) {
+        match rule_history::ensure_approved_since(tree, tip, Some(earlier), session) {
             Err(refusal) if refusal.code() == Code::ApprovalRequired => refusal.causes().to_vec(),
             result => return result,
         }

@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    Authors, RULES_TARGET, TextChange, WorkTree, config_at, editors, export_change_of, export_path,
-    is_git_or_ci_config,
+    Authors, RULES_TARGET, RecordedMerges, Records, RequestError, TextChange, WorkTree, config_at,
+    editors, export_change_of, export_path, is_git_or_ci_config,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
@@ -17,12 +17,13 @@ use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;
-use countersign_project::git::ObjectId;
+use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::starting_rules;
 use crate::Session;
+use crate::history::{self, FetchedRecords};
 use crate::ledger::selection::LedgerSelection;
 use crate::plan_files::folder;
 use crate::session::checkout;
@@ -56,6 +57,7 @@ pub fn ensure_approved(
     since: Option<&ObjectId>,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
+    history::fetch_if_used(tree, tip)?;
     let refusal = match ensure_approved_since(tree, tip, since, session) {
         Err(refusal) if since.is_none() && refusal.code() == Code::ApprovalRequired => refusal,
         result => return result,
@@ -68,7 +70,8 @@ pub fn ensure_approved(
     }
 }
 
-fn ensure_approved_since(
+/// The same with the records that this clone has, and without asking a ledger. Opens no connection.
+pub(crate) fn ensure_approved_since(
     tree: &WorkTree,
     tip: &ObjectId,
     since: Option<&ObjectId>,
@@ -106,9 +109,7 @@ fn ensure_approved_since(
         commits.insert(0, since.clone());
         commits.push(tip.clone());
     }
-    let plans = repository
-        .files_with_text(&format!("{}plans/*/plan.json", tree.prefix()), r#""scope":"rules""#)?;
-    let mut walk = Walk { tree, plans, accepted: None, used: BTreeSet::new() };
+    let mut walk = Walk::new(tree, repository.head()?.unwrap_or_else(|| tip.clone()))?;
     let mut first_unapproved = None;
     for commit in &commits {
         first_unapproved =
@@ -129,11 +130,33 @@ struct Walk<'t> {
     accepted: Option<(ObjectId, Trusted)>,
     /// Each plan approves one step, so that it cannot bring back rules that were replaced.
     used: BTreeSet<Digest>,
-    /// Every `plan.json` that was ever about rules, oldest first.
+    /// The newest commit that may have plans. The merge at hand can approve the rules of its base.
+    head: ObjectId,
+    /// The name of every plan that was ever about rules, oldest first.
     plans: Vec<String>,
+    /// All records beside the branch.
+    records: Vec<Records>,
 }
 
-impl Walk<'_> {
+impl<'t> Walk<'t> {
+    fn new(tree: &'t WorkTree, head: ObjectId) -> Result<Self, RequestError> {
+        let fetched = FetchedRecords::read(tree)?;
+        let mut plans = find_plans_of_rules(tree, &head)?;
+        if let Some(tip) = RecordedMerges::tip(tree)? {
+            plans.extend(find_plans_of_rules(tree, &tip)?);
+        }
+        // What was signed in a ref after its merge counts once the applier has recorded it.
+        let mut records =
+            Vec::from_iter(fetched.recorded.all().iter().map(|merge| merge.records.clone()));
+        for request in fetched.unrecorded_refs() {
+            // Anybody with push access can write a ref. One that cannot be read stops nothing.
+            let names = request.commit.as_ref().and_then(|tip| find_plans_of_rules(tree, tip).ok());
+            plans.extend(names.unwrap_or_default());
+            records.push(request.records.clone());
+        }
+        Ok(Self { tree, accepted: None, used: BTreeSet::new(), head, plans, records })
+    }
+
     /// Accepts the rules of `commit` if they load and are approved.
     fn advance(&mut self, commit: &ObjectId, session: &Session<'_>) -> Result<bool, WorkflowError> {
         let tree = self.tree;
@@ -141,9 +164,7 @@ impl Walk<'_> {
         if let Some((from, previous)) =
             self.accepted.as_ref().filter(|(_, rules)| needs_approval(rules))
         {
-            let differences = tree.repository().differences(from, commit)?;
-            let mut rules = tree.changed_rules(&differences, commit, &previous.config)?;
-            rules.retain(|one| decides(&one.path));
+            let rules = deciding_differences(tree, from, commit, previous)?;
             let authors = Authors::named_in_history(tree.repository(), from, commit, previous)?;
             let editors = editors(&authors, |path| rules.iter().any(|one| one.path == path));
             let submission = Submission::Merged { editors };
@@ -171,22 +192,17 @@ impl Walk<'_> {
         submission: &Submission,
         session: &Session<'_>,
     ) -> Result<Option<Digest>, WorkflowError> {
-        let (tree, repository) = (self.tree, self.tree.repository());
-        let Some(head) = repository.head()? else { return Ok(None) };
+        let tree = self.tree;
         // Plans are usually merged in the order in which they are needed.
-        for file in self.plans.iter().cycle().skip(self.used.len()).take(self.plans.len()) {
-            let Some(path) = file.strip_suffix("/plan.json") else { continue };
-            let name = path.rsplit('/').next().unwrap_or(path);
-            let mut folders = vec![path.to_owned()];
-            for commit in repository.commits_changing(&head, &folders.clone())? {
-                let change = tree.change_listing(&commit, name)?;
-                folders.extend(change.map(|change| format!("{}plans/{change}", tree.prefix())));
-            }
-            for commit in repository.commits_changing(&head, &folders)? {
+        for name in self.plans.iter().cycle().skip(self.used.len()).take(self.plans.len()) {
+            for files in self.versions_of(name, previous, session)? {
                 let copy = checkout::temp_folder("base", session)?;
-                export_path(tree, &commit, path, &copy)?;
-                export_change_of(name, &commit, tree, &copy)?;
-                let place = copy.path().join(path.strip_prefix(tree.prefix()).unwrap_or(path));
+                let exported =
+                    export_path(tree, &files, &format!("{}plans/{name}", tree.prefix()), &copy);
+                if exported.and_then(|()| export_change_of(name, &files, tree, &copy)).is_err() {
+                    continue;
+                }
+                let place = copy.path().join("plans").join(name);
                 let Ok(folder) =
                     folder::open(&place, previous.config.limits.max_plan_bytes, session)
                 else {
@@ -222,6 +238,62 @@ impl Walk<'_> {
         }
         Ok(None)
     }
+
+    /// A commit or tree for each set of signatures that a plan has had, on the branch or beside it.
+    fn versions_of(
+        &self,
+        name: &str,
+        rules: &Trusted,
+        session: &Session<'_>,
+    ) -> Result<Vec<ObjectId>, WorkflowError> {
+        let tree = self.tree;
+        let mut names = BTreeSet::from([name.to_owned()]);
+        for commit in self.commits_changing(&names)? {
+            names.extend(tree.change_listing(&commit, name)?);
+        }
+        let committed = self.commits_changing(&names)?;
+        let mut versions = committed.clone();
+        for records in &self.records {
+            if !records.plan_names().iter().any(|name| names.contains(*name))
+                || !records.rejections(tree, rules).is_ok_and(|rejections| rejections.is_empty())
+            {
+                continue;
+            }
+            // A ref may have only the signatures of a plan that is committed.
+            let mut bases = committed.clone();
+            bases.push(tree.repository().empty_tree()?);
+            let scratch = checkout::temp_folder("base", session)?;
+            versions
+                .extend(bases.iter().filter_map(|base| records.add_to(tree, base, &scratch).ok()));
+        }
+        Ok(versions)
+    }
+
+    fn commits_changing(&self, plans: &BTreeSet<String>) -> Result<Vec<ObjectId>, RequestError> {
+        let folders = plans.iter().map(|name| format!("{}plans/{name}", self.tree.prefix()));
+        Ok(self.tree.repository().commits_changing(&self.head, &Vec::from_iter(folders))?)
+    }
+}
+
+/// The names of the plans about rules that `tip` or its first parents have had.
+fn find_plans_of_rules(tree: &WorkTree, tip: &ObjectId) -> Result<Vec<String>, RequestError> {
+    let files =
+        tree.repository().files_with_text(tip, &tree.plan_path("*"), r#""scope":"rules""#)?;
+    let names = files.iter().filter_map(|path| path.rsplit('/').nth(1));
+    Ok(names.filter(|name| !name.starts_with('.')).map(str::to_owned).collect())
+}
+
+/// The rule files that differ between two commits, and have a say in what is applied.
+pub(crate) fn deciding_differences(
+    tree: &WorkTree,
+    from: &ObjectId,
+    to: &ObjectId,
+    previous: &Trusted,
+) -> Result<Vec<Difference>, RequestError> {
+    let differences = tree.repository().differences(from, to)?;
+    let mut rules = tree.changed_rules(&differences, to, &previous.config)?;
+    rules.retain(|rule| decides(&rule.path));
+    Ok(rules)
 }
 
 /// Whether a plan has exactly those changes of `text` that decide what is applied, under a quorum as
@@ -245,6 +317,6 @@ pub(crate) fn needs_approval(rules: &Trusted) -> bool {
 }
 
 /// Whether a rule file has a say in what is applied.
-pub(crate) fn decides(path: &str) -> bool {
+fn decides(path: &str) -> bool {
     !is_git_or_ci_config(path) && !path.ends_with("_test.rego")
 }

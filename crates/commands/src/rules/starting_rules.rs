@@ -1,18 +1,22 @@
 //! The rules that a project was first pushed with. Nobody could approve the commits that led to them,
 //! so the history of the rules is checked from there on.
 
-use countersign_change::request::{RemoteBranches, WorkTree, config_at, protected_config};
+use std::collections::BTreeSet;
+
+use countersign_change::request::{
+    RecordedMerges, RemoteBranches, RequestError, WorkTree, config_at, protected_config,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::trust::root::{MAX_BYTES, TrustRoot};
 use countersign_ledger::Ledger;
-use countersign_project::git::ObjectId;
+use countersign_project::git::{Commit, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_project::{config, standing};
 
-use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::session::checkout;
+use crate::{Session, history};
 
 /// Records the tip of the protected branch as the starting point, unless there is one. Returns the
 /// commit that counts.
@@ -33,6 +37,7 @@ pub fn record(trusted: &Trusted, session: &mut Session<'_>) -> Result<String, Wo
         return Err(WorkflowError::new(Code::Error, message)
             .hint("commit countersign.toml and trust.json, push them, and run this again"));
     }
+    history::fetch_if_used(&tree, &protected.head)?;
     let ledger = LedgerSelection::default().open(trusted, session)?;
     ledger.record_start(protected.head.as_str())?;
     // What is recorded may not be what counts.
@@ -45,7 +50,7 @@ pub fn record(trusted: &Trusted, session: &mut Session<'_>) -> Result<String, Wo
 }
 
 /// The starting point of the branch that ends at `tip`. `None` if there is none or it cannot be read:
-/// every change of the rules then needs its approval.
+/// every change of the rules then needs its approval. The records beside the branch must be fetched.
 pub(crate) fn find(tree: &WorkTree, tip: &ObjectId, session: &mut Session<'_>) -> Option<ObjectId> {
     let repository = tree.repository();
     let recorded: ObjectId =
@@ -61,7 +66,24 @@ pub(crate) fn find(tree: &WorkTree, tip: &ObjectId, session: &mut Session<'_>) -
         Some(first) => repository.resolve_revision(&format!("{first}^")).ok()??,
         None => recorded,
     };
+    let start = before_recorded_plans(tree, start).ok()?;
     repository.is_ancestor(&start, tip).ok()?.then_some(start)
+}
+
+/// The base of a team's first merge with plans on the records branch, if that is before `start`. An entry
+/// can only make more changes need approval here, so its signature is not asked for.
+fn before_recorded_plans(tree: &WorkTree, start: ObjectId) -> Result<ObjectId, RequestError> {
+    let recorded = RecordedMerges::read(tree)?;
+    let with_plans = recorded.all().iter().filter(|merge| !merge.records.documents().is_empty());
+    let bases: BTreeSet<&str> = with_plans.map(|merge| merge.entry.base.as_str()).collect();
+    if bases.is_empty() {
+        return Ok(start);
+    }
+    let all = tree.repository().commits(&start)?;
+    let mut line = Commit::first_parents(&all, &start).into_iter().map(|commit| &commit.id);
+    let first =
+        line.find(|commit| bases.contains(commit.as_str()) && !has_one_person(tree, commit));
+    Ok(first.cloned().unwrap_or(start))
 }
 
 fn has_one_person(tree: &WorkTree, commit: &ObjectId) -> bool {

@@ -1,14 +1,15 @@
 //! Judges a change for the publisher, which believes neither the forge nor a ledger that the forge
 //! can write. It reads only Git's objects, and is told which approvals it has used itself.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{Authors, ChangeSet, WorkTree, editors, is_plan_record};
 use countersign_core::document::basis::Basis;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::Digest;
+use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::trust::root::TrustRoot;
+use countersign_project::attestations::ApprovalFile;
 use countersign_project::config::Config;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
@@ -39,6 +40,8 @@ pub struct AdmissionInputs<'a> {
     pub plans: &'a BTreeSet<String>,
     /// Who made the edits.
     pub authors: &'a Authors,
+    /// Who has rejected a pull request, by the paths that it changes. Its plans are not among `plans`.
+    pub rejected: &'a BTreeMap<String, Label>,
     /// Whether an approval has admitted another change.
     pub is_used: &'a dyn Fn(&ApprovalId) -> bool,
     /// Later versions of trust.json. Only their revocations count.
@@ -115,22 +118,33 @@ pub fn admit(
     ensure_publishable_rules(&trusted.config)?;
     let revocations = Revocations { root: &inputs.trusted.root, later: later_roots, brought: None };
     revocations.remove_from_standing(&mut trusted.standing);
-    let inputs = AdmissionInputs { trusted: &trusted, ..inputs };
 
     let mut changes = ChangeSet::between(tree, before, after, &trusted)?;
+    let mut left_out = Vec::new();
+    // What a person has rejected needs the signatures of people, in another pull request.
+    if let Some(person) =
+        changes.differences.iter().find_map(|file| inputs.rejected.get(&file.path))
+    {
+        left_out.push(format!("{person} rejected the pull request"));
+        trusted.standing.clear();
+    }
+    let inputs = AdmissionInputs { trusted: &trusted, ..inputs };
+    let mut offered = Vec::new();
+    for name in inputs.plans {
+        offered.push((name, surroundings.plan_files(name)?));
+    }
     if !changes.not_built.is_empty() {
-        let mut plans = Vec::new();
-        for name in inputs.plans {
-            let mut files = surroundings.plan_files(name)?;
+        let mut plans = offered.clone();
+        for (_, files) in &mut plans {
             // People may sign the revocation of their own key, which only the judgement can tell.
             if changes.rules.is_empty() {
                 revocations.remove_from(&mut files.attestations);
             }
-            remove_used(&mut files, inputs);
-            plans.push((name, files));
+            let plan = Digest::of(&files.bytes);
+            files.attestations.approvals.retain(|file| used_id(file, plan, inputs).is_none());
         }
         // Without builds, the judgement refuses the change and says what is not signed.
-        if is_safe_to_build(&changes, &plans, &trusted, surroundings.now()) {
+        if is_safe_to_build(&changes, &plans, tree, &trusted, surroundings.now()) {
             changes.build(tree, &*surroundings.builds()?, &trusted, &|_| true)?;
         }
     }
@@ -141,9 +155,9 @@ pub fn admit(
             brought.and_then(|rules| ensure_publishable_rules(&rules.config).map(|()| rules));
         check_new_rules(brought, &trusted, surroundings).err()
     });
-    let mut left_out = Vec::new();
     let revocations = Revocations { brought: brought_root.as_ref(), ..revocations };
-    let mut plans = examine_plans(&changes, revocations, inputs, &mut left_out, surroundings)?;
+    let mut plans =
+        examine_plans(offered, &changes, revocations, inputs, &mut left_out, surroundings)?;
 
     // Behind a hold, the branch has plans whose edits were reverted or edited again. A request must
     // not have those, but here they only cover nothing. Fewer plans never admit more than was signed.
@@ -179,18 +193,17 @@ pub fn admit(
     }
 }
 
-/// Removes the approvals that have admitted an earlier change.
-fn remove_used(PlanFiles { bytes, attestations }: &mut PlanFiles, inputs: AdmissionInputs<'_>) {
-    let plan = Digest::of(bytes);
-    attestations.approvals.retain(|file| {
-        let id = approval::read_for_audit(file, &inputs.trusted.root)
-            .map(|said| said.predicate.approval_id);
-        id.is_ok_and(|id| !(inputs.is_used)(&id) && !(inputs.is_used)(&id.for_plan(plan)))
-    });
+/// The id that an approval has for a plan, if it has admitted an earlier change. Approvals from before the
+/// publisher's start are known only by the ids in their files.
+fn used_id(file: &ApprovalFile, plan: Digest, inputs: AdmissionInputs<'_>) -> Option<ApprovalId> {
+    let id = approval::read_for_audit(file, &inputs.trusted.root).ok()?.predicate.approval_id;
+    let for_plan = id.for_plan(plan);
+    ((inputs.is_used)(&id) || (inputs.is_used)(&for_plan)).then_some(for_plan)
 }
 
 /// Examines the plans that are about a changed path.
 fn examine_plans(
+    offered: Vec<(&String, PlanFiles)>,
     changes: &ChangeSet,
     revocations: Revocations<'_>,
     inputs: AdmissionInputs<'_>,
@@ -198,8 +211,7 @@ fn examine_plans(
     surroundings: &mut dyn Surroundings,
 ) -> Result<Vec<ExaminedPlan>, WorkflowError> {
     let mut plans = Vec::new();
-    for name in inputs.plans {
-        let mut files = surroundings.plan_files(name)?;
+    for (name, mut files) in offered {
         let paths = changes.paths_of_plan(&files.bytes, &inputs.trusted.config);
         if !changes.differences.iter().any(|difference| paths.contains(&difference.path)) {
             continue;
@@ -210,6 +222,11 @@ fn examine_plans(
         left_out.extend(revoked.iter().map(|sentence| format!("plans/{name}/{sentence}")));
         let submission =
             Submission::Merged { editors: editors(inputs.authors, |path| paths.contains(path)) };
+        let plan = Digest::of(&files.bytes);
+        let approvals = files.attestations.approvals.iter();
+        let used: BTreeSet<_> = approvals.filter_map(|file| used_id(file, plan, inputs)).collect();
+        let inputs =
+            AdmissionInputs { is_used: &|id| used.contains(id) || (inputs.is_used)(id), ..inputs };
         plans.push(examine_for_publisher(
             name,
             &files,

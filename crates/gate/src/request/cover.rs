@@ -248,7 +248,7 @@ fn find_covering_plan<'p>(
 
 /// Whether a file's old and new text both match the plan. The plan has placeholders for secret
 /// values, which must be the same on both sides.
-fn matches_plan(file: &ChangedFile, planned: &FileChange) -> bool {
+pub(super) fn matches_plan(file: &ChangedFile, planned: &FileChange) -> bool {
     if file.unplannable_reason.is_some() {
         return false;
     }

@@ -6,7 +6,6 @@ use countersign_core::document::statement::Approval;
 use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_verify::proof::Signed;
 
 use super::account::account;
 use super::cover::Coverage;
@@ -115,21 +114,12 @@ pub struct Judgement {
 #[derive(Debug)]
 pub struct Mergeable<'j> {
     coverage: &'j Coverage,
-    proof: &'j Proof,
 }
 
 impl Mergeable<'_> {
     /// What covers each path.
     pub fn coverage(&self) -> &Coverage {
         self.coverage
-    }
-
-    /// The verifier's proof; `None` in a project without `sign-sources`.
-    pub fn signed(&self) -> Option<&Signed> {
-        match self.proof {
-            Proof::Signed(signed) => Some(signed),
-            Proof::NotAskedFor => None,
-        }
     }
 }
 
@@ -144,7 +134,7 @@ impl Judgement {
     /// # Errors
     /// The most important [`Objection`].
     pub fn mergeable(&self) -> Result<Mergeable<'_>, &Objection> {
-        self.verdict.as_ref().map(|proof| Mergeable { coverage: &self.coverage, proof })
+        self.verdict.as_ref().map(|_proof| Mergeable { coverage: &self.coverage })
     }
 }
 

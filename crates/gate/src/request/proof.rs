@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{ChangeSet, is_plan_record};
+use countersign_change::request::{ChangeSet, TextChange, WorkTree, is_plan_record};
 use countersign_core::document::basis::{Basis, StandingUse};
 use countersign_core::document::statement::Decision;
 use countersign_core::instant::Instant;
@@ -17,6 +17,7 @@ use countersign_project::attestations::Attestations;
 use countersign_project::config::Config;
 use countersign_project::trusted::Trusted;
 use countersign_verify::approval::{self, ApprovalFile};
+use countersign_verify::change::Change;
 use countersign_verify::document::{Circumstances, Document};
 use countersign_verify::path_change::PathChange;
 use countersign_verify::proof::{self, Cause, Question, Signed, Unsigned};
@@ -24,7 +25,7 @@ use countersign_verify::rules::{Need, Rules};
 use countersign_verify::standing::SignedTerms;
 
 use super::account::PathState;
-use super::cover::{Coverage, UncoveredFile};
+use super::cover::{Coverage, UncoveredFile, matches_plan};
 use super::judge::OfferedPlan;
 use super::surroundings::PlanFiles;
 use crate::OfflineChecks;
@@ -33,7 +34,8 @@ use crate::standing::open_signed;
 /// What a change that may be merged rests on.
 #[derive(Debug)]
 pub(super) enum Proof {
-    Signed(Signed),
+    /// The verifier has proved every path.
+    Signed,
     /// Without `sign-sources`, people sign objects and not diffs.
     NotAskedFor,
 }
@@ -79,11 +81,11 @@ pub(super) fn ask_verifier(
             if coverage.covered.iter().all(|file| file.plan.as_deref() != Some(name)) {
                 whole.clear();
             }
-            evidence.add_document(name, plan, checks.attestations(), whole, &rules);
+            evidence.add_document(name, plan.bytes(), checks.attestations(), whole, &rules);
         }
     }
     match evidence.prove(changes, &rules) {
-        Ok(signed) => Some(Proof::Signed(signed)),
+        Ok(Signed { .. }) => Some(Proof::Signed),
         Err(unsigned) => {
             unsigned.into_iter().for_each(|one| refuse(coverage, one, plans, &changes.prefix));
             None
@@ -96,6 +98,7 @@ pub(super) fn ask_verifier(
 pub(super) fn is_safe_to_build(
     changes: &ChangeSet,
     plans: &[(&String, PlanFiles)],
+    tree: &WorkTree,
     trusted: &Trusted,
     now: Instant,
 ) -> bool {
@@ -110,13 +113,54 @@ pub(super) fn is_safe_to_build(
         .standing
         .extend(standing.filter(|terms| terms.check(&trusted.root, &[], Some(now)).is_ok()));
     for (name, PlanFiles { bytes, attestations }) in plans {
-        if let Ok(plan) = Plan::open(bytes.clone()) {
-            let whole = whole_paths(&plan, &changes.prefix, config);
-            evidence.add_document(name, &plan, attestations, whole, &rules);
+        evidence.add_document(name, bytes, attestations, BTreeSet::new(), &rules);
+    }
+    if evidence.standing.iter().any(|terms| terms.header.sources.is_none())
+        || evidence.prove(changes, &rules).is_ok()
+    {
+        return true;
+    }
+    // Only a plan of an earlier release has to be opened for this.
+    for document in &mut evidence.documents {
+        let files = plans.iter().find(|(name, _)| **name == document.name);
+        if let Some(Ok(plan)) = files.map(|(_, files)| Plan::open(files.bytes.clone()))
+            && has_texts_of(plan.document(), changes, tree, config)
+        {
+            document.whole_paths = whole_paths(&plan, &changes.prefix, config);
         }
     }
-    evidence.standing.iter().any(|terms| terms.header.sources.is_none())
-        || evidence.prove(changes, &rules).is_ok()
+    evidence.prove(changes, &rules).is_ok()
+}
+
+/// Whether the files that a plan has by their whole text or digest change exactly as it says.
+fn has_texts_of(
+    plan: &PlanDocument,
+    changes: &ChangeSet,
+    tree: &WorkTree,
+    config: &Config,
+) -> bool {
+    let PlanDocument { proposal, effect, .. } = plan;
+    if let Some(scope) = effect.target.source_scope() {
+        let paths: BTreeSet<String> =
+            effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)).collect();
+        let mut differences = changes.differences.clone();
+        differences.retain(|file| paths.contains(&file.path));
+        let target = (proposal.environment.clone(), proposal.target.clone());
+        return TextChange::new(tree, target, scope, &differences, config)
+            .is_ok_and(|text| text.has_files_of(plan));
+    }
+    effect.files().iter().all(|planned| {
+        let path = path_in_project(plan, &planned.path);
+        changes.files.iter().any(|file| file.path == path && matches_plan(file, planned))
+    })
+}
+
+/// The path of a file in the directory that a plan is about.
+fn path_in_project(plan: &PlanDocument, file: &str) -> String {
+    match plan.effect.target.folder() {
+        None | Some(".") => file.to_owned(),
+        Some(folder) => format!("{folder}/{file}"),
+    }
 }
 
 /// What the verifier gets besides the change and the rules.
@@ -131,7 +175,7 @@ impl Evidence {
     fn add_document(
         &mut self,
         name: &str,
-        plan: &Plan,
+        bytes: &[u8],
         attestations: &Attestations,
         whole_paths: BTreeSet<String>,
         rules: &Rules,
@@ -142,11 +186,11 @@ impl Evidence {
             statement.is_ok_and(|statement| statement.predicate.decision == Decision::Approve)
         };
         let files = Vec::from_iter(attestations.approvals.iter().filter(is_approval).cloned());
-        let document = match plan.as_change() {
-            Some(change) => Document::of_change(change, &files, rules),
-            None => {
-                Document::of_plan(name, plan.bytes(), attestations.change.as_deref(), &files, rules)
-            }
+        let document = if Change::is_meant(bytes) {
+            let Ok(change) = Change::parse(bytes) else { return };
+            Document::of_change(&change, &files, rules)
+        } else {
+            Document::of_plan(name, bytes, attestations.change.as_deref(), &files, rules)
         };
         // What the verifier cannot read signs nothing.
         if let Ok(mut document) = document {
@@ -206,9 +250,10 @@ pub fn whole_paths(plan: &Plan, prefix: &str, config: &Config) -> BTreeSet<Strin
     let mut paths = BTreeSet::new();
     if effect.target.source_scope().is_some() {
         paths.extend(effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)));
-    } else if let Some(folder) = effect.target.folder().filter(|_| has_files_of_git) {
-        let folder = if folder == "." { String::new() } else { format!("{folder}/") };
-        paths.extend(effect.files().iter().map(|file| format!("{prefix}{folder}{}", file.path)));
+    } else if effect.target.folder().is_some() && has_files_of_git {
+        for file in effect.files() {
+            paths.insert(format!("{prefix}{}", path_in_project(plan.document(), &file.path)));
+        }
     }
     for edit in &proposal.sources {
         paths.remove(&edit.path);

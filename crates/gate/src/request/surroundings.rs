@@ -17,7 +17,7 @@ use countersign_render::Builds;
 use crate::{OfflineChecks, Refusal};
 
 /// The unverified files of a plan's folder.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct PlanFiles {
     /// `plan.json`, with LF line endings.
     pub bytes: Vec<u8>,

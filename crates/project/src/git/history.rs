@@ -119,11 +119,16 @@ impl Repository {
         Ok(edits)
     }
 
-    /// The files that match `pattern` and contained `text` in any first-parent commit of HEAD, oldest first.
+    /// The files that match `pattern` and contained `text` in any first-parent commit of `tip`, oldest first.
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn files_with_text(&self, pattern: &str, text: &str) -> Result<Vec<String>, GitError> {
+    pub fn files_with_text(
+        &self,
+        tip: &ObjectId,
+        pattern: &str,
+        text: &str,
+    ) -> Result<Vec<String>, GitError> {
         let arguments = [
             "log",
             "--first-parent",
@@ -137,6 +142,7 @@ impl Repository {
             "-z",
             "-S",
             text,
+            tip.as_str(),
             "--",
             pattern,
         ];

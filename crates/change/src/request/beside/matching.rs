@@ -47,17 +47,34 @@ impl RequestRef {
         recorded: &RecordedMerges,
         trusted: &Trusted,
     ) -> Result<Vec<Self>, RequestError> {
+        let mut open = Vec::new();
+        for request in Self::all(tree)? {
+            if recorded.of_request(&request).is_none() {
+                let edits =
+                    request.summary(tree).map(|summary| summary.sources).unwrap_or_default();
+                open.push((request, edits));
+            }
+        }
+        Self::matching_among(tree, differences, open, trusted)
+    }
+
+    /// The same among some `open` refs, each with the diffs of its summary.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn matching_among(
+        tree: &WorkTree,
+        differences: &[Difference],
+        open: Vec<(Self, Vec<SourceEdit>)>,
+        trusted: &Trusted,
+    ) -> Result<Vec<Self>, RequestError> {
         let changed: BTreeSet<&String> = differences.iter().map(|file| &file.path).collect();
         let committed_plans: BTreeSet<&str> = (changed.iter())
             .filter_map(|path| Some(split_plan_path(path.strip_prefix(tree.prefix())?)?.0))
             .collect();
         let mut matches = Vec::new();
         let mut candidates = Vec::new();
-        for request in Self::all(tree)? {
-            if recorded.of_request(&request).is_some() {
-                continue;
-            }
-            let edits = request.summary(tree).map(|summary| summary.sources).unwrap_or_default();
+        for (request, edits) in open {
             if edits.is_empty() {
                 // A proposal or a fork has its plans on its branch, and only their signatures here.
                 if !request.records.plan_names().is_disjoint(&committed_plans) {

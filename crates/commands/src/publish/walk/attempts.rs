@@ -128,8 +128,10 @@ impl Walk<'_> {
         if self.reached.position != *position || position.emergencies.contains(commit) {
             return Ok(None);
         }
-        let planned: BTreeSet<String> =
-            plans.iter().flat_map(|name| planned_paths(name, commit, &self.rules, tree)).collect();
+        let planned: BTreeSet<String> = plans
+            .iter()
+            .flat_map(|name| planned_paths(name, &step.with_records, &self.rules, tree))
+            .collect();
         let is_own = |path: &String| {
             let plan = path.strip_prefix(tree.prefix()).and_then(split_plan_path);
             planned.contains(path) || plan.is_some_and(|(name, _)| plans.contains(name))

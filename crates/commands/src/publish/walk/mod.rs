@@ -10,17 +10,18 @@ mod attempts;
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{WorkTree, is_plan_record};
+use countersign_change::request::{Authors, RequestError, WorkTree, is_plan_record};
 use countersign_core::document::exit_code::Code;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
+use super::backlog::Backlog;
 use super::hold::{Cause, Hold, Refusals};
 use super::judge::Judge;
 use super::record::{Position, Publication, Record, RuleChange, UsedApprovals, Waiting};
 use super::repositories::Repositories;
-use super::step::Step;
+use super::step::{OpenRecords, Step, planned_paths};
 use super::{own_commits, requirements};
 use crate::Session;
 
@@ -44,6 +45,7 @@ pub(super) enum End {
 /// Judges all that waits.
 pub(super) fn judge_waiting(
     record: &Record,
+    backlog: &Backlog,
     repositories: &Repositories<'_>,
     tip: &ObjectId,
     session: &mut Session<'_>,
@@ -55,7 +57,7 @@ pub(super) fn judge_waiting(
     let mut newest = published_rules.clone();
     for _ in 0..MAX_WALKS {
         judge.add_newest_rules(&newest, session.now());
-        let walk = Walk::run(record, &judge, published_rules.clone(), session)?;
+        let walk = Walk::run(record, backlog, &judge, published_rules.clone(), session)?;
         if (&walk.rules.root, &walk.rules.config) == (&newest.root, &newest.config) {
             return walk.end(tip);
         }
@@ -67,6 +69,7 @@ pub(super) fn judge_waiting(
 
 struct Walk<'a> {
     record: &'a Record,
+    backlog: &'a Backlog,
     judge: &'a Judge<'a>,
     tree: &'a WorkTree,
     /// The newest position that can be published, with the approvals that lead there.
@@ -81,6 +84,7 @@ struct Walk<'a> {
     rule_changes: Vec<RuleChange>,
     /// The plans that the waiting commits have brought or signed, and that have admitted nothing.
     open_plans: BTreeSet<String>,
+    open_records: OpenRecords,
     /// The first emergency that can go ahead of what waits.
     emergency: Option<Publication>,
     refusals: Refusals,
@@ -89,6 +93,7 @@ struct Walk<'a> {
 impl<'a> Walk<'a> {
     fn run(
         record: &'a Record,
+        backlog: &'a Backlog,
         judge: &'a Judge<'a>,
         rules: Trusted,
         session: &mut Session<'_>,
@@ -96,6 +101,7 @@ impl<'a> Walk<'a> {
         let position = record.position.clone();
         let mut walk = Self {
             record,
+            backlog,
             judge,
             tree: &judge.repositories.tree,
             admitted: position.published.clone(),
@@ -105,6 +111,7 @@ impl<'a> Walk<'a> {
             rule_paths: BTreeSet::new(),
             rule_changes: Vec::new(),
             open_plans: BTreeSet::new(),
+            open_records: OpenRecords::default(),
             emergency: None,
             refusals: Refusals::default(),
         };
@@ -141,6 +148,45 @@ impl<'a> Walk<'a> {
         Ok(Walked { rule_changes: self.rule_changes, end })
     }
 
+    /// `outstanding` are the differences from what is admitted to the commit.
+    fn read_step<'s>(
+        &mut self,
+        waiting: &'s Waiting,
+        previous: &'s ObjectId,
+        outstanding: &[Difference],
+    ) -> Result<Step<'s>, WorkflowError> {
+        let tree = self.tree;
+        let commit = &waiting.commit;
+        let brought =
+            self.backlog.get(commit).ok_or_else(|| RequestError::NoBase(commit.to_string()))?;
+        let folders = self.open_records.add(brought, &self.rules, tree)?;
+        let scratch = self.judge.repositories.scratch()?;
+        let with_records = match self.open_records.records.add_to(tree, commit, &scratch) {
+            Err(RequestError::InTheWay(_)) => commit.clone(),
+            added => added?,
+        };
+        let mut plans = BTreeSet::new();
+        for name in &folders {
+            plans.extend(tree.plans_signed_in(&with_records, name)?);
+        }
+        let mut paths: BTreeSet<String> =
+            brought.differences.iter().map(|file| file.path.clone()).collect();
+        if outstanding.iter().any(|difference| !paths.contains(&difference.path)) {
+            for name in &plans {
+                paths.extend(planned_paths(name, &with_records, &self.rules, tree));
+            }
+        }
+        paths.extend(waiting.accepted_rules.iter().cloned());
+        let authors = Authors::of_merge(
+            tree.repository(),
+            &self.reached.position.source,
+            commit,
+            &self.rules,
+        )?;
+        let rejected = self.open_records.rejected.clone();
+        Ok(Step { waiting, previous, with_records, rejected, plans, paths, authors })
+    }
+
     fn take(
         &mut self,
         waiting: &Waiting,
@@ -150,7 +196,7 @@ impl<'a> Walk<'a> {
     ) -> Result<(), WorkflowError> {
         let (tree, commit) = (self.tree, &waiting.commit);
         let all = tree.repository().differences(&self.admitted, commit)?;
-        let step = &Step::read(waiting, previous, &all, &self.reached.position, &self.rules, tree)?;
+        let step = &self.read_step(waiting, previous, &all)?;
         self.open_plans.extend(step.plans.iter().cloned());
         self.refusals.forget_emergency_among(&step.plans);
 
@@ -233,6 +279,7 @@ impl<'a> Walk<'a> {
             Position { source: commit.clone(), emergencies: BTreeSet::new(), published };
         self.reached.approvals.append(&mut self.approvals);
         self.rule_paths.clear();
+        self.open_records = OpenRecords::default();
         self.refusals = Refusals::default();
         Ok(())
     }

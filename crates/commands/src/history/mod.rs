@@ -1,0 +1,111 @@
+//! Reads the protected branch for all that judge its past: the audit, the publisher and the history of
+//! the rules. It lists the commits, divides them into merges, and finds the records of each merge.
+//!
+//! Nothing here is a verdict. Records count only by their signatures, which the gate verifies.
+
+mod merges;
+mod records;
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::time::UNIX_EPOCH;
+
+use countersign_change::request::{RequestError, WorkTree};
+use countersign_core::instant::Instant;
+use countersign_project::git::{Commit, Difference, ObjectId};
+
+pub(crate) use merges::Merge;
+pub(crate) use records::{FetchedRecords, fetch_if_used};
+
+/// How many commits a rebased pull request may have, unless an entry names them.
+pub(crate) const MAX_COMMITS: usize = 100;
+
+/// One commit of the branch.
+#[derive(Debug)]
+pub(crate) struct Step {
+    pub(crate) id: ObjectId,
+    /// The commit that the branch was at before.
+    pub(crate) parent: Option<ObjectId>,
+    pub(crate) is_merge: bool,
+    /// The date that it claims.
+    pub(crate) date: Instant,
+    /// The same, but neither before its parent nor in the future.
+    pub(crate) time: Instant,
+    pub(crate) differences: Vec<Difference>,
+}
+
+/// Consecutive commits of the branch, and the records beside it. A commit is known by its position.
+pub(crate) struct History<'t> {
+    tree: &'t WorkTree,
+    /// Oldest first.
+    pub(crate) steps: Vec<Step>,
+    pub(crate) records: FetchedRecords,
+    /// For each commit, the entries that claim it, newest first.
+    entries: Vec<Vec<merges::PlacedEntry>>,
+}
+
+impl<'t> History<'t> {
+    /// Reads a line of first parents.
+    pub(crate) fn of(
+        tree: &'t WorkTree,
+        line: &[&Commit],
+        now: Instant,
+    ) -> Result<Self, RequestError> {
+        let mut steps = Vec::new();
+        let mut time = Instant::from(UNIX_EPOCH);
+        for (commit, differences) in line.iter().zip(tree.repository().changes_of(line, &[])?) {
+            let date = Instant::from(UNIX_EPOCH).plus_seconds(commit.date);
+            time = date.min(now).max(time);
+            steps.push(Step {
+                id: commit.id.clone(),
+                parent: commit.parents.first().cloned(),
+                is_merge: commit.parents.len() > 1,
+                date,
+                time,
+                differences,
+            });
+        }
+        let records = FetchedRecords::read(tree)?;
+        let entries = merges::place_entries(&steps, &records.recorded);
+        Ok(Self { tree, steps, records, entries })
+    }
+
+    /// Reads the `commits` that follow `base`. Each is compared with the one before it, even where a
+    /// merge has moved that one off the line of first parents.
+    pub(crate) fn after(
+        tree: &'t WorkTree,
+        base: &ObjectId,
+        commits: &[ObjectId],
+        now: Instant,
+    ) -> Result<Self, RequestError> {
+        let mut all = tree.repository().commits(commits.last().unwrap_or(base))?;
+        let mut line = Vec::new();
+        for (previous, id) in std::iter::once(base).chain(commits).zip(commits) {
+            let mut commit = all.remove(id).ok_or_else(|| RequestError::NoBase(id.to_string()))?;
+            if let Some(parent) = commit.parents.first_mut() {
+                parent.clone_from(previous);
+            }
+            line.push(commit);
+        }
+        Self::of(tree, &Vec::from_iter(&line), now)
+    }
+
+    pub(crate) fn slice(&self, range: &RangeInclusive<usize>) -> &[Step] {
+        self.steps.get(range.clone()).unwrap_or_default()
+    }
+}
+
+/// What consecutive commits change together, sorted by path. Also returns the paths that one of them
+/// changed and another changed back.
+pub(crate) fn combine(steps: &[Step]) -> (Vec<Difference>, Vec<String>) {
+    let mut all = BTreeMap::<&str, Difference>::new();
+    let mut reverted = Vec::new();
+    for difference in steps.iter().flat_map(|step| &step.differences) {
+        let known = all.entry(&difference.path).or_insert_with(|| difference.clone());
+        known.after.clone_from(&difference.after);
+        if known.before == known.after {
+            reverted.push(difference.path.clone());
+        }
+    }
+    (all.into_values().filter(|file| file.before != file.after).collect(), reverted)
+}

@@ -1,0 +1,77 @@
+//! Reads the waiting commits with their records beside the branch. The publisher often sees a merge
+//! before `ci merged` does, and believes nothing that an entry says.
+
+use std::collections::{BTreeSet, HashMap};
+
+use countersign_change::request::{Records, WorkTree};
+use countersign_core::document::ids::Digest;
+use countersign_core::document::statement::{Purpose, Statement};
+use countersign_core::instant::Instant;
+use countersign_gate::approval::verify_signature;
+use countersign_project::git::{Difference, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::Publisher;
+use crate::history::History;
+
+/// What each waiting commit brings.
+pub(super) type Backlog = HashMap<ObjectId, Brought>;
+
+pub(super) struct Brought {
+    /// From the commit before it.
+    pub(super) differences: Vec<Difference>,
+    /// Those of each merge that it may be a part of.
+    pub(super) records: Vec<Records>,
+}
+
+impl Publisher<'_> {
+    /// Fetches the records of the waiting commits, and notes when their signatures were first seen.
+    pub(super) fn read_backlog(&mut self, now: Instant) -> Result<Backlog, WorkflowError> {
+        let mut backlog = Backlog::new();
+        if self.record.waiting.is_empty() {
+            return Ok(backlog);
+        }
+        let tree = &self.repositories.tree;
+        let rules = self.repositories.rules(&self.record.position.published)?;
+        self.repositories.fetch_beside(&rules)?;
+        let commits =
+            Vec::from_iter(self.record.waiting.iter().map(|waiting| waiting.commit.clone()));
+        let history = History::after(tree, &self.record.position.source, &commits, now)?;
+        let all_records = history.newest_records(&rules);
+        let mut has_news = false;
+        for ((waiting, step), mut records) in
+            self.record.waiting.iter_mut().zip(history.steps).zip(all_records)
+        {
+            // Records that cannot be read admit nothing, and must not keep a revert from being judged.
+            records.retain(|records| {
+                let Ok(signatures) = list_signatures(records, tree, &rules) else { return false };
+                has_news |= waiting.note_signatures(signatures, now);
+                true
+            });
+            backlog.insert(step.id, Brought { differences: step.differences, records });
+        }
+        if has_news {
+            self.store.write(&self.record)?;
+        }
+        Ok(backlog)
+    }
+}
+
+/// The digests of all that could admit a change. The review of an emergency cannot.
+fn list_signatures(
+    records: &Records,
+    tree: &WorkTree,
+    rules: &Trusted,
+) -> Result<BTreeSet<Digest>, WorkflowError> {
+    let mut digests = BTreeSet::new();
+    for file in records.decisions(tree)? {
+        let is_review = verify_signature(&file, &rules.root).is_ok_and(|(bytes, _)| {
+            matches!(Statement::from_bytes_with_purpose(&bytes), Ok((Purpose::Review, _)))
+        });
+        if !is_review {
+            digests.insert(Digest::of(&[file.bytes, file.signature.unwrap_or_default()].concat()));
+        }
+    }
+    Ok(digests)
+}
