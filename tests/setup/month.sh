@@ -130,6 +130,7 @@ set_up_strict_host() {
   set_up -q gitea --bot bot-dev --approver alice=alice-dev,bob=bob-dev,carol=carol-dev
   push
   protect
+  for name in bob carol; do git -C "$ROOT/$name/shop" pull -q; done
   opens alice readme append README.md "We sign changes."
   is_green
   protect
