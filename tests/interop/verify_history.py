@@ -1,4 +1,4 @@
-"""Checks the test vectors with a second verifier, written from the specification alone.
+"""Checks the test vectors with a second verifier, written from the specification.
 
 Usage: verify_history.py DIRECTORY_OF_THE_VECTORS
 
@@ -14,6 +14,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from verify_history_beside import entry_of, has_valid_entry, is_rejected, without_unlisted
 from verify_history_decisions import Judge, decisions_in
 from verify_history_formats import MALFORMED, File, Json, Tree, parse_time
 from verify_history_merge import Merge
@@ -36,7 +37,10 @@ class WalkEnds(Exception):
 class Walk:
     """Groups commits into merges and judges them. A commit is known by its number, and 0 is pinned."""
 
-    def __init__(self, commits: list[Commit]) -> None:
+    def __init__(self, commits: list[Commit], beside: Json) -> None:
+        self.numbers = {commit_id: number for number, commit_id in enumerate(beside.get("ids", []))}
+        self.recorded = [as_tree(texts) for texts in beside.get("records", [])]
+        self.refs = [as_tree(texts) for texts in beside.get("refs", [])]
         self.commits = commits
         self.last_judged = 0  # The commits after this one wait.
         self.earlier_bases: list[int] = []  # The bases of the latest merges that took no document.
@@ -47,7 +51,8 @@ class Walk:
         try:
             self.use_pinned_approvals()
             for number in range(1, len(self.commits)):
-                self.visit(number)
+                if number > self.last_judged and not self.judge_recorded(number - 1):
+                    self.visit(number)
                 if number - self.last_judged >= MAX_WAITING:
                     self.judge_one_by_one(number)
             self.judge_one_by_one(len(self.commits) - 1)
@@ -66,17 +71,68 @@ class Walk:
         tree, rules = self.commits[0].tree, self.rules()
         for directory in {"/".join(path.split("/")[:2]) for path in tree if path.startswith("plans/")}:
             self.used_ids |= {decision.id for decision in decisions_in(tree, directory, rules)}
+        for records in self.recorded:
+            if self.named(records, "last") == 0:
+                self.used_ids |= set(entry_of(records)["approvals"])
 
-    def try_merge(self, base: int, last: int, at: int | None = None, with_documents: bool = True) -> Merge:
-        """Judges at the time of the commit `at`, which usually is the last one."""
-        judge = Judge(self.rules(), self.commits[last if at is None else at].time, frozenset(self.used_ids))
-        terms = terms_in_force(self.commits[self.last_judged].tree, judge.rules, judge.time)
-        return Merge(self.commits[base].tree, self.commits[last].tree, judge, terms, with_documents)
+    def named(self, records: Tree, member: str) -> int:
+        """The commit that an entry names, or -1."""
+        return self.numbers.get(entry_of(records).get(member), -1)
 
-    def judge_merge(self, base: int, last: int) -> None:
-        merge = self.try_merge(base, last)
+    def try_merge(self, base: int, last: int) -> Merge:
+        return self.try_with(base, last, self.commits[last].time, [])
+
+    def try_with(self, base: int, last: int, at: int, sets: list[Tree] | None, with_terms: bool = True) -> Merge:
+        judge = Judge(self.rules(), at, frozenset(self.used_ids))
+        terms = terms_in_force(self.commits[self.last_judged].tree, judge.rules, at) if with_terms else []
+        return Merge(self.commits[base].tree, self.commits[last].tree, judge, terms, sets)
+
+    def valid_sets(self, base: int) -> list[Tree]:
+        sets = [
+            records
+            for records in self.recorded
+            if self.named(records, "base") == base < self.named(records, "last")
+            and has_valid_entry(records, self.rules())
+        ]
+        return [records for records in sets if self.named(records, "last") == self.named(sets[0], "last")]
+
+    def judge_recorded(self, base: int) -> bool:
+        if self.valid_sets(base):
+            self.judge_one_by_one(base)
+        if not (sets := self.valid_sets(base)):
+            return False
+        last = self.named(sets[0], "last")
+        whole = self.try_recorded(last, sets)
+        for end in range(base + 1, last + 1) if whole.is_proved and not whole.takes_a_document else [last]:
+            self.judge_merge(self.last_judged, end, self.try_recorded(end, sets))
+        for records in sets:
+            self.used_ids |= set(entry_of(records)["approvals"])
+        return True
+
+    def try_recorded(self, last: int, sets: list[Tree]) -> Merge:
+        for records in sets:
+            at = min(max(parse_time(entry_of(records)["time"]), self.commits[last].time), int(time.time()))
+            if is_rejected(records, self.rules()):
+                merge = self.try_with(self.last_judged, last, at, None, with_terms=False)
+            else:
+                merge = self.try_with(self.last_judged, last, at, [without_unlisted(records, self.rules())])
+            if merge.is_proved:
+                break
+        return merge
+
+    def try_unrecorded(self, base: int, last: int) -> Merge | None:
+        sets = [records for records in self.recorded if self.named(records, "last") == last] + self.refs
+        sets = [records for records in sets if not is_rejected(records, self.rules())]
+        for offer in [*([records] for records in sets), sets] if sets else []:
+            merge = self.try_with(base, last, self.commits[last].time, offer)
+            if merge.is_proved and merge.taken_from_sets:
+                return merge
+        return None
+
+    def judge_merge(self, base: int, last: int, merge: Merge | None = None) -> None:
+        merge = merge or self.try_merge(base, last)
         if not merge.is_proved:
-            self.refused += range(self.last_judged + 1, last + 1)
+            self.refused.append(last)
         if any(map(merge.rules.is_rule, merge.unsigned_paths)):
             raise WalkEnds
         self.used_ids |= merge.approval_ids
@@ -91,7 +147,8 @@ class Walk:
         base = self.find_base(number)
         if base is not None:
             self.judge_one_by_one(base)
-            self.judge_merge(base, number)
+            merge = self.try_merge(base, number)
+            self.judge_merge(base, number, merge if merge.is_proved else self.try_unrecorded(base, number))
 
     def find_base(self, number: int) -> int | None:
         """The six steps. Returns the base of the merge that this commit ends, or None if the commit waits."""
@@ -104,15 +161,22 @@ class Walk:
             return parent
         if self.try_merge(self.last_judged, number).is_proved_with_a_document:  # step 3
             return self.last_judged
+        for base in reversed(range(self.last_judged, number)):
+            if self.try_unrecorded(base, number):
+                return base
         if may_end_a_merge:
             for base in reversed(self.earlier_bases):  # step 4
-                undoing = self.try_merge(self.last_judged, base, at=number, with_documents=False)
+                undoing = self.try_with(self.last_judged, base, self.commits[number].time, None)
                 if undoing.is_proved and self.try_merge(base, number).is_proved_with_a_document:
                     return base
             for base in reversed(range(self.last_judged + 1, parent)):  # step 5
                 if self.try_merge(base, number).is_whole:
                     return base
         return None  # step 6
+
+
+def as_tree(texts: dict[str, str]) -> Tree:
+    return {path: File("file", text) for path, text in texts.items()}
 
 
 def with_changes(tree: Tree, files: Json) -> Tree:
@@ -144,7 +208,7 @@ def main() -> int:
     agreeing = 0
     for file in vector_files:
         vector = json.loads(file.read_bytes())
-        walk = Walk(read_commits(project, vector))
+        walk = Walk(read_commits(project, vector), vector.get("beside", {}))
         passed = walk.passes()
         if (passed, walk.refused) == (vector["passed"], vector["unsigned"]):
             agreeing += 1

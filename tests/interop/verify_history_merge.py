@@ -11,11 +11,19 @@ from verify_history_terms import allows
 class Merge:
     """The way from a base to a last commit. Judging it changes nothing."""
 
-    def __init__(self, base: Tree, last: Tree, judge: Judge, terms: list[Json], with_documents: bool = True) -> None:
+    def __init__(self, base: Tree, last: Tree, judge: Judge, terms: list[Json], sets: list[Tree] | None) -> None:
+        """`sets` are the records beside the branch. With None, no document counts, not even a committed one."""
         self.base, self.last, self.judge, self.terms = base, last, judge, terms
         self.rules = judge.rules
         self.changed = changed_paths(base, last)
-        self.documents = documents_of_merge(last, self.changed, self.rules) if with_documents else []
+        self.beside = [
+            document
+            for records in sets or []
+            for document in documents_of_merge(records | last, set(records), self.rules)
+        ]
+        committed = [] if sets is None else documents_of_merge(last, self.changed, self.rules)
+        names = {document.name for document in self.beside}
+        self.documents = self.beside + [document for document in committed if document.name not in names]
         self.void: set[Document] = set()
         while newly_void := self.find_void():
             self.void |= newly_void
@@ -49,7 +57,12 @@ class Merge:
 
     @property
     def approval_ids(self) -> set[str]:
-        return {decision.id for document in self.documents for decision in document.decisions if decision.approves}
+        used = [document for document in self.documents if document not in self.beside] + self.taken_from_sets
+        return {decision.id for document in used for decision in document.decisions if decision.approves}
+
+    @property
+    def taken_from_sets(self) -> list[Document]:
+        return [document for document in self.beside if document not in self.void and self.passes_somewhere(document)]
 
     def need(self, path: str) -> Need:
         return need_of(path, self.rules, self.base, self.last, self.changed)

@@ -262,6 +262,11 @@ impl Document {
         }
     }
 
+    /// Leaves out the decisions that are not `wanted`.
+    pub fn retain_decisions(&mut self, wanted: impl Fn(&Approval) -> bool) {
+        self.decisions.retain(|(_, decision)| wanted(decision));
+    }
+
     /// The digest of the change whose decisions count for this plan.
     pub(crate) fn lending_change(&self) -> Option<Digest> {
         self.listed_in.as_ref().filter(|change| change.lends_decisions).map(|change| change.digest)

@@ -85,6 +85,8 @@ pub struct Repository {
     directory: PathBuf,
     objects: Conversation,
     differences: Conversation,
+    /// The id of the tree without files.
+    empty_tree: String,
     /// The last two trees that were compared, and the result. A walk asks about most of them again.
     last_comparison: (String, Vec<Difference>),
 }
@@ -111,7 +113,9 @@ impl Repository {
             "--no-renames",
             "--ignore-submodules=none",
         ];
+        let empty = run(&directory, "hash-object", &["-t", "tree", "--stdin"])?;
         Ok(Self {
+            empty_tree: empty.trim_end().to_owned(),
             objects: Conversation::start(&directory, &["cat-file", "--batch"])?,
             differences: Conversation::start(&directory, &comparison)?,
             last_comparison: Default::default(),
@@ -153,6 +157,17 @@ impl Repository {
     /// [`GitError`].
     pub fn commits_until(&self, last: &Commit) -> Result<Vec<Commit>, GitError> {
         self.list_commits("--reverse", &last.id)
+    }
+
+    /// The commits of the refs that match one of the patterns, in the order of their names.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn commits_of_refs(&self, patterns: &[&str]) -> Result<Vec<Commit>, GitError> {
+        let format = ["--format=%(objectname) %(tree) %(committerdate:unix) %(parent)"];
+        let listed = run(&self.directory, "for-each-ref", &[&format, patterns].concat())?;
+        // A ref to anything but a commit has no tree.
+        Ok(listed.lines().filter_map(parse_commit).collect())
     }
 
     fn list_commits(&self, option: &str, revision: &str) -> Result<Vec<Commit>, GitError> {
@@ -199,14 +214,16 @@ impl Repository {
         while answer.fill_buf()?.starts_with(b":") {
             let header = read_through(answer, 0)?;
             let path = read_through(answer, 0)?;
-            let difference = parse_difference(&header, &path).ok_or_else(unusable)?;
-            if difference.path.split('/').any(|segment| ["", ".", ".."].contains(&segment)) {
-                return Err(GitError::Path(difference.path));
-            }
-            differences.push(difference);
+            differences.push(parse_difference(&header, &path).ok_or_else(unusable)?);
         }
         if read_through(answer, b'\n')? != END_OF_ANSWER.as_bytes() {
             return Err(unusable());
+        }
+        // Only now is the whole answer read, so that a caller can go on after this error.
+        for Difference { path, .. } in &differences {
+            if path.split('/').any(|segment| ["", ".", ".."].contains(&segment)) {
+                return Err(GitError::Path(path.clone()));
+            }
         }
         self.last_comparison = (question, differences.clone());
         Ok(differences)
@@ -217,8 +234,7 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn all_files(&mut self, tree: &str) -> Result<Vec<Difference>, GitError> {
-        let empty = run(&self.directory, "hash-object", &["-t", "tree", "--stdin"])?;
-        self.differences(empty.trim_end(), tree)
+        self.differences(&self.empty_tree.clone(), tree)
     }
 
     /// The content of an entry.

@@ -76,6 +76,9 @@ pub enum Cause {
     /// It would pass as a record.
     #[error("it is named like a record, and could be deployed")]
     NoRecord,
+    /// A person has rejected the whole pull request.
+    #[error("{0} rejected the pull request")]
+    Rejected(Label),
     /// A document has its diff, but too few approvals.
     #[error("plans/{document} has its diff, and does not pass in {environment}: {shortfall}")]
     NotApproved {

@@ -40,6 +40,8 @@ pub struct Merge {
     pub commit: String,
     /// How many they are.
     pub commits: usize,
+    /// Whether its records were found beside the branch by their diffs, without an entry of the applier.
+    pub unrecorded: bool,
     /// What signs them. Empty if they need no signature, or lack one.
     pub signatures: Vec<Signature>,
     /// The paths that are not signed.
@@ -130,6 +132,7 @@ impl fmt::Display for Merge {
         match (self.unsigned.is_empty(), self.signatures.is_empty()) {
             (false, _) => writeln!(f, " NOT SIGNED")?,
             (true, true) => writeln!(f, " needs no signature")?,
+            (true, false) if self.unrecorded => writeln!(f, " signed, unrecorded")?,
             (true, false) => writeln!(f, " signed")?,
         }
         for UnsignedPath { path, reason } in &self.unsigned {

@@ -209,6 +209,46 @@ fn a_pull_request_is_verified_as_if_it_were_merged_now() {
 }
 
 #[test]
+fn a_pull_request_is_verified_with_its_ref_whatever_other_refs_have() {
+    for (people, code, text) in
+        [(OPERATORS, 0, "signed, unrecorded"), (&["bob"], 11, "it lacks 1 × sre")]
+    {
+        let mut history =
+            History::beginning(Instant::from(SystemTime::now()).plus_seconds(-HOUR), "");
+        let edit = history.scale(PROD);
+        let change = history.propose("scale", &["prod"], &[edit]);
+        history.approve(&change, people);
+        history.beside.refs = vec![history.take_records()];
+        history.commit();
+        let repository = TestRepository::of(&history.commits).with(&history.beside);
+        let tree = repository.git(&["rev-parse", "@^{tree}"]);
+        let malformed =
+            commit_with_entry(&repository, format!("040000 tree {tree}\t..").as_bytes());
+        repository.git(&["update-ref", "refs/countersign-requests/0", &malformed]);
+        repository.git(&["update-ref", "refs/countersign-requests/tree", &tree]);
+        assert_ends(&repository.run(&["--to", "main~1", "--pr", "main"]), code, text);
+    }
+}
+
+#[test]
+fn each_commit_divides_a_recorded_merge() {
+    let mut history = History::beginning(History::new().now, "ops/");
+    history.enrol_applier();
+    history.replace(PROD, "debug: false", "debug: true");
+    history.commit();
+    history.write(PROD, MANIFEST);
+    let edit = history.scale(PROD);
+    let change = history.propose("scale", &["prod"], &[edit]);
+    history.approve(&change, OPERATORS);
+    let records = history.take_records();
+    history.commit();
+    history.record_merge(2, &records);
+    let repository = TestRepository::of(&history.commits).with(&history.beside);
+    assert_ends(&repository.run(&["--project=ops"]), 0, "(and 1 before it) signed\n");
+    assert_ends(&repository.run(&["--project=ops", "--each-commit"]), 11, "NOT SIGNED");
+}
+
+#[test]
 fn a_commit_is_not_judged_in_the_future() {
     let history = History::beginning(Instant::from(SystemTime::now()).plus_seconds(HOUR), "");
     let repository = TestRepository::of(&one_signed_merge(history).commits);

@@ -16,7 +16,6 @@ use countersign_plan::{Plan, rebase};
 use countersign_project::attestations::Attestations;
 use countersign_project::config::Config;
 use countersign_project::trusted::Trusted;
-use countersign_verify::approval::{self, ApprovalFile};
 use countersign_verify::change::Change;
 use countersign_verify::document::{Circumstances, Document};
 use countersign_verify::path_change::PathChange;
@@ -180,20 +179,17 @@ impl Evidence {
         whole_paths: BTreeSet<String>,
         rules: &Rules,
     ) {
-        // The gate weighs the rejections. Without a clock, the verifier could not.
-        let is_approval = |file: &&ApprovalFile| {
-            let statement = approval::read_for_audit(file, &rules.root);
-            statement.is_ok_and(|statement| statement.predicate.decision == Decision::Approve)
-        };
-        let files = Vec::from_iter(attestations.approvals.iter().filter(is_approval).cloned());
+        let files = &attestations.approvals;
         let document = if Change::is_meant(bytes) {
             let Ok(change) = Change::parse(bytes) else { return };
-            Document::of_change(&change, &files, rules)
+            Document::of_change(&change, files, rules)
         } else {
-            Document::of_plan(name, bytes, attestations.change.as_deref(), &files, rules)
+            Document::of_plan(name, bytes, attestations.change.as_deref(), files, rules)
         };
         // What the verifier cannot read signs nothing.
         if let Ok(mut document) = document {
+            // The gate weighs the rejections. Without a clock, the verifier could not.
+            document.retain_decisions(|said| said.decision == Decision::Approve);
             document.whole_paths = whole_paths;
             self.documents.push(document);
         }
@@ -277,9 +273,10 @@ fn refuse(
             (format!("plan {} is not approved", waiting.name), Some(waiting.name.to_owned()))
         }
         (None, Cause::Misfit { document, .. }) => (cause.to_string(), Some(document.clone())),
-        (None, Cause::NoDiff | Cause::NoRecord | Cause::NotApproved { .. }) => {
-            (cause.to_string(), None)
-        }
+        (
+            None,
+            Cause::NoDiff | Cause::NoRecord | Cause::Rejected(_) | Cause::NotApproved { .. },
+        ) => (cause.to_string(), None),
     };
     let path = path.strip_prefix(prefix).unwrap_or(&path).to_owned();
     coverage.uncovered.push(UncoveredFile { path, because, plan, planned: waiting.is_some() });

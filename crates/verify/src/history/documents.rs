@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::ApprovalId;
+use countersign_core::document::statement::{ApprovalId, Decision};
 use countersign_core::instant::Instant;
 
+use super::fetched::{FetchedRecords, RecordSet};
 use super::project::{record_path, set_file};
 use crate::approval::{self, CLOCK_SKEW_SECONDS};
 use crate::change::Change;
@@ -16,7 +17,7 @@ use crate::records::{self, CHANGE_FILE, PLAN_FILE, RecordFiles, crlf_to_lf};
 use crate::rules::Rules;
 
 /// The entries of one directory, by their paths in it.
-type Listing = BTreeMap<String, Entry>;
+pub(super) type Listing = BTreeMap<String, Entry>;
 
 /// The directory `plans/` at the newest commit of a walk.
 #[derive(Default)]
@@ -48,6 +49,7 @@ impl Documents {
     pub(super) fn open(
         repository: &mut Repository,
         pinned: &Commit,
+        fetched: &FetchedRecords,
         rules: &Rules,
         time: Instant,
     ) -> Result<Self, GitError> {
@@ -57,6 +59,13 @@ impl Documents {
         let old =
             commits.iter().take_while(|commit| time.seconds_since(commit.time) > longest).count();
         let mut documents = Self::default();
+        // An entry only takes approvals away here, so it also counts if its applier is gone since.
+        let merged: BTreeSet<&String> = commits.iter().map(|commit| &commit.id).collect();
+        for recorded in
+            fetched.all_recorded().filter(|recorded| merged.contains(&recorded.entry.last))
+        {
+            documents.use_up(recorded.entry.approvals.clone());
+        }
         let mut previous = commits.iter().take(old).next_back();
         if let Some(start) = previous {
             documents.update_listings(&repository.all_files(&start.tree)?, rules);
@@ -82,15 +91,8 @@ impl Documents {
         rules: &Rules,
         time: Instant,
     ) -> Result<BTreeSet<String>, GitError> {
-        let mut touched = self.update_listings(differences, rules);
-        self.read_directories(repository, &touched)?;
-        // What happens to a change also concerns the plans that it lists.
-        let changes = touched.iter().filter_map(|name| self.pending.get(name)?.change.as_ref());
-        let listed = changes.flat_map(|change| change.content().plans.keys());
-        let listed: BTreeSet<String> = listed.map(ToString::to_string).collect();
-        self.read_directories(repository, &(&listed - &touched))?;
-        touched.extend(listed);
-        self.open_documents(&touched, rules);
+        let touched = self.update_listings(differences, rules);
+        let touched = self.read_documents(repository, touched, &RecordSet::default(), rules)?;
 
         let circumstances =
             Circumstances { time: Some(time), is_used: &|id| self.used.contains(id) };
@@ -104,6 +106,38 @@ impl Documents {
             }
         }
         Ok(approved)
+    }
+
+    /// The documents of some records beside the branch, as if the newest commit had those files too.
+    pub(super) fn open_beside(
+        &mut self,
+        repository: &mut Repository,
+        records: &RecordSet,
+        rules: &Rules,
+    ) -> Result<Vec<Document>, GitError> {
+        let committed = std::mem::take(&mut self.pending);
+        // The records may have only the signatures of a plan, whose diffs are in a committed change.
+        let groups = records.plans.keys().filter_map(|name| Some(&committed.get(name)?.group));
+        let names = records.plans.keys().chain(groups).cloned().collect();
+        self.read_documents(repository, names, records, rules)?;
+        let opened = std::mem::replace(&mut self.pending, committed);
+        Ok(opened.into_values().filter_map(|pending| pending.document).collect())
+    }
+
+    /// Leaves out the approvals that are neither committed nor `listed` in an entry. The applier has not
+    /// seen them at the time of that entry.
+    pub(super) fn remove_unlisted(
+        &self,
+        documents: &mut [Document],
+        listed: &BTreeSet<ApprovalId>,
+    ) {
+        let committed = self.pending.values().filter_map(|pending| pending.document.as_ref());
+        let known: BTreeSet<_> = committed.flat_map(Document::approval_ids).chain(listed).collect();
+        for document in documents {
+            document.retain_decisions(|said| {
+                said.decision == Decision::Reject || known.contains(&said.approval_id)
+            });
+        }
     }
 
     /// Verifies the signatures of the pending documents again, under new rules.
@@ -178,13 +212,35 @@ impl Documents {
         touched
     }
 
+    /// Makes directories pending. What happens to a change also concerns the plans that it lists, so this
+    /// reads those too, and returns the names of all.
+    fn read_documents(
+        &mut self,
+        repository: &mut Repository,
+        mut names: BTreeSet<String>,
+        beside: &RecordSet,
+        rules: &Rules,
+    ) -> Result<BTreeSet<String>, GitError> {
+        self.read_directories(repository, &names, beside)?;
+        let changes = names.iter().filter_map(|name| self.pending.get(name)?.change.as_ref());
+        let listed = changes.flat_map(|change| change.content().plans.keys());
+        let listed: BTreeSet<String> = listed.map(ToString::to_string).collect();
+        self.read_directories(repository, &(&listed - &names), beside)?;
+        names.extend(listed);
+        self.open_documents(&names, rules);
+        Ok(names)
+    }
+
     fn read_directories(
         &mut self,
         repository: &mut Repository,
         names: &BTreeSet<String>,
+        beside: &RecordSet,
     ) -> Result<(), GitError> {
         for name in names {
-            let files = read_files(repository, self.listings.get(name).into_iter().flatten())?;
+            // What is committed comes last and wins, so that a ref cannot hide a rejection.
+            let listings = beside.plans.get(name).into_iter().chain(self.listings.get(name));
+            let files = read_files(repository, listings.flatten())?;
             let change = files.get(CHANGE_FILE).and_then(|bytes| Change::parse(bytes).ok());
             let pending =
                 Pending { files, change, group: name.clone(), document: None, has_quorum: false };
@@ -235,12 +291,12 @@ impl Documents {
 
 /// The directory in `plans/` that a path belongs to, and its path in there. A receipt comes after the
 /// merge, and is no part of what signs it.
-fn split_path<'p>(path: &'p str, rules: &Rules) -> Option<(&'p str, &'p str)> {
+pub(super) fn split_path<'p>(path: &'p str, rules: &Rules) -> Option<(&'p str, &'p str)> {
     let (name, file) = records::split_plan_path(record_path(path, &rules.prefix)?)?;
     (!file.starts_with("receipts/")).then_some((name, file))
 }
 
-fn read_files<'l>(
+pub(super) fn read_files<'l>(
     repository: &mut Repository,
     entries: impl Iterator<Item = (&'l String, &'l Entry)>,
 ) -> Result<RecordFiles, GitError> {
@@ -251,7 +307,11 @@ fn read_files<'l>(
     Ok(files)
 }
 
-fn may_sign(document: &Document, rules: &Rules, circumstances: Circumstances<'_>) -> bool {
+pub(super) fn may_sign(
+    document: &Document,
+    rules: &Rules,
+    circumstances: Circumstances<'_>,
+) -> bool {
     !document.edits.is_empty()
         && document.environments.keys().any(|environment| {
             document.signers(environment, &rules.root, circumstances).is_ok()

@@ -3,8 +3,11 @@
 //! A merge commit or a squash is one commit. A rebased pull request is several, whose approvals come
 //! after its edits, and Git does not mark where it begins. So a commit that is not signed waits until
 //! approvals sign it together with later ones. Commits that no approval includes are judged one by one.
+//!
+//! With records beside the branch, the applier's entry says which commits are one merge.
 
 mod documents;
+mod fetched;
 mod project;
 mod walk;
 
@@ -12,6 +15,7 @@ use countersign_core::instant::Instant;
 use thiserror::Error;
 
 use self::documents::Documents;
+use self::fetched::FetchedRecords;
 use self::project::Project;
 pub use self::project::RulesError;
 use self::walk::Walk;
@@ -81,10 +85,12 @@ fn verify_merges(
     let files = repository.all_files(&pinned.tree)?;
     let project = Project::open(repository, &files, range.prefix)?
         .map_err(|error| HistoryError::PinnedRules(pinned.id.clone(), error))?;
+    let fetched = FetchedRecords::read(repository, &project.rules, range.now)?;
     let documents =
-        Documents::open(repository, &pinned, &project.rules, pinned.time.min(range.now))?;
+        Documents::open(repository, &pinned, &fetched, &project.rules, pinned.time.min(range.now))?;
     let report = Report::new(pinned.id.clone(), tip.id);
-    let walk = Walk::new(repository, project, documents, report, &pinned, commits_per_merge);
+    let walk =
+        Walk::new(repository, project, documents, &fetched, report, &pinned, commits_per_merge);
     Ok(walk.through(&commits)?)
 }
 

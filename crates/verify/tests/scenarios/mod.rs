@@ -20,6 +20,7 @@ macro_rules! scenarios {
 }
 
 mod approvals;
+mod beside;
 mod diffs;
 mod merges;
 mod rules;
@@ -32,6 +33,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::support::beside::Beside;
 use crate::support::git::TestRepository;
 use crate::support::history::{Commit, History};
 
@@ -41,6 +43,8 @@ const PROJECT: &str = "project";
 #[derive(Serialize, Deserialize)]
 struct Vector {
     commits: Vec<Commit>,
+    #[serde(default, skip_serializing_if = "Beside::is_empty")]
+    beside: Beside,
     passed: bool,
     unsigned: Vec<usize>,
 }
@@ -65,11 +69,14 @@ fn check(name: &str, history: History, unsigned: Vec<usize>) {
     let project = History::new().commits.remove(0).files;
     let mut commits = history.commits;
     commits[0].files.retain(|path, file| project.get(path) != Some(file));
-    let mut vector = read_current(name, &Vector { commits, passed: unsigned.is_empty(), unsigned });
+    let mut vector = read_current(
+        name,
+        &Vector { commits, beside: history.beside, passed: unsigned.is_empty(), unsigned },
+    );
     for (path, file) in project {
         vector.commits[0].files.entry(path).or_insert(file);
     }
-    let repository = TestRepository::of(&vector.commits);
+    let repository = TestRepository::of(&vector.commits).with(&vector.beside);
     let output = repository.run(&["-o", "json"]);
     let report: Value =
         serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
@@ -85,7 +92,14 @@ fn check(name: &str, history: History, unsigned: Vec<usize>) {
 #[test]
 fn the_vectors_are_the_project_and_the_scenarios() {
     read_current(PROJECT, &History::new().commits.remove(0).files);
-    let names = [approvals::NAMES, diffs::NAMES, merges::NAMES, rules::NAMES, standing::NAMES];
+    let names = [
+        approvals::NAMES,
+        beside::NAMES,
+        diffs::NAMES,
+        merges::NAMES,
+        rules::NAMES,
+        standing::NAMES,
+    ];
     let known: BTreeSet<&str> = names.concat().into_iter().chain([PROJECT]).collect();
     for entry in fs::read_dir(vectors()).unwrap() {
         let name = entry.unwrap().path().file_stem().unwrap().to_str().unwrap().replace('-', "_");

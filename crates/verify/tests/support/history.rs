@@ -7,6 +7,7 @@ use countersign_core::instant::Instant;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::beside::Beside;
 use super::{edits, people};
 
 pub(crate) const PROD: &str = "prod/web.yaml";
@@ -66,10 +67,11 @@ pub(crate) struct History {
     pub(crate) commits: Vec<Commit>,
     /// The files, with what is not committed yet.
     pub(crate) files: BTreeMap<String, File>,
+    pub(crate) beside: Beside,
     pub(crate) now: Instant,
     /// The project's directory with a final `/`.
     pub(crate) prefix: &'static str,
-    staged: BTreeMap<String, Option<File>>,
+    pub(super) staged: BTreeMap<String, Option<File>>,
     pub(super) statements: u128,
 }
 
@@ -82,6 +84,7 @@ impl History {
         let mut history = Self {
             commits: Vec::new(),
             files: BTreeMap::new(),
+            beside: Beside::default(),
             now,
             prefix,
             staged: BTreeMap::new(),

@@ -1,5 +1,6 @@
 //! Builds signed histories. The benchmark uses this too.
 
+pub(crate) mod beside;
 pub(crate) mod edits;
 pub(crate) mod git;
 pub(crate) mod history;

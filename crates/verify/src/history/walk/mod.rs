@@ -1,11 +1,14 @@
 //! Finds the commits that belong to one merge, and has each merge proved.
 
+mod beside;
+
 use std::collections::{BTreeSet, VecDeque};
 
 use countersign_core::error_chain;
 use countersign_core::instant::Instant;
 
 use super::documents::Documents;
+use super::fetched::FetchedRecords;
 use super::project::Project;
 use crate::document::{Circumstances, Document};
 use crate::git::{Commit, Difference, GitError, Repository};
@@ -18,12 +21,16 @@ type Verdict = Result<Signed, Vec<Unsigned>>;
 
 /// The documents that a proof may use.
 #[derive(Clone, Copy)]
-enum Offer {
+enum Offer<'d> {
+    /// No document, and no standing terms either.
+    Rejected,
     Nothing,
     /// Those that the commits in question add or sign.
     Brought,
+    /// Also these, from beside the branch.
+    Beside(&'d [Document]),
     /// Also those of the other commits that wait. This only explains a refusal.
-    Pending,
+    Pending(&'d [Document]),
 }
 
 /// A walk between two commits. Its commits are, in this order: `earlier`, `judged` and `waiting`.
@@ -31,6 +38,7 @@ pub(super) struct Walk<'w> {
     repository: &'w mut Repository,
     project: Project,
     documents: Documents,
+    fetched: &'w FetchedRecords,
     report: Report,
     commits_per_merge: usize,
     /// The commits since which all passed without a document. A rebased pull request may turn out to
@@ -49,6 +57,7 @@ impl<'w> Walk<'w> {
         repository: &'w mut Repository,
         project: Project,
         documents: Documents,
+        fetched: &'w FetchedRecords,
         report: Report,
         pinned: &'w Commit,
         commits_per_merge: usize,
@@ -57,6 +66,7 @@ impl<'w> Walk<'w> {
             repository,
             project,
             documents,
+            fetched,
             report,
             commits_per_merge,
             earlier: VecDeque::new(),
@@ -67,8 +77,15 @@ impl<'w> Walk<'w> {
     }
 
     pub(super) fn through(mut self, commits: &'w [Commit]) -> Result<Report, GitError> {
-        for commit in commits {
-            self.take(commit)?;
+        let mut rest = commits;
+        while let Some((commit, later)) = rest.split_first() {
+            rest = match self.take_recorded(rest)? {
+                Some(after_the_merge) => after_the_merge,
+                None => {
+                    self.take(commit)?;
+                    later
+                }
+            };
             if self.waiting.len() == self.commits_per_merge {
                 self.judge_one_by_one(self.waiting.len())?;
             }
@@ -80,15 +97,23 @@ impl<'w> Walk<'w> {
         Ok(self.report)
     }
 
+    fn newest(&self) -> &'w Commit {
+        self.waiting.last().copied().unwrap_or(self.judged)
+    }
+
+    /// Lets a commit wait. Returns the groups of the documents that it gives a quorum.
+    fn add_waiting(&mut self, commit: &'w Commit) -> Result<BTreeSet<String>, GitError> {
+        let differences = self.repository.differences(&self.newest().tree, &commit.tree)?;
+        self.waiting.push(commit);
+        self.documents.follow(self.repository, &differences, &self.project.rules, commit.time)
+    }
+
     /// Lets a commit wait, and looks for a signed merge that ends with it.
     fn take(&mut self, commit: &'w Commit) -> Result<(), GitError> {
-        let parent = self.waiting.last().copied().unwrap_or(self.judged);
-        let differences = self.repository.differences(&parent.tree, &commit.tree)?;
-        let rules = &self.project.rules;
-        let approved = self.documents.follow(self.repository, &differences, rules, commit.time)?;
-        let brings_quorum = !approved.is_empty();
+        let parent = self.newest();
         let is_alone = self.waiting.is_empty();
-        self.waiting.push(commit);
+        let approved = self.add_waiting(commit)?;
+        let brings_quorum = !approved.is_empty();
 
         // A commit with both its edits and their approvals is a squash or a merge commit. What waits
         // before it is no part of it, not even a push and its revert.
@@ -103,7 +128,7 @@ impl<'w> Walk<'w> {
         {
             return self.record(self.waiting.len(), Ok(signed));
         }
-        if !brings_quorum {
+        if self.take_unrecorded(commit)? || !brings_quorum {
             return Ok(());
         }
         if let Some(signed) = self.prove_from_earlier_base(commit)? {
@@ -195,7 +220,8 @@ impl<'w> Walk<'w> {
     /// rebased pull request, that says more than that the commit has no document.
     fn explain(&mut self, commit: &Commit) -> Result<Option<Vec<Unsigned>>, GitError> {
         let time = self.waiting.last().map_or(commit.time, |last| last.time);
-        Ok(self.prove(self.judged, commit, time, Offer::Pending)?.err())
+        let beside = self.open_unrecorded(commit)?.concat();
+        Ok(self.prove(self.judged, commit, time, Offer::Pending(&beside))?.err())
     }
 
     /// Asks for a proof of all that changes from `base` to `last`.
@@ -204,7 +230,7 @@ impl<'w> Walk<'w> {
         base: &Commit,
         last: &Commit,
         time: Instant,
-        offer: Offer,
+        offer: Offer<'_>,
     ) -> Result<Verdict, GitError> {
         let differences = self.repository.differences(&base.tree, &last.tree)?;
         let rules = &self.project.rules;
@@ -221,17 +247,23 @@ impl<'w> Walk<'w> {
                 changes.push(change);
             }
         }
-        let documents: Vec<&Document> = match offer {
-            Offer::Nothing => Vec::new(),
-            Offer::Brought => self.documents.brought_by(&differences, rules),
-            Offer::Pending => self.documents.about(&differences),
+        let (mut documents, beside) = match offer {
+            Offer::Rejected | Offer::Nothing => (Vec::new(), &[][..]),
+            Offer::Brought => (self.documents.brought_by(&differences, rules), &[][..]),
+            Offer::Beside(beside) => (self.documents.brought_by(&differences, rules), beside),
+            Offer::Pending(beside) => (self.documents.about(&differences), beside),
         };
+        // Those beside the branch have the committed decisions too.
+        documents.retain(|committed| beside.iter().all(|other| other.name != committed.name));
+        documents.extend(beside);
+        let is_rejected = matches!(offer, Offer::Rejected);
+        let standing = if is_rejected { Vec::new() } else { self.project.standing_at(time) };
         Ok(proof::prove(Question {
             rules,
             changes: &Vec::from_iter(&changes),
             excused: &excused,
             documents: &documents,
-            standing: &self.project.standing_at(time),
+            standing: &standing,
             circumstances: Circumstances {
                 time: Some(time),
                 is_used: &|id| self.documents.is_used(id),
@@ -265,7 +297,13 @@ impl<'w> Walk<'w> {
         let has_unsigned_rule =
             unsigned.iter().any(|change| rules.need(&change.path) == Need::HighestQuorums);
         let unsigned = unsigned.into_iter().map(UnsignedPath::from).collect();
-        self.report.add(Merge { commit: last.id.clone(), commits, signatures, unsigned });
+        self.report.add(Merge {
+            commit: last.id.clone(),
+            commits,
+            unrecorded: false,
+            signatures,
+            unsigned,
+        });
         if has_unsigned_rule {
             self.report.stop(&last.id, "its rules are not signed".to_owned());
             return Ok(());
