@@ -14,7 +14,12 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from verify_history_beside import entry_of, has_valid_entry, is_rejected, without_unlisted
+from verify_history_beside import (
+    entry_of,
+    has_valid_entry,
+    is_rejected,
+    without_unlisted,
+)
 from verify_history_decisions import Judge, decisions_in
 from verify_history_formats import MALFORMED, File, Json, Tree, parse_time
 from verify_history_merge import Merge

@@ -4,7 +4,15 @@ import base64
 from contextlib import suppress
 
 from verify_history_decisions import decisions_in, read_decision
-from verify_history_formats import MALFORMED, Json, Tree, digest, parse_object, read_record, require
+from verify_history_formats import (
+    MALFORMED,
+    Json,
+    Tree,
+    digest,
+    parse_object,
+    read_record,
+    require,
+)
 from verify_history_rules import Rules
 from verify_history_signatures import fingerprint, open_envelope
 

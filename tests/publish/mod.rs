@@ -2,6 +2,7 @@
 //! first one, as an administrator of the forge can.
 
 mod attacks;
+mod beside;
 mod crash;
 mod emergencies;
 mod freezes;

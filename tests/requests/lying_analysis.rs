@@ -10,7 +10,7 @@ use countersign_project::files::open_folder;
 use countersign_project::trusted::Trusted;
 
 use super::model::{Random, seed};
-use super::signed_sources::{rewrite_rules, with_staging};
+use super::signed_sources::{rewrite_rules, shop, with_staging};
 use super::team::Team;
 use crate::support::git::git_environment;
 
@@ -136,4 +136,58 @@ fn no_unsigned_change_passes() {
     assert!(merged > 2 && refused > 2, "{merged} merged, {refused} refused");
     let report = team.verify(start.trim(), None);
     assert!(report.passed, "{report}");
+}
+
+/// Records are in refs, carol is on call, and tags of images may change.
+const EXCEPTIONS: &str = r#"printf '\n[requests]\nrecords = "ref"\n' >> countersign.toml
+cs trust add carol --key ../carol.pub --role on-call; cs trust emergency prod --role on-call
+cs standing create images --env prod --until $(date -u -d '9 days' +%F) --object 'apps/Deployment/*/*' --image-tags --class disruptive --flag unpinned-image
+cs standing sign images --key ../bob --digest $(sha256sum standing-approvals/images/standing.json | cut -c 1-64)"#;
+
+/// Merges a pull request of `lying_analysis.sh`, whatever its check says. Returns whether it is applied.
+fn merge_regardless(team: &Team, kind: &str, has_fault: bool, round: usize, merge: &str) -> bool {
+    let base = team.ok("git rev-parse main").trim().to_owned();
+    let functions = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/requests/lying_analysis.sh");
+    let fault = if has_fault { "yes" } else { "" };
+    let start = format!("N={round}; FAULT={fault}; branch=r$N; . '{functions}'");
+    let mut story = format!("seed {}: {start}; {kind}; {merge}\n", seed());
+    story += &team
+        .ok(&format!("{start}; git -C ../trusted switch -q --detach main; branch $branch; {kind}"));
+    let mut judge = |script: &str, pull_request: Option<&str>, is_signed: bool| {
+        let (code, said) = team.run(&format!("{start}; {script}"));
+        story += &said;
+        let report = team.verify(&base, pull_request);
+        assert!(is_signed || !report.passed, "the verifier passes: {story}");
+        assert!(code != 0 || report.passed, "only the verifier refuses: {story}\n{report}");
+        code == 0
+    };
+    let is_late = kind == "late_signature";
+    let is_signed = !has_fault && !is_late;
+    judge("cs verify --request --trusted ../trusted", Some("HEAD"), is_signed);
+    let apply = format!("cs ci merged --base {base}");
+    let land = format!("git switch -q main; {merge}; git push -q origin main; {apply}");
+    let is_applied = judge(&land, None, is_signed)
+        || (is_late && judge(&format!("sign_after_the_merge; {apply}"), None, !has_fault));
+    println!("{story}");
+    is_applied
+}
+
+#[test]
+fn that_holds_for_exceptions_queues_and_records_in_refs() {
+    let team = shop("");
+    rewrite_rules(&team, EXCEPTIONS);
+    team.ok("git worktree add -q --detach ../trusted main");
+    let mut random = Random(seed() + 3_000);
+    let mut round = 0;
+    for kind in ["standing", "emergency", "queue_group", "late_signature", "deleted_ref"] {
+        let lies = [LIES[1 + random.below(2)], LIES[random.below(LIES.len())]];
+        let mut is_applied = |lie: &str, has_fault: bool| {
+            round += 1;
+            install_renderer(&team, lie);
+            merge_regardless(&team, kind, has_fault, round, MERGES[random.below(MERGES.len())])
+        };
+        assert!(!is_applied(lies[0], true));
+        // A lie may stop what is signed. The truth must not.
+        assert!(is_applied(lies[1], false) || is_applied(LIES[0], false), "{kind} never passes");
+    }
 }

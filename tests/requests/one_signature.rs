@@ -1,5 +1,10 @@
 //! One signature of `change.json` covers a pull request, and nothing that its signer has not seen.
 
+use countersign_core::document::source_edit::SourceKind;
+use countersign_plan::Plan;
+use countersign_plan::source_diff::beyond_whole_texts;
+use countersign_verify::path_change::{PathChange, Version};
+
 use super::signed_sources::{deployment, rewrite_rules, shop, with_staging};
 use super::team::Team;
 
@@ -195,9 +200,8 @@ fn a_p256_key_signs_a_change() {
     assert_verified(&team, &start);
 }
 
-#[test]
-fn the_publisher_builds_nothing_before_it_is_signed() {
-    let team = shop("");
+/// Starts a publisher whose renderers create the file `../built`. Returns the command for a round.
+fn start_watched_publisher(team: &Team) -> &'static str {
     let publish = "PATH=$PWD/../spy:$PATH cs publish --from ../remote --to ../published";
     team.ok(&format!(
         r#"git init -q --bare ../published; mkdir ../spy
@@ -206,6 +210,46 @@ fn the_publisher_builds_nothing_before_it_is_signed() {
         done; chmod +x ../spy/*
         {publish} --start $(git rev-parse main) --trust-digest $(sha256sum trust.json | cut -c 1-64); rm -f ../built"#
     ));
+    publish
+}
+
+#[test]
+fn the_publisher_builds_nothing_on_a_revoked_approval() {
+    let team = shop("");
+    let publish = start_watched_publisher(&team);
+    team.ok("sed -i s/w1/w2/ overlay/kustomization.yaml; cs plan --base main; approve bob; merge");
+    team.ok("cs trust revoke $(ssh-keygen -lf ../bob.pub | cut -d ' ' -f 2); save; git push -q origin main");
+    team.says(publish, 11, "is revoked");
+    assert!(!team.path("../built").exists());
+}
+
+#[test]
+fn the_publisher_builds_on_a_plan_of_whole_texts_only_if_they_match() {
+    let team = shop("");
+    rewrite_rules(
+        &team,
+        r"sed -i 's/^edition = 2/sign-sources = true\napprove-rule-changes = true/' countersign.toml",
+    );
+    let publish = start_watched_publisher(&team);
+    team.ok("sed -i s/w1/w2/ overlay/kustomization.yaml; sed -i s/one/two/ manifests/a.yaml; cs plan --base main; approve bob");
+    team.says(
+        &format!("sed -i s/two/evil/ manifests/a.yaml; merge; {publish}"),
+        11,
+        "manifests/a.yaml",
+    );
+    assert!(!team.path("../built").exists());
+    team.says(
+        &format!("sed -i s/evil/two/ manifests/a.yaml; save; git push -q origin main; {publish}"),
+        2,
+        "Published",
+    );
+    assert!(team.path("../built").exists());
+}
+
+#[test]
+fn the_publisher_builds_nothing_before_it_is_signed() {
+    let team = shop("");
+    let publish = start_watched_publisher(&team);
     team.says(&format!("sed -i s/w1/w2/ overlay/kustomization.yaml; save; git push -q origin HEAD:main; {publish}"), 11, "overlay/kustomization.yaml");
     assert!(!team.path("../built").exists());
     team.says(
@@ -279,5 +323,36 @@ fn people_with_roles_in_different_environments_each_sign_once() {
         cs trust quorum staging --require developer=1");
     team.says(&format!("{EDIT_ALL}; check || approve bob; check"), 11, "1 × developer");
     team.says("approve dave; check", 0, "may be merged");
+    assert_eq!(signatures(&team), 2);
+}
+
+#[test]
+fn a_diff_is_not_hidden_because_its_path_ends_like_a_file_of_the_plan() {
+    let team = Team::new("", &[]);
+    team.ok("sed -i s/one/two/ manifests/a.yaml; cs plan --base main");
+    let mut plan = Plan::open(team.read("plans/one/plan.json").into()).unwrap().document().clone();
+    let file = plan.effect.files()[0].clone();
+    let [before, after] = [file.before, file.after]
+        .map(|text| Some(Version { kind: SourceKind::File, bytes: text?.into() }));
+    let mut edit =
+        PathChange { path: "manifests/a.yaml".to_owned(), before, after }.edit_by_digests();
+    plan.proposal.sources = vec![edit.clone()];
+    assert!(beyond_whole_texts(&plan).is_empty());
+    edit.path = "other/manifests/a.yaml".to_owned();
+    plan.proposal.sources.push(edit.clone());
+    assert!(beyond_whole_texts(&plan).contains(&&edit));
+}
+
+#[test]
+fn the_review_of_an_emergency_does_not_sign_a_change_with_an_unseen_plan() {
+    let team = Team::new("", &[]);
+    rewrite_rules(&team, "cs trust emergency prod --role approver");
+    team.ok("sed -i s/one/two/ manifests/a.yaml; echo one > hook; check || ACCEPT='--emergency --reason down' approve carol; land");
+    let review = "cs approve plans/one-change --key ../bob --digest $(sha256sum plans/*/{plan,change}.json | cut -c 1-64 | paste -sd,)";
+    let (code, said) = team.run(&format!("branch review; mv plans/one ../unseen; {review}"));
+    assert_ne!(code, 0, "{said}");
+    team.ok("mv ../unseen plans/one; save");
+    assert_eq!(signatures(&team), 1);
+    team.ok(&format!("{review}; save"));
     assert_eq!(signatures(&team), 2);
 }

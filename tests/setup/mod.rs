@@ -114,6 +114,8 @@ scripts! {
         argo_cd_deploys_only_what_was_approved,
         github_applies_from_the_published_repository,
         gitlab_applies_from_the_published_repository,
+        merges_are_published_and_audited_before_and_after_they_are_recorded,
+        rules_stay_approved_wherever_their_records_are,
     ]
     refs: [
         a_ref_adds_no_plan_to_a_merge_and_its_damage_can_be_mended,

@@ -232,3 +232,81 @@ gitlab_applies_from_the_published_repository() {
   says "Applied plans/pr-1-one"
   lacks stolen
 }
+
+start_publisher() {
+  git init -q --bare -b main "$ROOT/team/shop-published.git"
+  publish_remote --start "$(tip main)" --trust-digest "$(sha256sum trust.json | cut -c 1-64)"
+}
+approved() { exits 11 check "$1" carol && exits 0 approve bob "$1"; }
+audit() { git fetch -q && countersign audit "$@"; }
+on_host() { git -C "$ROOT/remote.git" "$@"; }
+
+merges_are_published_and_audited_before_and_after_they_are_recorded() {
+  team github
+  change carol one a 2
+  approved one
+  replay=$(on_host rev-parse refs/countersign-requests/1)
+  merge one
+  exits 0 merged
+  start_publisher
+
+  # Two commits that are merged by a rebase, although alice has rejected them.
+  change carol two a 9
+  (as carol && edit a 1 && edit b 2 && push)
+  approved two
+  countersign reject --pr 2 --reason "not today"
+  on_host update-ref refs/heads/main two
+  exits 11 publish_remote
+  says "alice rejected the pull request"
+  apply_both() (runner && COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier countersign ci merged --base HEAD~2)
+  exits 12 apply_both
+  exits 11 audit
+  says "alice rejected"
+  approve alice two 2
+  exits 2 publish_remote
+  exits 0 apply_both
+  same "$(audit -o json | jq -c '.rows[-1] | [.kind, .commits]')" '["approved",2]'
+
+  # One merge whose ref is deleted, and then a rebase that has only its ref.
+  change carol three b 3
+  approved three
+  merge three
+  exits 0 merged
+  change carol four b 9
+  (as carol && edit b 4 && push)
+  approved four
+  on_host update-ref refs/heads/main four
+  exits 2 publish_remote
+  exits 0 audit
+
+  # The approval from before the start has had its turn, even if the Git host forgets that.
+  on_host update-ref refs/countersign-requests/1 "$replay"
+  branch again && edit a 2 && push_past
+  exits 11 audit
+  on_host update-ref -d refs/heads/countersign-records
+  exits 11 publish_remote
+  says "was already used"
+}
+
+rules_stay_approved_wherever_their_records_are() {
+  team github
+  start_publisher
+  (as carol && branch unrecorded && countersign -q trust renew --days 90 && push)
+  approved unrecorded
+  merge unrecorded
+  (as carol && branch back && sed -i 's/"ref"/"branch"/' countersign.toml && push)
+  approved back
+  merge back
+  exits 0 merged
+
+  change carol one a 2
+  approved one
+  merge one
+  exits 0 merged
+  exits 0 audit
+  exits 2 publish_remote
+
+  on_host update-ref -d refs/countersign-requests/1
+  exits 11 merged
+  says "without the previous quorum"
+}

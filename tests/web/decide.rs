@@ -2,6 +2,7 @@
 
 use super::Web;
 use crate::cli::shop::{Shop, fixtures};
+use crate::support::git::git;
 use crate::support::ssh_agent::SshAgent;
 
 /// Plans the deletion of a claim, which loses data, and that policies let through.
@@ -218,4 +219,31 @@ fn a_denial_is_shown_and_accepted_by_name() {
         .has(200, &["ACCEPTED", "<dt>Accepted by</dt><dd>alice: data_loss"]);
     shop.run(&["apply", "plans/drop-orders", "--trusted", "."]).exits(0);
     web.get("/history").has(200, &["Accepted by alice: data_loss"]);
+}
+
+#[test]
+fn the_page_shows_all_parts_of_a_change_and_signs_it_once() {
+    let shop = Shop::new();
+    for line in ["init -q -b main", "add --all", "commit -q -m Start", "switch -q -c one"] {
+        git(&shop.path("shop"), &Vec::from_iter(line.split(' ')));
+    }
+    shop.write("shop/manifests/shop/new.yaml", crate::requests::team::config_map("new"));
+    shop.write("shop/hook", "echo synced\n");
+    shop.run(&["plan", "--base", "main"]).exits(0);
+    let web = Web::of(&shop, &[]);
+    let review = web.get("/plans/one").has(200, &["shop/new", "echo synced"]).body;
+    let query = review.split_once("/approve?").unwrap().1.split('"').next().unwrap();
+    let page = web.get(&format!("/plans/one/approve?{}", query.replace("&amp;", "&")));
+    let [form, digest, others, asked] =
+        ["form", "digest", "others", "asked"].map(|name| page.field(name));
+    let fields = [
+        ("form", &*form),
+        ("digest", &digest),
+        ("others", &others),
+        ("asked", &asked),
+        ("answer", "yes"),
+    ];
+    web.post("/plans/one/approve", &fields).has(200, &["Approved by alice"]);
+    assert_eq!(shop.names("shop/plans/one-change/approvals").len(), 1);
+    assert_eq!(shop.names("shop/plans/one/approvals"), [""; 0]);
 }

@@ -192,3 +192,11 @@ fn only_plain_values_keep_the_structure_and_only_some_are_versions() {
         assert!(!is_version(&text), "{text}");
     }
 }
+
+#[test]
+fn an_edit_that_fits_first_may_have_to_come_last() {
+    let first = diff("list", Some("a\nb\n"), Some("a\nc\n"));
+    // It replaces the line that the first edit needs as its context.
+    let second = diff("list", Some("a\n"), Some("d\n"));
+    assert!(path_change("list", "a\nb\n", "d\nc\n").is_result_of(&[&second, &first]));
+}

@@ -151,9 +151,10 @@ impl<'w> Walk<'w> {
             merges.retain(|merge| merge.seen_at.is_some());
             return merges;
         }
-        if rules.config.keeps_records_in_refs() {
-            merges.extend(self.history.unrecorded_from(at, rules));
+        if !rules.config.keeps_records_in_refs() {
+            return Vec::new();
         }
+        merges.extend(self.history.unrecorded_from(at, rules));
         merges.retain(|merge| self.hides_nothing(&merge.range, rules));
         merges
     }

@@ -15,7 +15,7 @@ use countersign_core::instant::Instant;
 use countersign_project::git::{Commit, Difference, ObjectId};
 
 pub(crate) use merges::Merge;
-pub(crate) use records::{FetchedRecords, fetch_if_used};
+pub(crate) use records::{FetchedRecords, fetch_if_used, uses_refs};
 
 /// How many commits a rebased pull request may have, unless an entry names them.
 pub(crate) const MAX_COMMITS: usize = 100;

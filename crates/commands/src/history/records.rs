@@ -7,15 +7,16 @@ use countersign_change::request::{
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_project::git::ObjectId;
 
+/// Whether a commit keeps records in refs. If not, nothing protects the records branch.
+pub(crate) fn uses_refs(tree: &WorkTree, commit: &ObjectId) -> bool {
+    config_at(tree, commit).ok().flatten().is_some_and(|config| config.keeps_records_in_refs())
+}
+
 /// Fetches the records, if the project has kept any in refs up to `tip`. It may have switched back since.
 pub(crate) fn fetch_if_used(tree: &WorkTree, tip: &ObjectId) -> Result<(), RequestError> {
     let path = format!("{}countersign.toml", tree.prefix());
     for commit in tree.repository().commits_changing(tip, &[path])?.iter().rev() {
-        if config_at(tree, commit)
-            .ok()
-            .flatten()
-            .is_some_and(|config| config.keeps_records_in_refs())
-        {
+        if uses_refs(tree, commit) {
             return Ok(fetch_beside(tree.repository())?);
         }
     }

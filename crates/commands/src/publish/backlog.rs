@@ -13,7 +13,7 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::Publisher;
-use crate::history::History;
+use crate::history::{History, uses_refs};
 
 /// What each waiting commit brings.
 pub(super) type Backlog = HashMap<ObjectId, Brought>;
@@ -34,11 +34,20 @@ impl Publisher<'_> {
         }
         let tree = &self.repositories.tree;
         let rules = self.repositories.rules(&self.record.position.published)?;
-        self.repositories.fetch_beside(&rules)?;
         let commits =
             Vec::from_iter(self.record.waiting.iter().map(|waiting| waiting.commit.clone()));
+        // The project may switch among the waiting commits.
+        let has_records = rules.config.keeps_records_in_refs()
+            || commits.iter().any(|commit| uses_refs(tree, commit));
+        if has_records {
+            self.repositories.fetch_beside(&rules)?;
+        }
         let history = History::after(tree, &self.record.position.source, &commits, now)?;
-        let all_records = history.newest_records(&rules);
+        let all_records = if has_records {
+            history.newest_records(&rules)
+        } else {
+            vec![Vec::new(); commits.len()]
+        };
         let mut has_news = false;
         for ((waiting, step), mut records) in
             self.record.waiting.iter_mut().zip(history.steps).zip(all_records)

@@ -81,8 +81,11 @@ fn before_recorded_plans(tree: &WorkTree, start: ObjectId) -> Result<ObjectId, R
     }
     let all = tree.repository().commits(&start)?;
     let mut line = Commit::first_parents(&all, &start).into_iter().map(|commit| &commit.id);
-    let first =
-        line.find(|commit| bases.contains(commit.as_str()) && !has_one_person(tree, commit));
+    let first = line.find(|commit| {
+        bases.contains(commit.as_str())
+            && history::uses_refs(tree, commit)
+            && !has_one_person(tree, commit)
+    });
     Ok(first.cloned().unwrap_or(start))
 }
 
