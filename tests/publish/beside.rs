@@ -52,7 +52,7 @@ fn signatures_in_a_ref_do_not_expire_behind_a_hold() {
 
 #[test]
 fn sign_from_is_refused_at_the_start_and_with_a_quorum() {
-    let world = World::new();
+    let world = with_refs();
     let settings = std::fs::read_to_string(world.project.file("countersign.toml")).unwrap();
     let table = "[environments.prod]\n";
     let (before, after) = settings.split_once(table).unwrap_or((&settings, ""));

@@ -115,6 +115,7 @@ scripts! {
         github_applies_from_the_published_repository,
         gitlab_applies_from_the_published_repository,
         merges_are_published_and_audited_before_and_after_they_are_recorded,
+        a_rejection_holds_what_an_auto_approval_rule_would_publish,
         rules_stay_approved_wherever_their_records_are,
     ]
     refs: [

@@ -239,6 +239,7 @@ start_publisher() {
 }
 approved() { exits 11 check "$1" carol && exits 0 approve bob "$1"; }
 audit() { git fetch -q && countersign audit "$@"; }
+apply_both() (runner && COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier countersign ci merged --base HEAD~2)
 on_host() { git -C "$ROOT/remote.git" "$@"; }
 
 merges_are_published_and_audited_before_and_after_they_are_recorded() {
@@ -258,7 +259,6 @@ merges_are_published_and_audited_before_and_after_they_are_recorded() {
   on_host update-ref refs/heads/main two
   exits 11 publish_remote
   says "alice rejected the pull request"
-  apply_both() (runner && COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier countersign ci merged --base HEAD~2)
   exits 12 apply_both
   exits 11 audit
   says "alice rejected"
@@ -296,6 +296,7 @@ rules_stay_approved_wherever_their_records_are() {
   merge unrecorded
   (as carol && branch back && sed -i 's/"ref"/"branch"/' countersign.toml && push)
   approved back
+  base=$(tip main)
   merge back
   exits 0 merged
 
@@ -309,4 +310,26 @@ rules_stay_approved_wherever_their_records_are() {
   on_host update-ref -d refs/countersign-requests/1
   exits 11 merged
   says "without the previous quorum"
+
+  # A recorded plan shows that the gate is in use, so no later commit can be the start.
+  exits 0 countersign ledger start
+  says "$base"
+}
+
+a_rejection_holds_what_an_auto_approval_rule_would_publish() {
+  team github
+  countersign -q standing create values --env prod --until "$(date -u -d '9 days' +%F)" --object /ConfigMap/shop/a --version-field /data/value --class disruptive
+  countersign -q standing sign values --key "$ROOT/bob/.ssh/id_ed25519" --digest "$(sha256sum standing-approvals/values/standing.json | cut -c 1-64)"
+  push
+  start_publisher
+  change carol one a 2
+  exits 0 check one carol
+  countersign reject --pr 1 --reason "not today"
+  merge one
+  # Nor does a later commit take it along.
+  branch later && push_past
+  exits 11 publish_remote
+  says "alice rejected the pull request"
+  on_host update-ref refs/countersign-requests/1 refs/countersign-requests/1^
+  exits 2 publish_remote
 }
