@@ -80,6 +80,14 @@ impl Team {
         self.git(&["push", "-q", "origin", "HEAD"]);
     }
 
+    fn remove_edition(&self) {
+        self.git(&["switch", "-q", "main"]);
+        self.edit("countersign.toml", "edition = 2", "");
+        self.push();
+        self.git(&["switch", "-q", "change"]);
+        self.git(&["merge", "-q", "-m", "Update", "main"]);
+    }
+
     fn save(&self, options: &[&str]) {
         self.own_in("infra", &[&["plan", "-no-color", "-out=tfplan"], options].concat());
     }
@@ -240,4 +248,27 @@ fn the_protected_branch_decides_what_is_allowed() {
     team.plan_saved().exits(16).says(&["saved-plan", "`allow`"]);
     team.apply_saved().exits(16).says(&["saved-plan"]);
     assert_eq!(team.shelf("ran"), None);
+}
+
+#[test]
+fn approvals_from_another_directory_count_before_the_merge() {
+    for has_edition in [false, true] {
+        let team = Team::new("tofu");
+        if !has_edition {
+            team.remove_edition();
+        }
+        team.save(&[]);
+        team.plan_saved().exits(0);
+        team.push();
+        team.approve("change");
+        let approval = team.git(&["ls-files", "--others", "plans"]);
+        let approval = team.shop.path("shop").join(approval.lines().next().unwrap());
+        let elsewhere = team.absolute("elsewhere");
+        std::fs::rename(approval.parent().unwrap(), &elsewhere).unwrap();
+
+        team.apply_saved().exits(11);
+        team.in_module(&["apply", PLAN, "--saved-plan", "tfplan", "--approvals", &elsewhere])
+            .exits(0);
+        assert!(team.shelf("ran").is_some());
+    }
 }

@@ -15,11 +15,7 @@ const FAILING: &str = "test -e \"$SHELF_ROOT/ready\"\n";
 fn team_after_a_failure(has_edition: bool) -> Team {
     let team = Team::new("tofu");
     if !has_edition {
-        team.git(&["switch", "-q", "main"]);
-        team.edit("countersign.toml", "edition = 2", "");
-        team.push();
-        team.git(&["switch", "-q", "change"]);
-        team.git(&["merge", "-q", "-m", "Update", "main"]);
+        team.remove_edition();
     }
     team.write("infra/run.sh", FAILING);
     team.approve_saved();

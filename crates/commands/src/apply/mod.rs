@@ -163,7 +163,8 @@ fn apply_once(
     };
     let submission = match runner {
         Some(runner) => {
-            saved_plan::submission(runner, &folder, &trusted, session)?.unwrap_or(submission)
+            saved_plan::submission(runner, &folder, &args.approvals, &trusted, session)?
+                .unwrap_or(submission)
         }
         None => submission,
     };

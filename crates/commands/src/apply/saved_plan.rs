@@ -1,5 +1,7 @@
 //! The part of `apply --saved-plan` that comes before the gate.
 
+use std::path::PathBuf;
+
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_gate::Submission;
@@ -14,6 +16,7 @@ use crate::pull_requests::own_runner::RunnerCheckout;
 pub(super) fn submission(
     runner: &RunnerCheckout,
     folder: &PlanFolder,
+    approvals: &[PathBuf],
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Option<Submission>, WorkflowError> {
@@ -24,7 +27,11 @@ pub(super) fn submission(
             "name the plan that `countersign plan --saved-plan` wrote, or leave --saved-plan out",
         ));
     }
-    runner.submission(&plan, trusted, session)
+    // The check of the pull request reads the plans itself, and must count what the gate will count.
+    session.approval_directories = approvals.to_vec();
+    let submission = runner.submission(&plan, trusted, session);
+    session.approval_directories.clear();
+    submission
 }
 
 /// The usual way on for a stale plan is `plan --again`, which cannot make the runner's plan file.

@@ -165,7 +165,7 @@ impl PlanFolder {
     ) -> Result<Attestations, WorkflowError> {
         let mut papers =
             Attestations::read_with_change(&self.folder).map_err(WorkflowError::general)?;
-        for typed in more {
+        for typed in more.iter().chain(&session.approval_directories) {
             let folder = files::open_folder(&session.path(typed))?;
             papers.add(&folder, &typed.display().to_string()).map_err(WorkflowError::general)?;
         }

@@ -12,6 +12,7 @@ pub mod secrets;
 
 use std::io::{self, Cursor, Read};
 use std::ops::Deref;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use countersign_core::document::ids::Label;
@@ -108,12 +109,20 @@ pub struct Session<'u> {
     sandboxed: bool,
     /// Takes the place of the caller's input.
     input: Option<Cursor<String>>,
+    /// Directories whose approvals are read with every plan, as typed after `apply --approvals`.
+    pub(crate) approval_directories: Vec<PathBuf>,
 }
 
 impl<'u> Session<'u> {
     /// Starts a session for `user`.
     pub fn new(context: &Arc<Context>, user: &'u mut dyn User) -> Self {
-        Self { context: Arc::clone(context), user, sandboxed: false, input: None }
+        Self {
+            context: Arc::clone(context),
+            user,
+            sandboxed: false,
+            input: None,
+            approval_directories: Vec::new(),
+        }
     }
 
     /// Starts a session that reports to nobody.
@@ -130,7 +139,13 @@ impl<'u> Session<'u> {
     /// A session for the same caller that takes the trusted side from `folder`.
     pub fn with_rules(&mut self, folder: &std::path::Path) -> Session<'_> {
         let context = Arc::new(self.context.with_trusted_folder(folder));
-        Session { context, user: &mut *self.user, sandboxed: self.sandboxed, input: None }
+        Session {
+            context,
+            user: &mut *self.user,
+            sandboxed: self.sandboxed,
+            input: None,
+            approval_directories: self.approval_directories.clone(),
+        }
     }
 
     /// Runs modules and providers in a sandbox for the rest of the session.
