@@ -69,6 +69,22 @@ fn one_that_is_down_holds_up_nothing_else(project: &KubeProject<'_>) {
     project.plan(&json!([applies(&project.map("flags", &json!({"a": "1"})))])).exits(0);
 }
 
+/// Uninstalling a broken metrics server must not need a deletion by hand.
+fn one_that_is_down_can_be_deleted(cluster: &Cluster) {
+    let project = KubeProject::on(cluster);
+    let everything = json!([{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]);
+    cluster.grant(&project.user, None, &everything);
+    project.user.client().wait_for("/api/v1/secrets", "a right", |all| all["items"].is_array());
+    let config = project.shop.text("shop/countersign.toml");
+    project.shop.write("shop/countersign.toml", config.replace("scoped = false", "scoped = true"));
+    project.approved(&json!([{"delete": {
+        "apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "name": "v1.down.example.org",
+    }}]));
+    project.apply().exits(0);
+    let path = "/apis/apiregistration.k8s.io/v1/apiservices/v1.down.example.org";
+    assert_eq!(project.admin().get(path).0, 404);
+}
+
 const GROUP: &str = "widgets.example.org";
 
 /// Lets the API server of `cluster` pass everything about [`GROUP`] on to that of the other tests, which
@@ -131,6 +147,9 @@ fn manifests_without_a_namespace_are_planned_for_the_one_that_is_asked_for() {
 #[test]
 fn a_quota_exceeded_by_the_whole_plan_is_reported() {
     let project = KubeProject::new();
+    // A controller that has just started counts only what exists when it first sees the quota.
+    let certificates = project.namespace.path("configmaps/kube-root-ca.crt");
+    project.admin().wait_for(&certificates, "published", |map| map["kind"] == "ConfigMap");
     let quota = json!({"spec": {"hard": {"count/configmaps": "2", "pods": "3"}}});
     project.theirs(&project.object("v1", "ResourceQuota", "few", &quota));
     // The root certificates are one of them.
@@ -201,4 +220,5 @@ fn an_aggregated_api_server_gets_dry_runs_only_if_configured() {
     project.apply().exits(0);
     assert_eq!(cluster().admin().read(&format!("{path}/one"))["spec"], json!({"size": 1}));
     cluster().admin().delete(&format!("/api/v1/namespaces/{}", project.name()), &Value::Null);
+    one_that_is_down_can_be_deleted(&own);
 }

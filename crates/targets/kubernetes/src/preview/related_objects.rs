@@ -45,7 +45,7 @@ pub(super) async fn list(
             }
         })
         .await;
-    let mut surroundings = unavailable_lists(&wanted, &kinds);
+    let mut surroundings = unavailable_lists(&wanted, &kinds, known);
     for (kind, namespace, found) in results {
         match found {
             Ok(objects) => surroundings.objects.extend(objects),
@@ -88,19 +88,28 @@ fn expand_lists(wanted: &BTreeSet<ResourceList>, kinds: &ServedKinds) -> BTreeSe
 }
 
 /// Marks as unread the lists that may include kinds of an unavailable API server.
-fn unavailable_lists(wanted: &BTreeSet<ResourceList>, kinds: &ServedKinds) -> RelatedObjects {
+fn unavailable_lists(
+    wanted: &BTreeSet<ResourceList>,
+    kinds: &ServedKinds,
+    planned: &BTreeSet<ResourceId>,
+) -> RelatedObjects {
     let mut surroundings = RelatedObjects::default();
     for api_version in kinds.unavailable() {
-        let (group, _) = api_version.split_once('/').unwrap_or(("", api_version));
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         let unknown = |list: &&ResourceList| match list.kind.as_str() {
             "*" => !list.namespace.is_empty() || list.group == group,
             kind => list.group == group && kinds.preferred(group, kind).is_none(),
         };
         let lists: Vec<ResourceList> = wanted.iter().filter(unknown).cloned().collect();
-        if !lists.is_empty() {
+        // A plan must be able to repair or delete the APIService itself. The contents of a namespace
+        // still have to be known.
+        let service = format!("apiregistration.k8s.io/APIService//{version}.{group}");
+        let has_service = service.parse::<ResourceId>().is_ok_and(|id| planned.contains(&id));
+        let is_whole_api = |list: &ResourceList| list.kind == "*" && list.namespace.is_empty();
+        if !lists.iter().all(|list| has_service && is_whole_api(list)) {
             surroundings.unresolved.insert(format!("the kinds of {api_version}: no answer"));
-            surroundings.unread.extend(lists);
         }
+        surroundings.unread.extend(lists);
     }
     surroundings
 }
