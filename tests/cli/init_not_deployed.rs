@@ -79,6 +79,7 @@ fn only_what_is_recognized_as_not_deployed_is_listed() {
     for (path, _, is_listed) in FILES {
         assert_eq!(config.not_deployed.matches(path, false), is_listed, "{path}");
     }
+    assert!(config.not_deployed.matches("services/web/requirements.txt", false));
     for later in ["new/a.yaml", "new/main.go", "notes.md/a.yaml", "LICENSE/a.yaml", "k8s/go.mod"] {
         assert!(!config.not_deployed.matches(later, false), "{later}");
     }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_render::discovery::repository::ancestors;
 
-use super::file_kind::{FileKind, extension, is_build_file};
+use super::file_kind::{FileKind, extension, is_build_file, related_build_files};
 
 /// Pipelines run what is in directories of this name.
 pub(super) const SCRIPTS_FOLDER: &str = "scripts";
@@ -53,7 +53,7 @@ pub(super) fn find<'f>(
             let subfolder = ancestors(parent).find(|above| split(above).0 == folder);
             application.gated.extend(scripts.or(subfolder));
         } else if is_build_file(name) {
-            application.names.insert(name.to_owned());
+            application.names.extend(related_build_files(name).map(str::to_owned));
         } else if *kind == FileKind::Code {
             application.names.insert(format!("*.{}", extension(name).to_lowercase()));
         }

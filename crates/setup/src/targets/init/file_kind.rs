@@ -36,11 +36,19 @@ const SETTINGS: &str = ".clang-format .cspell .devcontainer .dockerignore .edito
     .mvn .nvmrc .pre-commit-config .prettier .pylintrc .renovate .shellcheckrc .tflint .typos .vscode \
     .yamlfmt .yamllint authors changelog contributors copying licence license maintainers mkdocs. \
     notice readme renovate.json";
-/// The files that build an application or its image.
-const BUILD_FILES: &str = "build.gradle build.gradle.kts cargo.lock cargo.toml containerfile \
-    dockerfile gemfile gemfile.lock go.mod go.sum package-lock.json package.json pnpm-lock.yaml \
-    poetry.lock pom.xml pyproject.toml requirements.in requirements.txt \
-    tsconfig.json uv.lock yarn.lock";
+/// The files that build an application or its image. Those of one language come and go together, as
+/// when a project changes its package manager.
+const BUILD_FILES: [&str; 9] = [
+    "Containerfile",
+    "Dockerfile",
+    "Cargo.lock Cargo.toml",
+    "Gemfile Gemfile.lock",
+    "build.gradle build.gradle.kts pom.xml",
+    "composer.json composer.lock",
+    "go.mod go.sum",
+    "package-lock.json package.json pnpm-lock.yaml tsconfig.json yarn.lock",
+    ".python-version poetry.lock pyproject.toml requirements.in requirements.txt uv.lock",
+];
 
 /// What a file seems to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,7 +106,16 @@ pub(super) fn extension(name: &str) -> &str {
 
 /// Whether a file builds an application or its image.
 pub(super) fn is_build_file(name: &str) -> bool {
-    has_word(BUILD_FILES, &name.to_lowercase())
+    related_build_files(name).next().is_some()
+}
+
+/// The names of all build files of the language that has a build file of this name.
+pub(super) fn related_build_files(name: &str) -> impl Iterator<Item = &'static str> {
+    let mut languages = BUILD_FILES.into_iter().map(str::split_whitespace);
+    languages
+        .find(|names| names.clone().any(|known| known.eq_ignore_ascii_case(name)))
+        .into_iter()
+        .flatten()
 }
 
 /// Whether a file or folder has the name of a licence or of a tool's settings.
