@@ -21,11 +21,7 @@ pub(super) struct ParsedPlan {
 
 /// Parses canonical bytes.
 pub(super) fn parse(bytes: &[u8]) -> Result<ParsedPlan, OpenError> {
-    let mut value = canonical::parse_strict(bytes)?;
-    if canonical::value_to_bytes(&value)? != bytes {
-        // This error has the position.
-        canonical::check(bytes)?;
-    }
+    let mut value = canonical::read_value(bytes)?;
     let rules = value.get("rules");
     let version = rules.and_then(Value::as_u64).filter(|one| (1..=RULES.into()).contains(one));
     if let (Some(rules), None) = (rules, version) {

@@ -1,16 +1,46 @@
-//! Parses the results for one object as conftest does: strings or objects with `msg`, subject to
-//! `exception` rules.
+//! Parses the input of rules about single objects, and their results as conftest does: strings or
+//! objects with `msg`, subject to `exception` rules.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_manifest::diagnostic::Problem;
 use regorus::Value;
+use serde::Deserialize;
 
 use super::aggregate::{self, invalid_result, parse_requirement};
 use super::functions::elements;
 use super::lint::{Catalogue, Entrypoint, EntrypointKind};
 use super::protocol::PolicyResults;
 use super::verdict::Finding;
+
+/// Parses only the `id` and `after` of each change of a plan, and leaves them in their places. These
+/// rules see nothing else, and the rest is most of the plan.
+pub(super) fn parse_input(plan: &str) -> Result<Value, serde_json::Error> {
+    #[derive(Deserialize)]
+    struct Plan {
+        effect: Effect,
+    }
+    #[derive(Deserialize)]
+    struct Effect {
+        changes: Vec<Change>,
+    }
+    #[derive(Deserialize)]
+    struct Change {
+        id: Value,
+        after: Option<Value>,
+    }
+
+    let Plan { effect } = serde_json::from_str(plan)?;
+    let changes = effect
+        .changes
+        .into_iter()
+        .map(|Change { id, after }| object([("id", id), ("after", after.unwrap_or(Value::Null))]));
+    Ok(object([("effect", object([("changes", Vec::from_iter(changes).into())]))]))
+}
+
+fn object<const N: usize>(members: [(&str, Value); N]) -> Value {
+    BTreeMap::from(members.map(|(name, value)| (Value::from(name), value))).into()
+}
 
 /// Parses the generated rule's result for the object of `change`.
 pub(super) fn parse_findings(

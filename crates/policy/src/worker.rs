@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
+use std::mem::ManuallyDrop;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -80,7 +81,13 @@ fn evaluate_request(
     limit: Duration,
 ) -> Result<PolicyResults, Vec<Problem>> {
     let text = std::str::from_utf8(&plan).map_err(|error| not_json(&error))?;
-    let input = Value::from_json_str(text).map_err(|error| not_json(&error))?;
+    let input = if matches!(request.sets.as_slice(), [RuleSet { input: PolicyInput::Object, .. }]) {
+        objects::parse_input(text).map_err(|error| not_json(&error))?
+    } else {
+        Value::from_json_str(text).map_err(|error| not_json(&error))?
+    };
+    // The process ends after its response, which frees a large plan much faster.
+    let input = ManuallyDrop::new(input);
     drop(plan);
     let mut judged = PolicyResults::default();
     for set in &request.sets {

@@ -7,6 +7,7 @@ use std::io::Write as _;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, DeserializeSeed, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
+use serde_json::map::Entry;
 use thiserror::Error;
 
 use super::ids::Pointer;
@@ -82,9 +83,16 @@ pub fn value_to_bytes(value: &Value) -> Result<Vec<u8>, CanonicalError> {
 /// # Errors
 /// [`CanonicalError`] for nesting beyond the limit.
 pub fn to_exact<T: Serialize>(value: &T) -> Result<Vec<u8>, CanonicalError> {
-    let value = serde_json::to_value(value).map_err(CanonicalError::Shape)?;
+    value_to_exact(&serde_json::to_value(value).map_err(CanonicalError::Shape)?)
+}
+
+/// As [`to_exact`], without a copy of the value.
+///
+/// # Errors
+/// As [`to_exact`].
+pub fn value_to_exact(value: &Value) -> Result<Vec<u8>, CanonicalError> {
     let mut out = Vec::new();
-    write(&value, &Path::Root, 0, Integers::All, &mut out)?;
+    write(value, &Path::Root, 0, Integers::All, &mut out)?;
     Ok(out)
 }
 
@@ -219,21 +227,38 @@ fn write(
             }
             out.push(b']');
         }
+        // A map is nearly always in this order already.
+        Value::Object(members)
+            if members.keys().is_sorted_by(|a, b| compare_keys(a, b).is_lt()) =>
+        {
+            write_members(members, path, depth, integers, out)?;
+        }
         Value::Object(members) => {
             let mut sorted: Vec<_> = members.iter().collect();
             sorted.sort_by(|(a, _), (b, _)| compare_keys(a, b));
-            out.push(b'{');
-            for (index, (name, item)) in sorted.into_iter().enumerate() {
-                if index > 0 {
-                    out.push(b',');
-                }
-                write_string(name, out)?;
-                out.push(b':');
-                write(item, &Path::Member(path, name), depth + 1, integers, out)?;
-            }
-            out.push(b'}');
+            write_members(sorted, path, depth, integers, out)?;
         }
     }
+    Ok(())
+}
+
+fn write_members<'v>(
+    sorted: impl IntoIterator<Item = (&'v String, &'v Value)>,
+    path: &Path<'_>,
+    depth: usize,
+    integers: Integers,
+    out: &mut Vec<u8>,
+) -> Result<(), CanonicalError> {
+    out.push(b'{');
+    for (index, (name, item)) in sorted.into_iter().enumerate() {
+        if index > 0 {
+            out.push(b',');
+        }
+        write_string(name, out)?;
+        out.push(b':');
+        write(item, &Path::Member(path, name), depth + 1, integers, out)?;
+    }
+    out.push(b'}');
     Ok(())
 }
 
@@ -318,11 +343,13 @@ impl<'de> Visitor<'de> for StrictVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
         let mut map = serde_json::Map::new();
         while let Some(name) = members.next_key::<String>()? {
-            if map.contains_key(&name) {
-                return Err(serde::de::Error::custom(format_args!("member {name:?} stands twice")));
-            }
-            let value = members.next_value_seed(StrictVisitor)?;
-            map.insert(name, value);
+            match map.entry(name) {
+                Entry::Vacant(member) => member.insert(members.next_value_seed(StrictVisitor)?),
+                Entry::Occupied(member) => {
+                    let message = format!("member {:?} stands twice", member.key());
+                    return Err(serde::de::Error::custom(message));
+                }
+            };
         }
         Ok(map.into())
     }

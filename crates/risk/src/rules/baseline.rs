@@ -16,7 +16,9 @@ fn entries() -> impl Iterator<Item = &'static Resource> {
 }
 
 fn find_entry(group: &str, kind: &str) -> Option<&'static Resource> {
-    let is_wanted = |name: &String| name.split_once('/') == Some((group, kind));
+    let is_wanted = |name: &String| {
+        name.len() == group.len() + 1 + kind.len() && name.split_once('/') == Some((group, kind))
+    };
     entries().find(|entry| entry.types.iter().any(is_wanted))
 }
 

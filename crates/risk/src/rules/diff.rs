@@ -1,6 +1,6 @@
 //! Lists the changed fields of a resource at every depth, pairing the items of lists.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::mask::is_mask;
@@ -68,7 +68,10 @@ impl<'v> Differ<'v> {
         let [before, after] = sides;
         let Some(parent) = after.or(before) else { return };
         let maps = sides.into_iter().flatten().filter_map(Value::as_object);
-        for name in maps.flat_map(|map| map.keys()).collect::<BTreeSet<_>>() {
+        let mut names: Vec<&String> = maps.flat_map(|map| map.keys()).collect();
+        names.sort();
+        names.dedup();
+        for name in names {
             let [old, new] = sides.map(|side| side?.get(name).filter(|value| is_present(value)));
             let is_same = match (old, new, self.namespace) {
                 (Some(old), Some(new), Some(namespace)) => {
@@ -123,6 +126,12 @@ impl<'v> Differ<'v> {
 fn pair_items<'v>(before: &'v [Value], after: &'v [Value]) -> Vec<(usize, Sides<'v>)> {
     fn key(item: &Value) -> String {
         KEYS.iter().find_map(|key| item.get(key)?.as_str()).unwrap_or_default().to_owned()
+    }
+    // The usual case, a single container, needs no item to be serialized.
+    if let ([old], [new]) = (before, after)
+        && key(old) == key(new)
+    {
+        return vec![(0, [Some(old), Some(new)])];
     }
     let mut old: Vec<_> = before.iter().enumerate().collect();
     let mut new: Vec<_> = after.iter().enumerate().collect();

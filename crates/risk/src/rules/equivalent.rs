@@ -32,6 +32,9 @@ pub(crate) fn are_equivalent(field: &str, old: &Value, new: &Value, namespace: &
 }
 
 fn is_same_host(field: &str, old: &str, new: &str, namespace: &str) -> bool {
+    if !old.contains(".svc") && !new.contains(".svc") {
+        return false;
+    }
     let field = field.to_ascii_lowercase();
     !LITERAL_NAMES.iter().any(|end| field.ends_with(end))
         && shorten_hosts(old, namespace) == shorten_hosts(new, namespace)

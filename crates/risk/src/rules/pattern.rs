@@ -8,6 +8,14 @@ use serde_json::Value;
 
 /// Whether `text` matches a pattern in which `*` stands for any text.
 pub fn glob(pattern: &str, text: &str) -> bool {
+    // Each object meets hundreds of patterns, and the first letter rules out most of them.
+    if pattern
+        .bytes()
+        .next()
+        .is_some_and(|first| first != b'*' && text.bytes().next() != Some(first))
+    {
+        return false;
+    }
     let Some((start, pattern)) = pattern.split_once('*') else { return pattern == text };
     let (middle, end) = pattern.rsplit_once('*').unwrap_or(("", pattern));
     let rest = text.strip_prefix(start).and_then(|rest| rest.strip_suffix(end));

@@ -1,6 +1,7 @@
 //! Derives changes from edited files: one per object, and one for each file's remaining content. It
 //! is a pure function of the contents, so opening a plan gives the same result as creating it.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::{Digest, ResourceId};
@@ -18,27 +19,33 @@ use super::is_manifest_or_kustomization;
 
 /// An object, or a file's non-object content, before and after all edits.
 #[derive(Clone, Debug, PartialEq)]
-pub struct EditedObject {
+pub struct EditedObject<V = Value> {
     /// Its name.
     pub resource: ResourceRef,
     /// The old value; null if absent.
-    pub before: Value,
+    pub before: V,
     /// The new value; null if deleted.
-    pub after: Value,
+    pub after: V,
     /// The files that contain it, before or after.
     pub paths: BTreeSet<String>,
 }
 
 /// The old or new version of a file, parsed.
 #[derive(Debug, Default)]
-struct FileVersion {
-    objects: Vec<(ResourceRef, Value)>,
+struct FileVersion<'k> {
+    objects: Vec<(ResourceRef, Cow<'k, Value>)>,
     /// Documents that are not objects, or the file's digest if it cannot be parsed.
     rest: Vec<Value>,
 }
 
 /// The occurrences of an object: file index, reference and value.
-type Occurrences = Vec<(usize, ResourceRef, Value)>;
+type Occurrences<'k> = Vec<(usize, ResourceRef, Cow<'k, Value>)>;
+
+/// The old and the new version of a file; `None` where it is absent.
+type Versions<'k> = (Option<FileVersion<'k>>, Option<FileVersion<'k>>);
+
+/// The old and the new value of objects that are in memory already.
+pub(super) type KnownObjects<'k> = BTreeMap<ResourceId, [&'k Value; 2]>;
 
 /// Returns all changed objects and other changed file content, sorted by id. `place` resolves the
 /// reference in a manifest, for example by adding the default namespace.
@@ -49,9 +56,35 @@ pub fn edited_objects(
     files: &[FileChange],
     place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
 ) -> Result<Vec<EditedObject>, String> {
-    let read = parallel::map(files, |file| parse_versions(file, place));
-    let mut sides = read.into_iter().collect::<Result<Vec<_>, _>>()?;
-    let mut objects: BTreeMap<ResourceId, (Occurrences, Occurrences)> = BTreeMap::new();
+    let objects = edited_objects_sharing(files, place, &KnownObjects::new())?;
+    let owned = objects.into_iter().map(|EditedObject { resource, before, after, paths }| {
+        EditedObject { resource, before: before.into_owned(), after: after.into_owned(), paths }
+    });
+    Ok(owned.collect())
+}
+
+/// As [`edited_objects`], but borrows each value that equals a known one. The reader of a large plan
+/// then never holds its objects twice.
+pub(super) fn edited_objects_sharing<'k>(
+    files: &[FileChange],
+    place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
+    known: &KnownObjects<'k>,
+) -> Result<Vec<EditedObject<Cow<'k, Value>>>, String> {
+    let read = parallel::map(files, |file| {
+        let (mut before, mut after) = parse_versions(file, place)?;
+        for (side, version) in [&mut before, &mut after].into_iter().enumerate() {
+            for (resource, value) in version.iter_mut().flat_map(|version| &mut version.objects) {
+                if let Some(&same) = known.get(&resource.id()).and_then(|sides| sides.get(side))
+                    && *same == **value
+                {
+                    *value = Cow::Borrowed(same);
+                }
+            }
+        }
+        Ok((before, after))
+    });
+    let mut sides = read.into_iter().collect::<Result<Vec<_>, String>>()?;
+    let mut objects: BTreeMap<ResourceId, (Occurrences<'k>, Occurrences<'k>)> = BTreeMap::new();
     for (index, (before, after)) in sides.iter_mut().enumerate() {
         for (resource, value) in before.iter_mut().flat_map(|side| side.objects.drain(..)) {
             objects.entry(resource.id()).or_default().0.push((index, resource, value));
@@ -92,10 +125,10 @@ impl<'t> ParsedText<'t> {
 
 /// The old and the new version of a file. Parsing is most of the work of a large plan, so each text
 /// is parsed once.
-fn parse_versions(
+fn parse_versions<'k>(
     file: &FileChange,
     place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
-) -> Result<(Option<FileVersion>, Option<FileVersion>), String> {
+) -> Result<Versions<'k>, String> {
     let path = &file.path;
     let (before, after) = (file.before.as_deref(), file.after.as_deref());
     if !is_manifest_or_kustomization(split(path).1) {
@@ -129,14 +162,14 @@ fn introduced_problem(before: Option<&ParsedText<'_>>, after: &ParsedText<'_>) -
 
 /// The change to one object. If it occurs in several files, as with overlays, the first file in
 /// which it differs is used. The other occurrences count as non-object content.
-fn object_change(
+fn object_change<'k>(
     files: &[FileChange],
-    mut before: Occurrences,
-    mut after: Occurrences,
-    sides: &mut [(Option<FileVersion>, Option<FileVersion>)],
-) -> Option<EditedObject> {
+    mut before: Occurrences<'k>,
+    mut after: Occurrences<'k>,
+    sides: &mut [Versions<'k>],
+) -> Option<EditedObject<Cow<'k, Value>>> {
     if before.len() > 1 || after.len() > 1 {
-        let of = |places: &Occurrences, file: usize| -> Vec<Value> {
+        let of = |places: &Occurrences<'k>, file: usize| -> Vec<Cow<'k, Value>> {
             places.iter().filter(|one| one.0 == file).map(|one| one.2.clone()).collect()
         };
         let differs = |file: &usize| {
@@ -147,12 +180,12 @@ fn object_change(
         let chosen = standing.into_iter().find(differs);
         for (file, _, value) in before.extract_if(.., |one| Some(one.0) != chosen) {
             if let Some((Some(side), _)) = sides.get_mut(file) {
-                side.rest.push(value);
+                side.rest.push(value.into_owned());
             }
         }
         for (file, _, value) in after.extract_if(.., |one| Some(one.0) != chosen) {
             if let Some((_, Some(side))) = sides.get_mut(file) {
-                side.rest.push(value);
+                side.rest.push(value.into_owned());
             }
         }
     }
@@ -160,18 +193,17 @@ fn object_change(
     let resource = after.as_ref().or(before.as_ref())?.1.clone();
     let standing = before.iter().chain(&after).filter_map(|one| files.get(one.0));
     let paths = standing.map(|file| file.path.clone()).collect();
-    let value =
-        |side: Option<(usize, ResourceRef, Value)>| side.map(|one| one.2).unwrap_or_default();
-    let (before, after) = (value(before), value(after));
+    let [before, after] =
+        [before, after].map(|side| side.map(|(.., value)| value).unwrap_or_default());
     (before != after).then_some(EditedObject { resource, before, after, paths })
 }
 
 /// Changes to non-object content. Ignores Kustomization entries that merely track added and removed
 /// files.
-fn other_content_changes(
+fn other_content_changes<'k>(
     files: &[FileChange],
-    sides: Vec<(Option<FileVersion>, Option<FileVersion>)>,
-) -> Vec<EditedObject> {
+    sides: Vec<Versions<'k>>,
+) -> Vec<EditedObject<Cow<'k, Value>>> {
     let of = |is: fn(&FileChange) -> bool| -> BTreeSet<&str> {
         files.iter().filter(|file| is(file)).map(|file| file.path.as_str()).collect()
     };
@@ -196,7 +228,7 @@ fn other_content_changes(
         }
         let path = file.path.as_str();
         let (folder, name) = split(path);
-        let rest = |side: Option<FileVersion>| side.map(|side| side.rest);
+        let rest = |side: Option<FileVersion<'k>>| side.map(|side| side.rest);
         let (before, mut after) = (rest(before), rest(after));
         if object::is_kustomization_name(name)
             && let (Some([before]), Some([after])) = (before.as_deref(), after.as_deref_mut())
@@ -220,14 +252,14 @@ fn other_content_changes(
                 json!({"apiVersion": version, "kind": kind, "metadata": metadata, "content": content})
             }
         };
-        let (before, after) = (content(before), content(after));
+        let [before, after] = [before, after].map(|rest| Cow::Owned(content(rest)));
         let paths = BTreeSet::from([path.to_owned()]);
         found.push(EditedObject { resource, before, after, paths });
     }
     found
 }
 
-impl FileVersion {
+impl FileVersion<'_> {
     /// A file that is known by its digest only.
     fn opaque(text: &str) -> Self {
         let rest = vec![json!({"sha256": Digest::of(text.as_bytes())})];
@@ -274,7 +306,7 @@ impl FileVersion {
         };
         match named {
             Some(named) if named.group() != edited_file::GROUP => {
-                self.objects.push((place(&named), value));
+                self.objects.push((place(&named), Cow::Owned(value)));
             }
             Some(_) | None => self.rest.push(value),
         }

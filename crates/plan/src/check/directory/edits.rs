@@ -1,9 +1,11 @@
 //! Validates plans made from edited files. The changes must follow from the old and new contents,
 //! and the new contents must match the operation's digests.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Label, ResourceId};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::{EditBody, Operation, ResourceRef};
@@ -11,8 +13,10 @@ use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::{object, parallel};
 use countersign_risk::objects::observed::ObservedChange;
 use countersign_risk::objects::validate::{DeriveError, ValidatedChange, mismatch_error};
+use serde_json::Value;
 
-use super::{EditedObject, edited_objects, validate as directory};
+use super::edited_objects::{KnownObjects, edited_objects_sharing};
+use super::{EditedObject, validate as directory};
 use crate::check::WrittenFile;
 
 /// Checks the contents against the operation, and the changes against the contents.
@@ -32,7 +36,7 @@ pub(super) fn validate<'s>(
     check_texts(operation, body, edits)?;
     let found = changed_objects(edits, default, changes);
     let found = found.map_err(|message| mismatch_error(operation, &message))?;
-    let same = |(one, seen): (&EditedObject, &ObservedChange)| {
+    let same = |(one, seen): (&EditedObject<Cow<'_, Value>>, &ObservedChange)| {
         let ObservedChange {
             operation: by,
             resource,
@@ -46,8 +50,10 @@ pub(super) fn validate<'s>(
             without_effect: _,
             guard,
         } = seen;
-        (by, resource, &**before, &**after)
-            == (&operation.id, &one.resource, &one.before, &one.after)
+        *by == operation.id
+            && *resource == one.resource
+            && is_same(before, &one.before)
+            && is_same(after, &one.after)
             && unknown.is_empty()
             && force.is_empty()
             && warnings.is_empty()
@@ -62,6 +68,11 @@ pub(super) fn validate<'s>(
         ValidatedChange { files: edited.paths.into_iter().collect(), ..one }
     });
     Ok(changes.collect())
+}
+
+/// A borrowed value has been compared already.
+fn is_same(stated: &Value, parsed: &Value) -> bool {
+    std::ptr::eq(stated, parsed) || stated == parsed
 }
 
 /// The files with the objects that change in each.
@@ -112,19 +123,22 @@ fn check_texts(
 
 /// The objects that the edits change. Whether the default namespace applies, and whether a custom
 /// kind has a namespace at all, depends on the rest of the folder. So that is taken from `changes`.
-fn changed_objects(
+fn changed_objects<'c>(
     edits: &[FileChange],
     default: Option<&Label>,
-    changes: &[ObservedChange],
-) -> Result<Vec<EditedObject>, String> {
-    let known: BTreeSet<ResourceId> = changes.iter().map(|seen| seen.resource.id()).collect();
+    changes: &'c [ObservedChange],
+) -> Result<Vec<EditedObject<Cow<'c, Value>>>, String> {
+    let known: KnownObjects<'c> = changes
+        .iter()
+        .map(|seen| (seen.resource.id(), [&*seen.before, &*seen.after]))
+        .collect_map();
     let place = |named: &ResourceRef| {
-        let may_be_cluster_scoped = !known.contains(&named.id())
+        let may_be_cluster_scoped = !known.contains_key(&named.id())
             && object::is_cluster_scoped(named.group(), &named.kind) != Some(false);
         let placed = object::with_default_namespace(named, default).or_else(|| {
             may_be_cluster_scoped.then(|| ResourceRef { namespace: String::new(), ..named.clone() })
         });
-        placed.filter(|placed| known.contains(&placed.id())).unwrap_or_else(|| named.clone())
+        placed.filter(|placed| known.contains_key(&placed.id())).unwrap_or_else(|| named.clone())
     };
-    edited_objects(edits, &place)
+    edited_objects_sharing(edits, &place, &known)
 }

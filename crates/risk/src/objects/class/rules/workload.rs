@@ -163,6 +163,11 @@ fn check_update(context: &RuleContext<'_>, workload: Workload, out: &mut Finding
 /// Whether the pod template at a pointer changes. The API stores a quantity in its shortest form, so
 /// another spelling is no change.
 pub(super) fn restarts_pods(context: &RuleContext<'_>, template: &str) -> bool {
+    // The usual case needs no copies of the templates.
+    let containers = format!("{template}/spec/containers");
+    let mut pairs =
+        list(context.before(), &containers).iter().zip(list(context.after(), &containers));
+    let has_new_image = pairs.any(|(old, new)| old.get("image") != new.get("image"));
     let stored = |object: &Value| {
         let mut pod = object.pointer(template)?.clone();
         let containers = pod.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
@@ -177,7 +182,8 @@ pub(super) fn restarts_pods(context: &RuleContext<'_>, template: &str) -> bool {
         }
         Some(pod)
     };
-    context.differs(template) && stored(context.before()) != stored(context.after())
+    context.differs(template)
+        && (has_new_image || stored(context.before()) != stored(context.after()))
 }
 
 const ROLLOUT_RULE: &str = "workload.rolls";
