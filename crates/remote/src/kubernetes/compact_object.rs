@@ -9,7 +9,8 @@ pub struct CompactObject(Box<str>);
 impl CompactObject {
     /// Serializes an object.
     pub fn new(object: &Value) -> Self {
-        Self(object.to_string().into())
+        // Cannot fail for a `Value`, and is faster than its `Display`.
+        Self(serde_json::to_string(object).unwrap_or_default().into())
     }
 
     /// Parses the object.

@@ -199,7 +199,12 @@ impl Answer {
 pub fn ensure_one_change(source: &Source, limits: &Limits) -> Result<(), IntakeError> {
     // Reading the Proposal reports a text that cannot be decoded.
     let Ok(text) = decode_source(source).and_then(strip_reasoning) else { return Ok(()) };
-    let Some(line) = find_change(&Blocks::parse(&text)) else { return Ok(()) };
+    let blocks = Blocks::parse(&text);
+    // Without a fence there is no such Proposal, and plain manifests need not be read as sentences.
+    if blocks.blocks.is_empty() {
+        return Ok(());
+    }
+    let Some(line) = find_change(&blocks) else { return Ok(()) };
     let Some(fence) = answer::fenced_proposal_line(&text, limits) else { return Ok(()) };
     let message = format!(
         "two changes: the Proposal at line {fence}, and the command or diff at line {line}"

@@ -43,7 +43,7 @@ pub fn digest(object: &Value) -> Option<Digest> {
     if object.is_null() {
         return None;
     }
-    canonical::to_exact(object).ok().map(|bytes| Digest::of(&bytes))
+    canonical::value_to_exact(object).ok().map(|bytes| Digest::of(&bytes))
 }
 
 /// Whether a path is within one of `others`, or contains one.

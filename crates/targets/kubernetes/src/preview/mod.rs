@@ -46,6 +46,7 @@ use countersign_manifest::document::json::text;
 use countersign_manifest::document::operation::Operation;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::mask::occurs_in;
+use countersign_manifest::parallel;
 use countersign_plan::check::Observed;
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{CompactObject, ObjectRef, ServedKinds};
@@ -161,13 +162,13 @@ async fn preview_all(
         })
         .collect();
     // Learn all secret values first, so that redaction does not depend on response order.
-    for (subject, object) in &work {
+    parallel::map(&work, |(subject, object)| {
         if let Some(object) = object {
             let object = object.to_value();
             observer.vault().register_object(&subject.resource, &object);
             preview_builder::masker_for(observer, subject, &object);
         }
-    }
+    });
     let look = observer.clone();
     let results = observer
         .cluster()

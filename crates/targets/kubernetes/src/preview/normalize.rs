@@ -1,7 +1,7 @@
 //! Reduces an object to the fields that were requested or have an effect, dropping the server's
 //! bookkeeping. Both sides of a change use the same normalizer, so equal states look equal.
 
-use countersign_core::document::ids::Pointer;
+use countersign_core::document::ids::{Pointer, at};
 use countersign_manifest::bookkeeping::{METADATA, is_annotation};
 use countersign_manifest::document::operation::{Action, ResourceRef};
 use countersign_project::config::KubernetesTarget;
@@ -57,6 +57,12 @@ const SCALABLE_KINDS: [(&str, &str); 4] = [
     ("apps", "StatefulSet"),
 ];
 
+fn is_scalable(action: &Action) -> bool {
+    action.resource().is_some_and(|resource| {
+        SCALABLE_KINDS.contains(&(resource.group(), resource.kind.as_str()))
+    })
+}
+
 /// Normalizes objects for one operation. Drops bookkeeping, the target's `ignore` fields, and
 /// fields that others write through a subresource and that the operation does not set.
 #[derive(Clone, Debug, Default)]
@@ -89,20 +95,20 @@ impl Normalizer {
 
     /// Whether an operation sets the replicas of a kind that can be scaled.
     pub(super) fn sets_replicas(action: &Action) -> bool {
-        let Some(resource) = action.resource() else { return false };
         let steps = field_path::from_pointer(
             &Pointer::default().join("spec").join("replicas"),
             &Value::Null,
         );
-        SCALABLE_KINDS.contains(&(resource.group(), resource.kind.as_str()))
-            && field_path::sets_field(action, &steps, &Value::Null)
+        is_scalable(action) && field_path::sets_field(action, &steps, &Value::Null)
     }
 
     /// Whether the replica count can be left to an autoscaler, because the operation neither sets
     /// nor releases it.
     pub(super) fn may_leave_replicas(action: &Action, live: &CompactObject) -> bool {
-        // Most bodies set the count, which saves parsing the live object.
-        if matches!(action, Action::Apply(body) if body.pointer(REPLICAS).is_some()) {
+        // Most kinds have no count and most bodies set it, which saves parsing the live object.
+        if !is_scalable(action)
+            || matches!(action, Action::Apply(body) if body.pointer(REPLICAS).is_some())
+        {
             return false;
         }
         let live = &live.to_value();
@@ -176,18 +182,21 @@ fn subresource_fields(action: &Action, live: &Value) -> Vec<ManagedPath> {
 /// The replicas field, if it has no owner and the operation does not set it. The server records no
 /// manager when an unowned replica count is scaled.
 fn unowned_replicas(action: &Action, live: &Value) -> Option<ManagedPath> {
-    let owns = |entry: &Value| entry.pointer("/fieldsV1/f:spec/f:replicas").is_some();
-    let owned = managed_entries(live).iter().any(owns);
-    unset_replicas_path(action, live).filter(|_| !owned)
+    let owns = |entry: &Value| at(entry, "/fieldsV1/f:spec/f:replicas").is_some();
+    if managed_entries(live).iter().any(owns) {
+        return None;
+    }
+    unset_replicas_path(action, live)
 }
 
 /// The path of the replicas field, if the kind is scalable and the operation does not set it.
 fn unset_replicas_path(action: &Action, live: &Value) -> Option<ManagedPath> {
-    let resource = action.resource()?;
+    if !is_scalable(action) {
+        return None;
+    }
     let place = Pointer::default().join("spec").join("replicas");
     let steps = field_path::from_pointer(&place, live);
-    let scaled = SCALABLE_KINDS.contains(&(resource.group(), resource.kind.as_str()));
-    (scaled && !field_path::sets_field(action, &steps, live)).then_some(steps)
+    (!field_path::sets_field(action, &steps, live)).then_some(steps)
 }
 
 /// A subresource write may only hide a single `spec` value or annotation, never a whole map, a
