@@ -36,8 +36,9 @@ const COLUMNS: [&str; 15] = [
 /// List every change of the protected branch, and whether it was approved
 ///
 /// Judges each change and each apply by the configuration of its time. Reads the branch and a Git
-/// ledger as they were last fetched. Fails if a change was not approved, or if the follow-up
-/// approvals of an emergency are overdue.
+/// ledger as they were last fetched. Fetches the records of pull requests, if the project keeps
+/// them in refs. Fails if a change was not approved, or if the follow-up approvals of an emergency
+/// are overdue.
 ///
 /// Example: countersign audit --since 2027-01-01 --until 2027-03-31 -o csv
 #[derive(Debug, Args)]

@@ -126,6 +126,21 @@ fn a_class_that_nobody_acknowledged_is_not_approved() {
 }
 
 #[test]
+fn one_hint_names_all_that_must_be_acknowledged() {
+    let shop = Shop::new();
+    let toml = shop.text("shop/countersign.toml");
+    shop.write("shop/countersign.toml", toml.replace("[policy]", "[policy]\nbuiltin = false"));
+    let proposal = fs::read_to_string(fixtures().join("proposals/drop-db.yaml")).unwrap();
+    let claim =
+        "{apiVersion: v1, kind: PersistentVolumeClaim, namespace: shop, name: report-archive}";
+    shop.fed(&["plan", "-f", "-"], format!("{proposal}- delete: {claim}\n").as_bytes()).exits(0);
+    let line = ["approve", "plans/drop-db", "--digest", &shop.digest("drop-db")];
+    let options = ["--acknowledge", "data-loss", "--acknowledge", "outage"];
+    shop.run(&line).exits(1).says(&[&options.join(" ")]);
+    shop.run(&[line, options].concat()).exits(0);
+}
+
+#[test]
 fn a_proposal_beside_a_command_is_refused_as_two_changes() {
     let shop = Shop::new();
     let proposal = fixtures().join("proposals/scale-web.chat.md");

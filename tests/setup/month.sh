@@ -102,6 +102,7 @@ END
   done
   echo '# Shop' >README.md
   jq -n --arg versions "http://127.0.0.1:8000/versions.txt" '{enabledManagers: ["custom.regex"], branchTopic: "web", prHourlyLimit: 0, fetchChangeLogs: "off",
+    rebaseWhen: "behind-base-branch",
     customDatasources: {tags: {defaultRegistryUrlTemplate: $versions, format: "plain"}},
     customManagers: [{customType: "regex", managerFilePatterns: ["overlays/staging/*"], matchStrings: ["newTag: (?<currentValue>\\S+)"],
       depNameTemplate: "web", datasourceTemplate: "custom.tags"}]}' >renovate.json
@@ -157,6 +158,8 @@ week() {
   lands "level-$1"
   bot_updates "1.$1.0"
   is_green
+  # Renovate also restores its description, which starts another run.
+  if [ -n "${RENOVATE:-}" ]; then is_green; fi
   lands renovate/web
   routine carol alice "promote-$1" set_value overlays/prod/kustomization.yaml newTag "1.$1.0"
   opens bob "notes-$1" append README.md "Week $1"

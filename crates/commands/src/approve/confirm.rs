@@ -1,6 +1,8 @@
 //! Confirmation before signing: shows the plans as one change, and asks one question. A script
 //! answers with `--digest`, `--acknowledge` and `--accept`. Nothing is signed after a wrong answer.
 
+use std::collections::BTreeSet;
+
 use countersign_core::document::denial::Denial;
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::effect::{Class, Flag};
@@ -28,7 +30,7 @@ pub(super) fn confirm(
         } else {
             check_digest(args, reviewed.examined.plan(), plans.len())?;
             accept::check_option(args, reviewed, session)?;
-            check_acknowledgements(args, reviewed.examined.plan())?;
+            check_acknowledgements(args, reviewed.examined.plan(), plans)?;
         }
     }
     if !args.digest.is_empty() {
@@ -104,26 +106,41 @@ fn check_digest(args: &ApproveRequest, plan: &Plan, count: usize) -> Result<(), 
     Err(error)
 }
 
-/// Fails unless `--acknowledge` names each danger of the plan.
-fn check_acknowledgements(args: &ApproveRequest, plan: &Plan) -> Result<(), WorkflowError> {
+/// What `--acknowledge` must name for `plan`.
+fn dangers(plan: &Plan) -> impl Iterator<Item = Acknowledgement> {
     let effect = &plan.document().effect;
-    for class in [Class::DataLoss, Class::Outage] {
-        if effect.changes.iter().any(|change| change.class == class)
-            && !args.acknowledge.contains(&Acknowledgement::Class(class))
-        {
-            let message = format!(
-                "the plan has changes of class {class}, and --acknowledge does not name it"
-            );
-            return Err(WorkflowError::new(Code::Error, message)
-                .hint(format!("if this is intended, pass `--acknowledge {class}`")));
-        }
-    }
-    if effect.has_flag(Flag::EffectUnknown)
-        && !args.acknowledge.contains(&Acknowledgement::EffectUnknown)
+    let classes = [Class::DataLoss, Class::Outage].into_iter();
+    let present =
+        classes.filter(|class| effect.changes.iter().any(|change| change.class == *class));
+    let unknown = effect.has_flag(Flag::EffectUnknown).then_some(Acknowledgement::EffectUnknown);
+    present.map(Acknowledgement::Class).chain(unknown)
+}
+
+/// Fails unless `--acknowledge` names each danger of `plan`. The hint has those of `all` plans, so
+/// that following it once is enough.
+fn check_acknowledgements(
+    args: &ApproveRequest,
+    plan: &Plan,
+    all: &[&PlanUnderReview<'_>],
+) -> Result<(), WorkflowError> {
+    let (message, condition) = match dangers(plan).find(|danger| !args.acknowledge.contains(danger))
     {
-        let message = "the effect of the plan is unknown, and --acknowledge does not name that";
-        return Err(WorkflowError::new(Code::Error, message)
-            .hint("if you have read its source diff, pass `--acknowledge effect-unknown`"));
-    }
-    Ok(())
+        None => return Ok(()),
+        Some(Acknowledgement::Class(class)) => (
+            format!("the plan has changes of class {class}, and --acknowledge does not name it"),
+            "if this is intended",
+        ),
+        Some(Acknowledgement::EffectUnknown) => (
+            "the effect of the plan is unknown, and --acknowledge does not name that".to_owned(),
+            "if you have read its source diff",
+        ),
+    };
+    let option = |danger| match danger {
+        Acknowledgement::Class(class) => format!("--acknowledge {class}"),
+        Acknowledgement::EffectUnknown => "--acknowledge effect-unknown".to_owned(),
+    };
+    let options: BTreeSet<String> =
+        all.iter().flat_map(|reviewed| dangers(reviewed.examined.plan())).map(option).collect();
+    let options = Vec::from_iter(options).join(" ");
+    Err(WorkflowError::new(Code::Error, message).hint(format!("{condition}, pass `{options}`")))
 }
