@@ -27,7 +27,7 @@ fn every_example_of_a_configuration_loads() {
             }
             examples += 1;
             let has_name = block.starts_with("name =");
-            let name_line = if has_name { "" } else { "name = \"shop\"\nedition = 2\n" };
+            let name_line = if has_name { "" } else { "name = \"shop\"\n" };
             // Digests are shortened in the pages.
             let digest = format!("sha256:{}", "0".repeat(64));
             let text = format!("{name_line}{block}\n{TARGET}").replace("sha256:…", &digest);
