@@ -266,6 +266,8 @@ an_emergency_is_reviewed_in_its_pull_request() {
   exits 0 countersign approve --pr 2 --digest "$digest"
   exits 0 countersign status
   lacks EMERGENCY
+  exits 0 countersign status plans/pr-2-one
+  says "plans/pr-2-one: applied"
   change carol two b 2
   sign two
   land two
