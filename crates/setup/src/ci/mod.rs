@@ -112,7 +112,7 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
     if !session.trusted(false).is_ok_and(|own| !matches!(own.config.ledger, Ledger::Local(_))) {
         pushes.push("a branch for the ledger".to_owned());
     }
-    if is_new {
+    if is_new && !session.trusted(false).is_ok_and(|own| own.config.keeps_records_in_refs()) {
         pushes.push("a branch for the records of merges".to_owned());
     }
     program::confirm_pushes(&pushes, &remote.repository, session)?;
