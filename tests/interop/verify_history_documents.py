@@ -32,6 +32,7 @@ class Document:
     plans: Json = field(default_factory=dict)  # only a change has any
     decisions: list[Decision] = field(default_factory=list)
     decided_changes: list["Document"] = field(default_factory=list)  # the changes whose decisions a plan has
+    is_of_a_set: bool = False
 
     @property
     def directory(self) -> str:

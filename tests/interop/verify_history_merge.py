@@ -2,7 +2,7 @@
 
 from verify_history_decisions import Judge
 from verify_history_diffs import outcomes
-from verify_history_documents import Document, documents_of_merge, is_touched
+from verify_history_documents import Document, is_touched
 from verify_history_formats import MISSING, Json, Tree, changed_paths
 from verify_history_rules import Kind, Need, need_of
 from verify_history_terms import allows
@@ -11,19 +11,11 @@ from verify_history_terms import allows
 class Merge:
     """The way from a base to a last commit. Judging it changes nothing."""
 
-    def __init__(self, base: Tree, last: Tree, judge: Judge, terms: list[Json], sets: list[Tree] | None) -> None:
-        """`sets` are the records beside the branch. With None, no document counts, not even a committed one."""
+    def __init__(self, base: Tree, last: Tree, judge: Judge, terms: list[Json], documents: list[Document]) -> None:
         self.base, self.last, self.judge, self.terms = base, last, judge, terms
         self.rules = judge.rules
         self.changed = changed_paths(base, last)
-        self.beside = [
-            document
-            for records in sets or []
-            for document in documents_of_merge(records | last, set(records), self.rules)
-        ]
-        committed = [] if sets is None else documents_of_merge(last, self.changed, self.rules)
-        names = {document.name for document in self.beside}
-        self.documents = self.beside + [document for document in committed if document.name not in names]
+        self.documents = documents
         self.void: set[Document] = set()
         while newly_void := self.find_void():
             self.void |= newly_void
@@ -38,8 +30,12 @@ class Merge:
         return [document for document in self.documents if self.passes_somewhere(document)]
 
     @property
+    def taken_documents(self) -> list[Document]:
+        return [document for document in self.passing_documents if document not in self.void]
+
+    @property
     def takes_a_document(self) -> bool:
-        return any(document not in self.void for document in self.passing_documents)
+        return bool(self.taken_documents)
 
     @property
     def is_proved_with_a_document(self) -> bool:
@@ -57,12 +53,11 @@ class Merge:
 
     @property
     def approval_ids(self) -> set[str]:
-        used = [document for document in self.documents if document not in self.beside] + self.taken_from_sets
-        return {decision.id for document in used for decision in document.decisions if decision.approves}
-
-    @property
-    def taken_from_sets(self) -> list[Document]:
-        return [document for document in self.beside if document not in self.void and self.passes_somewhere(document)]
+        """What the merge uses up. A document of a set that it does not take may belong to another merge."""
+        documents = self.taken_documents + [
+            document for document in self.documents if not document.is_of_a_set or is_touched(document, self.changed)
+        ]
+        return {decision.id for document in documents for decision in document.decisions if decision.approves}
 
     def need(self, path: str) -> Need:
         return need_of(path, self.rules, self.base, self.last, self.changed)
