@@ -31,7 +31,13 @@ class Merge:
 
     @property
     def taken_documents(self) -> list[Document]:
-        return [document for document in self.passing_documents if document not in self.void]
+        return [
+            document
+            for path in self.changed
+            for environment in self.need(path).environments
+            if self.is_signed(path, environment)
+            for document in self.signing_documents(path, environment)
+        ]
 
     @property
     def takes_a_document(self) -> bool:
