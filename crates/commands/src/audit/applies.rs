@@ -63,7 +63,7 @@ impl Walk<'_> {
     /// The rules that a receipt names. The configuration may have changed while they stayed the same.
     fn rules_of(&self, entry: &Entry) -> Vec<&Trusted> {
         let version = entry.receipt.trust_version.parse().unwrap_or(u64::MAX);
-        let mut all = self.rules.iter().map(|(_, rules)| rules);
+        let mut all = self.rules.versions().iter();
         let is_named = |rules: &&Trusted| {
             rules.root.version() == version
                 && rules.bundle.accepted_digests().contains(&entry.receipt.policy_digest)
@@ -173,8 +173,9 @@ impl Walk<'_> {
             let in_folder = Attestations::from_files(&plans::read(self.tree, &snapshot.listing)?);
             let is_beside = self
                 .rules
+                .versions()
                 .get(snapshot.rules)
-                .is_some_and(|(_, rules)| rules.config.keeps_records_in_refs());
+                .is_some_and(|rules| rules.config.keeps_records_in_refs());
             for (signed, rules) in self.possible_reviews(snapshot, in_folder)? {
                 let reviews = emergency::reviews(found, plan, environment, &signed, &rules.root);
                 let status = emergency::count_reviews(found, environment, &reviews, &rules.root);
@@ -198,7 +199,7 @@ impl Walk<'_> {
         snapshot: &Snapshot,
         mut signed: Attestations,
     ) -> Result<Vec<(Attestations, &Trusted)>, WorkflowError> {
-        let since = self.rules.iter().skip(snapshot.rules).map(|(_, rules)| rules);
+        let since = self.rules.versions().iter().skip(snapshot.rules);
         let Some(merge) = self.history.recorded_at(snapshot.step) else {
             return Ok(since.take(1).map(|rules| (signed.clone(), rules)).collect());
         };
@@ -209,7 +210,7 @@ impl Walk<'_> {
         signed
             .approvals
             .extend(self.history.records.with_late_decisions(merge).decisions(self.tree)?);
-        all.extend(self.rules.last().map(|(_, rules)| (signed, rules)));
+        all.extend(self.rules.in_force().map(|rules| (signed, rules)));
         Ok(all)
     }
 }

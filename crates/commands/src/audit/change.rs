@@ -21,8 +21,7 @@ use super::plans::{self, Examined, Examiner};
 use super::row::{Kind, Row};
 use super::walk::Walk;
 use crate::Session;
-use crate::history::{self, Merge, Step};
-use crate::rules::rule_history::{deciding_differences, is_plan_of, needs_approval};
+use crate::history::{self, Merge, Step, is_plan_of, needs_approval};
 use crate::session::checkout;
 
 /// How many causes an uncovered row names.
@@ -69,7 +68,7 @@ impl Walk<'_> {
             rule_editors: BTreeSet::new(),
         };
         let base = steps.first().and_then(|step| step.parent.as_ref());
-        let (Some((_, rules)), Some(base), Some(last)) = (self.rules.last(), base, steps.last())
+        let (Some(rules), Some(base), Some(last)) = (self.rules.in_force(), base, steps.last())
         else {
             // The audit begins with the first rules that load.
             let is_setting = |one: &Difference| {
@@ -184,8 +183,11 @@ impl Walk<'_> {
         if !request.rules.is_empty()
             || (self.bypassed_by.is_some() && examined.iter().any(is_about_rules))
         {
-            let approving =
-                if is_set_up { Some(Vec::new()) } else { self.plans_of_rules(last, &examined)? };
+            let approving = if is_set_up {
+                Some(Vec::new())
+            } else {
+                self.plans_of_rules(last, &examined, rules)?
+            };
             judged.rules_approved = Some(approving.is_some());
             judged.rule_editors =
                 editors(&authors, |path| request.rules.iter().any(|rule| rule == path)).named;
@@ -332,19 +334,15 @@ impl Walk<'_> {
         &self,
         last: &Step,
         examined: &[Examined],
+        rules: &Trusted,
     ) -> Result<Option<Vec<String>>, WorkflowError> {
-        let Some((from, rules)) = self.rules.last().filter(|(_, rules)| needs_approval(rules))
-        else {
-            return Ok(Some(Vec::new()));
-        };
-        let changed = deciding_differences(self.tree, from, &last.id, rules)?;
         let plan_of = |text| {
             let mut approved = examined.iter().filter(|one| one.passes());
             approved
                 .find(|one| is_plan_of(text, one.checks.plan().document(), rules))
                 .map(|one| one.name.clone())
         };
-        let texts = self.tree.rule_changes(&changed, rules)?;
+        let texts = self.rules.changes_to_approve(&last.id, self.tree)?;
         Ok(texts.iter().map(plan_of).collect())
     }
 }

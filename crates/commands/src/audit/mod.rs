@@ -133,7 +133,7 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     let start = crate::rules::starting_rules::find(&tree, &tip, session);
     walk.start = start.and_then(|start| steps.iter().position(|step| step.id == start));
     walk.run(session)?;
-    if walk.rules.is_empty() {
+    if walk.rules.in_force().is_none() {
         return Err(WorkflowError::new(Code::TrustInvalid, format!("no commit up to {tip} has rules that load"))
             .hint("commit countersign.toml and trust.json to the protected branch, or name another with --branch"));
     }

@@ -12,7 +12,7 @@ use countersign_core::instant::Instant;
 use countersign_gate::standing::{StandingFolder, TERMS_FILE};
 use countersign_ledger::StoredPlan;
 use countersign_project::attestations::Attestations;
-use countersign_project::git::{AuthoredCommit, Difference, ObjectId};
+use countersign_project::git::{AuthoredCommit, Difference};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -22,8 +22,7 @@ use super::plans::{self, Listing};
 use super::receipts::Receipts;
 use super::row::{Kind, Row};
 use crate::Session;
-use crate::history::{self, History, MAX_COMMITS, Merge, Step};
-use crate::session::checkout;
+use crate::history::{self, ApprovedRules, History, MAX_COMMITS, Merge, Step};
 
 /// How many commits are read from Git at once, and the most that their files may have, in bytes.
 pub(super) const BATCH: usize = 200;
@@ -53,8 +52,7 @@ pub(super) struct Walk<'w> {
     pub(super) rules_since: Option<usize>,
     /// The last commit of the first push. Up to there, the rules change without approval.
     pub(super) start: Option<usize>,
-    /// Each approved version of the rules, with its commit. The last one is in force.
-    pub(super) rules: Vec<(ObjectId, Trusted)>,
+    pub(super) rules: ApprovedRules,
     /// Who has changed the rules since, without approval; `None` if nobody has.
     pub(super) bypassed_by: Option<BTreeSet<Label>>,
     pub(super) plans: BTreeMap<String, Listing>,
@@ -86,7 +84,7 @@ impl<'w> Walk<'w> {
             period: (None, None),
             rules_since: None,
             start: None,
-            rules: Vec::new(),
+            rules: ApprovedRules::default(),
             bypassed_by: None,
             plans: BTreeMap::new(),
             standing: BTreeMap::new(),
@@ -101,7 +99,7 @@ impl<'w> Walk<'w> {
     pub(super) fn run(&mut self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
         let (mut at, mut loaded) = (0, 0);
         while at < self.history.steps.len() {
-            if at >= loaded && !self.rules.is_empty() {
+            if at >= loaded && self.rules.in_force().is_some() {
                 session.progress(&format!("judging commit {at} of {}", self.history.steps.len()));
                 self.preload(at)?;
                 loaded = at + BATCH;
@@ -145,7 +143,7 @@ impl<'w> Walk<'w> {
 
     /// The merges from a commit on that have records beside the branch.
     fn possible_merges(&self, at: usize) -> Vec<Merge> {
-        let Some((_, rules)) = self.rules.last() else { return Vec::new() };
+        let Some(rules) = self.rules.in_force() else { return Vec::new() };
         let mut merges = self.history.recorded_from(at, rules);
         if merges.iter().any(|merge| merge.seen_at.is_some()) {
             merges.retain(|merge| merge.seen_at.is_some());
@@ -169,7 +167,7 @@ impl<'w> Walk<'w> {
     fn preload(&mut self, at: usize) -> Result<(), WorkflowError> {
         let steps = self.history.steps.iter().skip(at);
         let is_read = |one: &&Difference| {
-            let config = self.rules.last().map(|(_, rules)| &rules.config);
+            let config = self.rules.in_force().map(|rules| &rules.config);
             let path = one.path.strip_prefix(self.tree.prefix()).unwrap_or_default();
             (is_plan_record("", path) && one.after.is_some())
                 || config.is_some_and(|config| {
@@ -194,7 +192,7 @@ impl<'w> Walk<'w> {
     /// The later commits with which an uncovered one may have been pushed: the last of a rebased request
     /// brings a signature, and the receipt of a standing approval names its push.
     fn possible_ends(&self, at: usize) -> Vec<usize> {
-        let Some((_, rules)) = self.rules.last() else { return Vec::new() };
+        let Some(rules) = self.rules.in_force() else { return Vec::new() };
         let is_before =
             |base: &str| self.history.steps.iter().take(at).any(|step| step.id.as_str() == base);
         let can_end = |end: &usize| {
@@ -263,7 +261,7 @@ impl<'w> Walk<'w> {
         for (name, listing) in plans::changed_plans(self.tree, &self.plans, &differences)? {
             self.pending.remove(&name);
             if let Some(bytes) = plans::read_document(self.tree, &listing)? {
-                let rules = self.rules.len().saturating_sub(1);
+                let rules = self.rules.versions().len().saturating_sub(1);
                 let snapshot =
                     Snapshot { name: name.clone(), listing: listing.clone(), step, rules };
                 self.snapshots.entry(Digest::of(&bytes)).or_default().push(snapshot);
@@ -286,19 +284,18 @@ impl<'w> Walk<'w> {
         Ok(())
     }
 
-    /// Rules that do not load judge nothing. Their repair is compared with the last ones that did.
     fn load_rules(
         &mut self,
         last: &Step,
         step: usize,
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
-        let folder = checkout::extract_rules(self.tree, &last.id, session)?;
-        let Ok(rules) = Trusted::load(folder.path()) else {
+        let is_first = self.rules.in_force().is_none();
+        if !self.rules.accept(&last.id, self.tree, session)? {
             self.bypassed_by.get_or_insert_default();
             return Ok(());
-        };
-        if self.rules.is_empty() {
+        }
+        if is_first {
             let author = self
                 .commits
                 .get(step)
@@ -308,14 +305,12 @@ impl<'w> Walk<'w> {
             let row = Row::new(Kind::RuleChange, last.time, last.id.to_string(), author);
             self.rows.push(Row { reason: "the first rules".to_owned(), step: Some(step), ..row });
         }
-        self.rules.push((last.id.clone(), rules));
         self.bypassed_by = None;
         // These rules may name other programs and addresses.
         session.with_cache(|known| known.external_access = None);
         Ok(())
     }
 
-    /// Standing approvals count by their signatures, so they follow the branch even where the rules do not.
     fn load_standing(&mut self) -> Result<(), WorkflowError> {
         let mut folders = Vec::new();
         for (name, listing) in &self.standing {
@@ -327,9 +322,7 @@ impl<'w> Walk<'w> {
                 attestations: Attestations::from_files(&files),
             });
         }
-        if let Some((_, rules)) = self.rules.last_mut() {
-            rules.standing = folders;
-        }
+        self.rules.set_standing(folders);
         Ok(())
     }
 }

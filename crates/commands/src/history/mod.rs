@@ -1,8 +1,10 @@
 //! Reads the protected branch for all that judge its past: the audit, the publisher and the history of
-//! the rules. It lists the commits, divides them into merges, and finds the records of each merge.
+//! the rules. It lists the commits, divides them into merges, finds the records of each merge, and keeps
+//! the rules that are in force.
 //!
 //! Nothing here is a verdict. Records count only by their signatures, which the gate verifies.
 
+mod approved_rules;
 mod merges;
 mod records;
 
@@ -14,8 +16,9 @@ use countersign_change::request::{RequestError, WorkTree};
 use countersign_core::instant::Instant;
 use countersign_project::git::{Commit, Difference, ObjectId};
 
+pub(crate) use approved_rules::{ApprovedRules, is_plan_of, needs_approval};
 pub(crate) use merges::Merge;
-pub(crate) use records::{FetchedRecords, fetch_if_used, uses_refs};
+pub(crate) use records::{FetchedRecords, add_late_decisions, fetch_if_used, uses_refs};
 
 /// How many commits a rebased pull request may have, unless an entry names them.
 pub(crate) const MAX_COMMITS: usize = 100;

@@ -57,10 +57,15 @@ impl FetchedRecords {
     pub(crate) fn with_late_decisions(&self, merge: &RecordedMerge) -> Records {
         let mut records = merge.records.clone();
         for (request, _) in self.remaining.iter().filter(|(_, last)| *last == merge.entry.last) {
-            let rejections = format!("{}/approvals/", request.directory());
-            records = records.only(|path| !path.starts_with(&rejections));
-            records.join(&request.records.only(|path| path.contains("/approvals/")));
+            add_late_decisions(&mut records, request);
         }
         records
     }
+}
+
+/// Adds what people have signed in a ref since its merge, and drops the rejections that they have withdrawn.
+pub(crate) fn add_late_decisions(records: &mut Records, request: &RequestRef) {
+    let rejections = format!("{}/approvals/", request.directory());
+    *records = records.only(|path| !path.starts_with(&rejections));
+    records.join(&request.records.only(|path| path.contains("/approvals/")));
 }

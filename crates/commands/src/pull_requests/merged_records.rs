@@ -19,6 +19,7 @@ use countersign_verify::approval;
 use countersign_verify::beside::{EntryFormat, MergeEntry};
 
 use crate::Session;
+use crate::history::add_late_decisions;
 use crate::ledger::selection::LedgerSelection;
 use crate::plan_files::unapplied::Unapplied;
 use crate::session::keys;
@@ -78,10 +79,7 @@ pub fn record(
     }
     for (request, merge) in remaining_refs(tree, &recorded)? {
         if merge.entry.last == last.as_str() && ids.contains(request.id.as_str()) {
-            // People may have signed again since the last try, or withdrawn a rejection.
-            let directory = format!("{}/approvals/", request.directory());
-            records = records.only(|path| !path.starts_with(&directory));
-            records.join(&request.records.only(|path| path.contains("/approvals/")));
+            add_late_decisions(&mut records, &request);
         }
     }
     if earlier.is_none_or(|earlier| earlier.records != records) {

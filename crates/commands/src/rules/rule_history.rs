@@ -1,29 +1,28 @@
-//! Checks that each version of the trusted side was approved under the one before it, so that a push
-//! past the required check cannot choose the rules for later applies.
+//! Looks for the approval of each version of the rules, before they judge an apply.
+//!
+//! This runs after every merge, so it visits only the commits that change rules. Unlike the audit, it
+//! takes an approval whenever it was merged: a late one must unlock the pipeline.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
     Authors, RULES_TARGET, RecordedMerges, Records, RequestError, TextChange, WorkTree, config_at,
-    editors, export_change_of, export_path, is_git_or_ci_config,
+    editors, export_change_of, export_path,
 };
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::ids::Digest;
 use countersign_core::trust::root::TrustRoot;
 use countersign_gate::{Submission, VerifyInputs, approval};
-use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::Class;
-use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;
-use countersign_project::git::{Difference, ObjectId};
+use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::starting_rules;
 use crate::Session;
-use crate::history::{self, FetchedRecords};
+use crate::history::{self, ApprovedRules, FetchedRecords, is_plan_of};
 use crate::ledger::selection::LedgerSelection;
 use crate::plan_files::folder;
 use crate::session::checkout;
@@ -109,13 +108,13 @@ pub(crate) fn ensure_approved_since(
         commits.insert(0, since.clone());
         commits.push(tip.clone());
     }
-    let mut walk = Walk::new(tree, repository.head()?.unwrap_or_else(|| tip.clone()))?;
+    let mut search = Search::new(tree, repository.head()?.unwrap_or_else(|| tip.clone()))?;
     let mut first_unapproved = None;
     for commit in &commits {
         first_unapproved =
-            if walk.advance(commit, session)? { None } else { first_unapproved.or(Some(commit)) };
+            if search.advance(commit, session)? { None } else { first_unapproved.or(Some(commit)) };
     }
-    let (Some(commit), Some((accepted, _))) = (first_unapproved, walk.accepted) else {
+    let (Some(commit), Some(accepted)) = (first_unapproved, search.rules.commit()) else {
         return Ok(());
     };
     Err(WorkflowError::new(Code::ApprovalRequired, "the rules on this branch are not approved; nothing was applied")
@@ -124,10 +123,9 @@ pub(crate) fn ensure_approved_since(
   .hint("if that quorum has lost its keys, an administrator passes `--rules-since COMMIT`"))
 }
 
-struct Walk<'t> {
+struct Search<'t> {
     tree: &'t WorkTree,
-    /// The latest approved rules.
-    accepted: Option<(ObjectId, Trusted)>,
+    rules: ApprovedRules,
     /// Each plan approves one step, so that it cannot bring back rules that were replaced.
     used: BTreeSet<Digest>,
     /// The newest commit that may have plans. The merge at hand can approve the rules of its base.
@@ -138,7 +136,7 @@ struct Walk<'t> {
     records: Vec<Records>,
 }
 
-impl<'t> Walk<'t> {
+impl<'t> Search<'t> {
     fn new(tree: &'t WorkTree, head: ObjectId) -> Result<Self, RequestError> {
         let fetched = FetchedRecords::read(tree)?;
         let mut plans = find_plans_of_rules(tree, &head)?;
@@ -154,31 +152,36 @@ impl<'t> Walk<'t> {
             plans.extend(names.unwrap_or_default());
             records.push(request.records.clone());
         }
-        Ok(Self { tree, accepted: None, used: BTreeSet::new(), head, plans, records })
+        Ok(Self {
+            tree,
+            rules: ApprovedRules::default(),
+            used: BTreeSet::new(),
+            head,
+            plans,
+            records,
+        })
     }
 
     /// Accepts the rules of `commit` if they load and are approved.
     fn advance(&mut self, commit: &ObjectId, session: &Session<'_>) -> Result<bool, WorkflowError> {
         let tree = self.tree;
         let mut plans = Vec::new();
-        if let Some((from, previous)) =
-            self.accepted.as_ref().filter(|(_, rules)| needs_approval(rules))
+        let texts = self.rules.changes_to_approve(commit, tree)?;
+        if !texts.is_empty()
+            && let Some((from, previous)) = self.rules.commit().zip(self.rules.in_force())
         {
-            let rules = deciding_differences(tree, from, commit, previous)?;
             let authors = Authors::named_in_history(tree.repository(), from, commit, previous)?;
-            let editors = editors(&authors, |path| rules.iter().any(|one| one.path == path));
+            let editors =
+                editors(&authors, |path| texts.iter().any(|text| text.paths.contains(path)));
             let submission = Submission::Merged { editors };
-            for text in tree.rule_changes(&rules, previous)? {
+            for text in texts {
                 let Some(plan) = self.find_approved(&text, previous, &submission, session)? else {
                     return Ok(false);
                 };
                 plans.push(plan);
             }
         }
-        let folder = checkout::extract_rules(tree, commit, session)?;
-        // Rules that do not load judge nothing. Their repair is compared with the last ones that did.
-        if let Ok(rules) = Trusted::load(folder.path()) {
-            self.accepted = Some((commit.clone(), rules));
+        if self.rules.accept(commit, tree, session)? {
             self.used.extend(plans);
         }
         Ok(true)
@@ -281,42 +284,4 @@ fn find_plans_of_rules(tree: &WorkTree, tip: &ObjectId) -> Result<Vec<String>, R
         tree.repository().files_with_text(tip, &tree.plan_path("*"), r#""scope":"rules""#)?;
     let names = files.iter().filter_map(|path| path.rsplit('/').nth(1));
     Ok(names.filter(|name| !name.starts_with('.')).map(str::to_owned).collect())
-}
-
-/// The rule files that differ between two commits, and have a say in what is applied.
-pub(crate) fn deciding_differences(
-    tree: &WorkTree,
-    from: &ObjectId,
-    to: &ObjectId,
-    previous: &Trusted,
-) -> Result<Vec<Difference>, RequestError> {
-    let differences = tree.repository().differences(from, to)?;
-    let mut rules = tree.changed_rules(&differences, to, &previous.config)?;
-    rules.retain(|rule| decides(&rule.path));
-    Ok(rules)
-}
-
-/// Whether a plan has exactly those changes of `text` that decide what is applied, under a quorum as
-/// high as theirs.
-pub(crate) fn is_plan_of(text: &TextChange, plan: &PlanDocument, previous: &Trusted) -> bool {
-    let highest = |environment: &Label| {
-        let requirement = previous.root.requirement(environment, Class::DataLoss);
-        requirement.map(|one| (one.demands, one.requester_may_approve))
-    };
-    let paths = plan.effect.changes.iter().filter_map(|one| edited_file::path_of(&one.id));
-    plan.effect.target.is_rules()
-        && highest(&plan.proposal.environment) == highest(&text.environment)
-        && text.is_part_of(plan)
-        && paths.filter(|path| decides(path)).count() == text.paths.len()
-}
-
-/// While one person is enrolled, there is nobody whose approval they could bypass.
-pub(crate) fn needs_approval(rules: &Trusted) -> bool {
-    rules.config.approve_rule_changes
-        && rules.root.principals().filter(|one| !one.is_machine()).count() > 1
-}
-
-/// Whether a rule file has a say in what is applied.
-fn decides(path: &str) -> bool {
-    !is_git_or_ci_config(path) && !path.ends_with("_test.rego")
 }
