@@ -2,20 +2,17 @@
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use countersign_change::request::{
-    RemovedPlan, WorkTree, export_change_of, export_path, removed_plans,
-};
+use countersign_change::request::{RemovedPlan, WorkTree, removed_plans};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::Plan;
+use countersign_project::files;
 use countersign_project::files::line_endings::crlf_to_lf;
-use countersign_project::files::{self, Scratch};
 use countersign_project::git::GitEnvironment;
 use countersign_project::trusted::Trusted;
-use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::change::Change;
 
 use crate::Session;
@@ -102,32 +99,4 @@ impl<'p> PlanIndex<'p> {
 /// How Git is run to read plans from the history.
 pub(crate) fn git_for_history(session: &Session<'_>) -> GitEnvironment {
     git_environment(checkout::LOCAL_TIMEOUT, session)
-}
-
-/// A plan's folder from the history, which is deleted on drop.
-pub(crate) struct RestoredPlan {
-    pub(crate) path: PathBuf,
-    _files: Scratch,
-}
-
-/// Copies the plan at `typed` out of the history; `None` if it is in the work tree, or never was.
-pub(crate) fn restore_if_removed(
-    typed: &Path,
-    session: &Session<'_>,
-) -> Result<Option<RestoredPlan>, WorkflowError> {
-    let path = session.path(typed);
-    let folder = if path.ends_with("plan.json") { path.parent().unwrap_or(&path) } else { &path };
-    if folder.exists() || !folder.parent().is_some_and(|parent| parent.ends_with("plans")) {
-        return Ok(None);
-    }
-    let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else { return Ok(None) };
-    let Some(head) = tree.repository().head()? else { return Ok(None) };
-    let removed = removed_plans(&tree, &head)?;
-    let Some(plan) = removed.iter().find(|plan| folder.ends_with(&plan.name)) else {
-        return Ok(None);
-    };
-    let (files, place) = (checkout::temp_folder("base", session)?, format!("plans/{}", plan.name));
-    export_path(&tree, &plan.last_commit, &format!("{}{place}", tree.prefix()), &files)?;
-    export_change_of(&plan.name, &plan.last_commit, &tree, &files)?;
-    Ok(Some(RestoredPlan { path: files.path().join(place), _files: files }))
 }

@@ -5,4 +5,5 @@ pub mod folder;
 pub(crate) mod index;
 pub(crate) mod receipts;
 pub mod removal;
+pub(crate) mod restore;
 pub mod unapplied;

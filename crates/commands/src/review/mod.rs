@@ -14,6 +14,7 @@ use countersign_project::workflow_error::WorkflowError;
 use crate::Session;
 use crate::plan_files::folder::{self, PlanFolder};
 use crate::plan_files::receipts::was_applied;
+use crate::plan_files::restore::open_even_if_recorded;
 use crate::rules::rule_history::rules_before;
 
 /// A plan, with its verdict and approvals if available.
@@ -46,8 +47,19 @@ pub fn review(
     let most = trusted.as_ref().map_or(Limits::default(), |trusted| trusted.config.limits);
     let mut found = Vec::with_capacity(plans.len());
     for typed in &folder::with_plans_of_changes(plans, most.max_plan_bytes, session)? {
-        let folder = folder::open(typed, most.max_plan_bytes, session)?;
-        let read = load_content(&folder, trusted.as_ref(), session)?;
+        let (folder, recorded) = match &trusted {
+            Ok(trusted) => open_even_if_recorded(typed, trusted, session)?,
+            Err(_) => (folder::open(typed, most.max_plan_bytes, session)?, None),
+        };
+        let read = if recorded.is_some() {
+            let place = &folder.display_path;
+            plan_alone(
+                &folder,
+                format!("It was merged: `countersign status {place}` shows the result."),
+            )?
+        } else {
+            load_content(&folder, trusted.as_ref(), session)?
+        };
         found.push(PlanReview { place: folder.display_path, content: read });
     }
     Ok(found)
@@ -58,21 +70,22 @@ fn load_content(
     trusted: Result<&Trusted, &WorkflowError>,
     session: &mut Session<'_>,
 ) -> Result<ReviewContent, WorkflowError> {
-    let alone = |why: String| {
-        let plan = folder.plan()?;
-        let notes = [plan.risk_notes(), &[why]].concat();
-        Ok(ReviewContent::PlanOnly(Box::new(plan), notes))
-    };
     let trusted = match trusted {
         Ok(trusted) => trusted,
         Err(fault) => {
             let why = fault.message();
-            return alone(format!("The verdict and the approvals are not known: {why}."));
+            return plan_alone(
+                folder,
+                format!("The verdict and the approvals are not known: {why}."),
+            );
         }
     };
     if was_applied(&folder.folder)? {
         let place = &folder.display_path;
-        return alone(format!("It was applied: `countersign log {place}` shows the result."));
+        return plan_alone(
+            folder,
+            format!("It was applied: `countersign log {place}` shows the result."),
+        );
     }
     let papers = folder.attestations(&[], session)?;
     // Skip the ledger, which may be remote. `status` and `verify` query it.
@@ -85,4 +98,10 @@ fn load_content(
     );
     let examined = examined.map_err(|refusal| refusal.to_error(&folder.display_path))?;
     Ok(ReviewContent::Examined(Box::new(examined)))
+}
+
+fn plan_alone(folder: &PlanFolder, why: String) -> Result<ReviewContent, WorkflowError> {
+    let plan = folder.plan()?;
+    let notes = [plan.risk_notes(), &[why]].concat();
+    Ok(ReviewContent::PlanOnly(Box::new(plan), notes))
 }

@@ -24,8 +24,8 @@ use serde::Serialize;
 
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
-use crate::plan_files::index::restore_if_removed;
 use crate::plan_files::receipts::{self, Receipts};
+use crate::plan_files::restore::open_even_if_recorded;
 use crate::plan_files::{changed_files, folder};
 use crate::rules::rule_history::rules_before;
 
@@ -240,19 +240,8 @@ fn plan_status(
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<PlanStatus, WorkflowError> {
-    let recorded = if trusted.config.keeps_records_in_refs() {
-        restore_if_removed(typed, session)?
-    } else {
-        None
-    };
-    let path = recorded.as_ref().map_or(typed, |copy| &copy.path);
-    let mut folder = folder::open(path, trusted.config.limits.max_plan_bytes, session)?;
+    let (folder, _copy) = open_even_if_recorded(typed, trusted, session)?;
     let papers = folder.attestations(&[], session)?;
-    if recorded.is_some() {
-        // The copy is gone when somebody reads the result.
-        folder.raw_path = typed.display().to_string();
-        folder.display_path = countersign_review::shell_quote(&folder.raw_path);
-    }
     let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(trusted, session)?;
     let examined = folder.check_offline(
         &papers,

@@ -20,7 +20,7 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::{PlanningContext, write};
 use crate::Session;
-use crate::plan_files::index::restore_if_removed;
+use crate::plan_files::restore::restore_if_removed;
 use crate::status::{PlanState, status};
 use crate::targets::connect::{self, ConnectOptions};
 
