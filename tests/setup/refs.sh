@@ -268,6 +268,11 @@ an_emergency_is_reviewed_in_its_pull_request() {
   lacks EMERGENCY
   exits 0 countersign status plans/pr-2-one
   says "plans/pr-2-one: applied"
+  git update-ref -d refs/remotes/origin/countersign-records
+  exits 0 countersign status plans/one
+  says "plans/pr-2-one: applied"
+  exits 0 countersign review plans/pr-2-one
+  says "It was merged" ConfigMap
   change carol two b 2
   sign two
   land two
@@ -436,4 +441,28 @@ gitlab_must_review_what_nobody_signs() {
   facts '{"free": true}'
   exits 1 protect
   says "cannot require a review"
+}
+
+an_encrypted_manifest_is_signed_by_its_digest() {
+  team github
+  rules less sign_from
+  encrypt() { printf '\0GITCRYPT\0\377%s' "$1" >manifests/secret.yaml; }
+  as carol && branch new && encrypt one && push
+  exits 11 check new carol
+  says manifests/secret.yaml
+  sign new
+  land new
+
+  as carol && branch both && encrypt two && web 3 1.0 && push
+  sign both
+  as carol && encrypt three && push
+  exits 11 check both carol
+  sign both
+  land both
+  branch main
+  exits 0 countersign audit
+
+  as carol && branch wide && iconv -t UTF-16 manifests/a.yaml >manifests/wide.yaml && push
+  exits 1 check wide carol
+  says "not UTF-8"
 }

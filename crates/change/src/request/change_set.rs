@@ -43,6 +43,8 @@ pub struct ChangeSet {
     pub differences: Vec<Difference>,
     /// Files of targets that are not built, sorted by path.
     pub files: Vec<ChangedFile>,
+    /// The paths of such files that are encrypted. They are among the `sources` instead.
+    pub(super) encrypted: BTreeSet<String>,
     /// What changes in each target that has been built.
     pub built: BTreeMap<TargetName, BuiltChange>,
     /// The targets that only a build can tell about, and that have not been built.
@@ -122,12 +124,18 @@ impl ChangeSet {
     ) -> Result<Self, RequestError> {
         let config = &rules.config;
         let changed_rules = tree.changed_rules(&differences, after, config)?;
+        let mut files = plain_files::read(tree, &differences, config)?;
+        let encrypted = files
+            .extract_if(.., |file| file.is_signed_as_ciphertext(config))
+            .map(|file| format!("{}{}", tree.prefix(), file.path))
+            .collect();
         let mut changes = Self {
             before: before.clone(),
             after: after.clone(),
             after_with_records: after.clone(),
             prefix: tree.prefix().to_owned(),
-            files: plain_files::read(tree, &differences, config)?,
+            files,
+            encrypted,
             differences,
             built: BTreeMap::new(),
             not_built: config

@@ -12,8 +12,10 @@ use countersign_project::git::{Difference, Entry, EntryKind, ObjectId, Repositor
 use super::WorkTree;
 use super::error::RequestError;
 use super::is_plan_record;
-use super::owner::owners;
+use super::owner::{Owner, owners};
 use super::rules::is_only_rule;
+
+const GIT_CRYPT_HEADER: &[u8] = b"\0GITCRYPT\0";
 
 /// A changed file of a target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +45,21 @@ impl ChangedFile {
             Ok((before, after)) => Ok(FileChange { path, before, after }),
             Err(source) => Err(RequestError::Secrets { path, source }),
         }
+    }
+
+    /// Whether people sign it by its digests, because Git has only the ciphertext. No other binary file
+    /// is signed so: `kubectl` reads UTF-16, which would take objects past the policies.
+    pub(super) fn is_signed_as_ciphertext(&self, config: &Config) -> bool {
+        let sides = Vec::from_iter(self.before.iter().chain(&self.after));
+        let is_directory = |owner: &Owner<'_>| {
+            config
+                .target(owner.environment, owner.name)
+                .is_ok_and(|target| target.as_directory().is_some())
+        };
+        config.signs_changes()
+            && !sides.is_empty()
+            && sides.iter().all(|bytes| bytes.starts_with(GIT_CRYPT_HEADER))
+            && owners(config, &self.path).iter().all(is_directory)
     }
 
     /// Whether `exempt-class-none` lets it pass without a plan.

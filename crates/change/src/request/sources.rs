@@ -121,6 +121,7 @@ impl ChangeSet {
             self.new_entry_points.iter().flat_map(|new| &new.built.sources).cloned().collect();
         let is_read = |path: &str| {
             of_new_entry_points.contains(path)
+                || self.encrypted.contains(path)
                 || readers.get(path).is_some_and(|targets| !targets.is_empty())
         };
         let verifier = rules.for_verifier(&self.prefix);
@@ -148,7 +149,7 @@ impl ChangeSet {
                 continue;
             }
             let readers = readers.remove(&path).unwrap_or_default();
-            let folders = self.folders_of(&path, config);
+            let mut folders = self.folders_of(&path, config);
             let mut environments: BTreeSet<Label> =
                 readers.iter().map(|(environment, _)| environment.clone()).collect();
             let is_unread = readers.is_empty() && self.not_built.is_empty();
@@ -161,6 +162,10 @@ impl ChangeSet {
                     environments.clear();
                 }
                 environments.extend(by_paths);
+            }
+            if self.encrypted.contains(&path) {
+                // No plan of those directories has its text.
+                environments.append(&mut folders);
             }
             let has_unknown_effect = unknown_inputs.reads(&path);
             let source =
