@@ -56,7 +56,8 @@ impl Discovered {
         if discovery.is_empty() {
             return Err(WorkflowError::new(Code::Error, "no manifests, charts or root modules were found")
                 .hint("name a directory of manifests with --manifests PATH")
-                .hint("or a root module with --opentofu DIR, a cluster with --context NAME, or a stack with --stack NAME"));
+                .hint("or a root module with --opentofu DIR, a cluster with --context NAME, or a stack with --stack NAME")
+.hint("for helmfile, Tanka or cdk8s, name its directory with --manifests, then set `render = \"command\"` in that target: see docs/reference/render-commands.md"));
         }
         let default = discovery.default_environment(&args.env);
         let modules = module_tables(&discovery, project, &default, session)?;
