@@ -25,18 +25,28 @@ const MERGES: [usize; 3] = [1_250, 2_500, 5_000];
 const SERVICES: usize = 200;
 const RUNS: usize = 3;
 
+/// Where the records of earlier merges are.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Kept {
+    Beside,
+    LastHundred,
+    All,
+}
+
 fn main() {
     println!("records kept  merges  seconds  CPU seconds  MB");
-    for kept in [Some(100), None] {
+    for kept in [Kept::Beside, Kept::LastHundred, Kept::All] {
         let history = make_history(kept);
         for merges in MERGES {
-            let repository = TestRepository::of(&history.commits[..=merges]);
+            let mut beside = history.beside.clone();
+            beside.records.truncate(merges);
+            let repository = TestRepository::of(&history.commits[..=merges]).with(&beside);
             // As in a clone, the objects are stored as differences from newer ones.
             repository.git(&["repack", "-adfq"]);
             let mut runs: Vec<Run> = (0..RUNS).map(|_| measure(&repository)).collect();
             runs.sort_by_key(|run| run.time);
             let Run { time, cpu_seconds, kilobytes } = runs[RUNS / 2];
-            let kept = kept.map_or("all".to_owned(), |kept| kept.to_string());
+            let kept = format!("{kept:?}");
             let seconds = time.as_secs_f64();
             let megabytes = kilobytes * 1_024 / 1_000_000;
             println!(
@@ -46,24 +56,33 @@ fn main() {
     }
 }
 
-/// Each merge edits one of the services, and has a change, a plan and two approvals. It deletes the
-/// records of an earlier merge, unless all are kept.
-fn make_history(kept: Option<usize>) -> History {
+/// Each merge edits one of the services, and has a change, a plan and two approvals.
+fn make_history(kept: Kept) -> History {
     let mut history = History::beginning("2025-01-01T00:00:00Z".parse().unwrap(), "");
     let path = |merge: usize| format!("prod/service-{}/deployment.yaml", merge % SERVICES);
     for service in 0..SERVICES {
         history.write(&path(service), MANIFEST);
     }
-    history.pin();
+    history.enrol_applier();
+    let mut recorded = Vec::new();
     for merge in 0..MERGES[2] {
         let edit = history.write(&path(merge), &MANIFEST.replace("1.0", &format!("2.{merge}")));
         let [change, _] = history.propose_with_plan(&format!("pr{merge}"), &[edit]);
         history.approve(&change, OPERATORS);
-        if let Some(old) = kept.and_then(|kept| merge.checked_sub(kept)) {
+        if kept == Kept::Beside {
+            recorded.push(history.take_records());
+        } else if kept == Kept::LastHundred
+            && let Some(old) = merge.checked_sub(100)
+        {
             history.remove_all(&format!("plans/pr{old}/"));
             history.remove_all(&format!("plans/pr{old}-change/"));
         }
         history.commit();
+    }
+    history.beside.ids = TestRepository::of(&history.commits).ids;
+    for (base, records) in recorded.iter().enumerate() {
+        let time = history.commits[base + 1].time;
+        history.add_entry("applier", [base, base + 1], records, |entry| entry.time = time);
     }
     history
 }

@@ -171,7 +171,13 @@ class Walk:
             record
             for record in self.beside.starting_at(self.commits[base].id)
             if self.numbers.get(record.entry.last, 0) > base and record.entry.is_valid(self.rules())
+            if not self.spans_an_older_entry(base, record)
         ]
+
+    def spans_an_older_entry(self, base: int, record: RecordSet) -> bool:
+        between = {commit.id for commit in self.commits[base + 1 : self.numbers[record.entry.last]]}
+        older = self.beside.records[: self.beside.records.index(record)]
+        return any(other.entry.base in between and other.entry.is_valid(self.rules()) for other in older)
 
     def try_recorded(self, base: int, last: int, record: RecordSet) -> Merge:
         rules = self.rules()

@@ -133,7 +133,7 @@ def is_harmless(path: str, file: File) -> bool:
         record = parse_object(file.text)
     except MALFORMED:
         return False
-    return "items" not in record and record.get("apiVersion", "countersign/v1") == "countersign/v1"
+    return record.get("items") is None and record.get("apiVersion") in (None, "countersign/v1")
 
 
 class Kind(Enum):

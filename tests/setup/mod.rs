@@ -131,6 +131,7 @@ scripts! {
         an_emergency_is_reviewed_in_its_pull_request,
         a_project_switches_with_pull_requests_open,
         a_ref_cannot_hide_what_the_branch_has,
+        a_later_entry_hides_no_recorded_push_from_the_audit,
         an_encrypted_manifest_is_signed_by_its_digest,
         only_what_is_dangerous_or_unknown_needs_a_signature,
         github_must_review_what_nobody_signs,

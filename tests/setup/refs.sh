@@ -466,3 +466,19 @@ an_encrypted_manifest_is_signed_by_its_digest() {
   exits 1 check wide carol
   says "not UTF-8"
 }
+
+a_later_entry_hides_no_recorded_push_from_the_audit() {
+  team github
+  change carol one a 2
+  sign one
+  as alice && branch main
+  echo 'kubectl delete namespace shop' >deploy.sh
+  git add -A && git commit -qm Push && git push -q origin main
+  exits 11 merged
+  git revert --no-edit HEAD && git push -q origin main
+  squash one
+  (runner && COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier countersign ci merged --base HEAD~3)
+  branch main
+  exits 11 countersign audit
+  same "$(countersign audit -o json | jq -c '[.rows[-3:][].kind]')" '["uncovered","uncovered","approved"]'
+}

@@ -226,10 +226,6 @@ impl Document {
         }
     }
 
-    pub(crate) fn renamed(self, name: &str) -> Self {
-        Self { name: name.to_owned(), ..self }
-    }
-
     fn add_decisions(&mut self, files: &[ApprovalFile], root: &TrustRoot) {
         for file in files {
             let mut is_about_change = false;

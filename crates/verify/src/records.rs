@@ -48,7 +48,7 @@ pub fn is_record(prefix: &str, path: &str) -> bool {
 
 fn is_statement(file: &str) -> bool {
     let Some(("approvals" | "receipts", name)) = file.split_once('/') else { return false };
-    name.trim_end_matches(".sig").ends_with(".json") && !name.contains('/')
+    (name.ends_with(".json") || name.ends_with(".json.sig")) && !name.contains('/')
 }
 
 /// The prefix of the project whose record a path would be. A repository can have several projects.

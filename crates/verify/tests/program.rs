@@ -85,19 +85,6 @@ fn the_report_says_why_a_path_is_not_signed() {
 }
 
 #[test]
-fn the_report_names_the_directory_that_a_change_is_in() {
-    let mut history = History::new();
-    let edit = history.scale(PROD);
-    let change = history.propose("scale", &["prod"], &[edit]);
-    history.approve(&change, OPERATORS);
-    for (path, file) in history.remove_all("plans/") {
-        history.put(&path.replace("scale", "moved"), Some(file));
-    }
-    history.commit();
-    assert_ends(&TestRepository::of(&history.commits).run(&[]), 0, "plans/moved-change by");
-}
-
-#[test]
 fn a_range_has_a_beginning_and_an_end() {
     let mut history = one_signed_merge(History::new());
     history.scale(STAGING);

@@ -53,15 +53,10 @@ pub(super) fn place_entries(steps: &[Step], recorded: &RecordedMerges) -> Vec<Ve
 }
 
 impl History<'_> {
-    /// The entries that claim a commit, newest first, each with its range.
-    fn entries_at(
-        &self,
-        at: usize,
-    ) -> impl Iterator<Item = (RangeInclusive<usize>, &RecordedMerge)> {
+    /// The entries that claim a commit, newest first.
+    fn entries_at(&self, at: usize) -> impl Iterator<Item = (&PlacedEntry, &RecordedMerge)> {
         let placed = self.entries.get(at).into_iter().flatten();
-        placed.filter_map(|entry| {
-            Some((entry.range.clone(), self.records.recorded.all().get(entry.position)?))
-        })
+        placed.filter_map(|entry| Some((entry, self.records.recorded.all().get(entry.position)?)))
     }
 
     /// The newest records that claim a commit.
@@ -74,16 +69,36 @@ impl History<'_> {
     pub(crate) fn recorded_from(&self, at: usize, rules: &Trusted) -> Vec<Merge> {
         let base = self.steps.get(at).and_then(|step| step.parent.as_ref());
         let mut merges = Vec::new();
-        for (range, recorded) in self.entries_at(at) {
-            let entry = MergeEntry::verified(&recorded.envelope, &rules.config.name, &rules.root);
-            let entry = entry.filter(|entry| base.is_some_and(|base| base.as_str() == entry.base));
+        for (placed, recorded) in self.entries_at(at) {
+            let range = at..=*placed.range.end();
+            if self.divides_anew(&range, placed.position, rules) {
+                continue;
+            }
+            let entry = verified_entry(recorded, rules)
+                .filter(|entry| base.is_some_and(|base| base.as_str() == entry.base));
             merges.push(Merge {
-                range: at..=*range.end(),
+                range,
                 records: recorded.records.clone(),
                 seen_at: entry.map(|entry| entry.time),
             });
         }
         merges
+    }
+
+    /// Whether an entry before `position` has another merge that begins among the commits. As in the
+    /// verifier, a key that is stolen later must not regroup the past.
+    fn divides_anew(
+        &self,
+        range: &RangeInclusive<usize>,
+        position: usize,
+        rules: &Trusted,
+    ) -> bool {
+        range.clone().flat_map(|at| self.entries_at(at)).any(|(older, recorded)| {
+            older.position < position
+                && older.range != *range
+                && range.contains(older.range.start())
+                && verified_entry(recorded, rules).is_some()
+        })
     }
 
     /// The merges from a commit on that the diffs of unrecorded refs fit, shortest first.
@@ -161,4 +176,8 @@ impl History<'_> {
             }
         })
     }
+}
+
+fn verified_entry(recorded: &RecordedMerge, rules: &Trusted) -> Option<MergeEntry> {
+    MergeEntry::verified(&recorded.envelope, &rules.config.name, &rules.root)
 }

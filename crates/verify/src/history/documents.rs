@@ -2,6 +2,7 @@
 //! used up. An approval is for the merge that brings it, whether that merge needs it or not.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{ApprovalId, Decision};
@@ -19,6 +20,9 @@ use crate::rules::Rules;
 /// The entries of one directory, by their paths in it.
 pub(super) type Listing = BTreeMap<String, Entry>;
 
+/// The documents of some records beside the branch.
+pub(super) type OpenSet = Rc<[Document]>;
+
 /// The directory `plans/` at the newest commit of a walk.
 #[derive(Default)]
 pub(super) struct Documents {
@@ -27,6 +31,8 @@ pub(super) struct Documents {
     /// Those that the waiting commits have touched.
     pending: BTreeMap<String, Pending>,
     used: BTreeSet<ApprovalId>,
+    /// Kept until the rules or the committed documents change, because verifying signatures is slow.
+    opened_refs: Option<Vec<OpenSet>>,
 }
 
 /// The files of a document, and what they say under the current rules.
@@ -92,6 +98,9 @@ impl Documents {
         time: Instant,
     ) -> Result<BTreeSet<String>, GitError> {
         let touched = self.update_listings(differences, rules);
+        if !touched.is_empty() {
+            self.opened_refs = None;
+        }
         let touched = self.read_documents(repository, touched, &RecordSet::default(), rules)?;
 
         let circumstances =
@@ -124,6 +133,37 @@ impl Documents {
         Ok(opened.into_values().filter_map(|pending| pending.document).collect())
     }
 
+    /// Opens each of the sets whose pull request is not rejected.
+    pub(super) fn open_unrejected<'r>(
+        &mut self,
+        repository: &mut Repository,
+        sets: impl Iterator<Item = &'r RecordSet>,
+        rules: &Rules,
+    ) -> Result<Vec<OpenSet>, GitError> {
+        let mut opened = Vec::new();
+        for records in sets {
+            if records.rejected_by(repository, rules)?.is_none() {
+                opened.push(self.open_beside(repository, records, rules)?.into());
+            }
+        }
+        Ok(opened)
+    }
+
+    /// The same for the refs of all pull requests.
+    pub(super) fn open_refs(
+        &mut self,
+        repository: &mut Repository,
+        fetched: &FetchedRecords,
+        rules: &Rules,
+    ) -> Result<Vec<OpenSet>, GitError> {
+        let opened = match self.opened_refs.take() {
+            Some(opened) => opened,
+            None => self.open_unrejected(repository, fetched.refs.iter(), rules)?,
+        };
+        self.opened_refs = Some(opened.clone());
+        Ok(opened)
+    }
+
     /// Leaves out the approvals that are neither committed nor `listed` in an entry. The applier has not
     /// seen them at the time of that entry.
     pub(super) fn remove_unlisted(
@@ -142,6 +182,7 @@ impl Documents {
 
     /// Verifies the signatures of the pending documents again, under new rules.
     pub(super) fn reopen(&mut self, rules: &Rules) {
+        self.opened_refs = None;
         self.open_documents(&self.pending.keys().cloned().collect(), rules);
     }
 
@@ -179,6 +220,9 @@ impl Documents {
     /// Ends the pending documents, because the commits that brought them are judged.
     pub(super) fn use_up_pending(&mut self) {
         let pending = std::mem::take(&mut self.pending);
+        if !pending.is_empty() {
+            self.opened_refs = None;
+        }
         for document in pending.into_values().filter_map(|pending| pending.document) {
             self.used.extend(document.approval_ids().cloned());
         }
@@ -256,8 +300,8 @@ impl Documents {
                 self.pending.get_mut(name)
             {
                 let opened = Document::of_change(change, &records::approval_files(files), rules);
-                // The report names the directory, whatever the change calls itself.
-                *document = opened.ok().map(|opened| opened.renamed(name));
+                // A copy in another directory could leave a rejection behind.
+                *document = opened.ok().filter(|opened| opened.name == *name);
             }
         }
         for name in names {

@@ -27,14 +27,16 @@ pub(super) struct Recorded {
     /// Only [`Recorded::is_signed`] shows that an applier has said this.
     pub(super) entry: MergeEntry,
     envelope: Vec<u8>,
+    /// How many commits of the branch come before it.
+    pub(super) position: usize,
     pub(super) records: RecordSet,
 }
 
 #[derive(Default)]
 pub(super) struct FetchedRecords {
     /// By the base that they claim, oldest first.
-    pub(super) recorded: BTreeMap<String, Vec<Recorded>>,
-    refs: Vec<RecordSet>,
+    recorded: BTreeMap<String, Vec<Recorded>>,
+    pub(super) refs: Vec<RecordSet>,
 }
 
 impl FetchedRecords {
@@ -50,7 +52,7 @@ impl FetchedRecords {
         let local = format!("refs/heads/{RECORDS_BRANCH}");
         let of_remotes = format!("refs/remotes/*/{RECORDS_BRANCH}");
         for tip in repository.commits_of_refs(&[&local, &of_remotes])? {
-            for commit in repository.commits_until(&tip)? {
+            for (position, commit) in repository.commits_until(&tip)?.into_iter().enumerate() {
                 let records = RecordSet::read(repository, &commit, rules)?;
                 let Some(file) = &records.entry else { continue };
                 let envelope = repository.read(file)?.bytes;
@@ -59,7 +61,7 @@ impl FetchedRecords {
                 let versions = fetched.recorded.entry(entry.base.clone()).or_default();
                 // A commit of another project repeats the files of this one.
                 if versions.iter().all(|known| known.records != records) {
-                    versions.push(Recorded { entry, envelope, records });
+                    versions.push(Recorded { entry, envelope, position, records });
                 }
             }
         }
@@ -71,15 +73,21 @@ impl FetchedRecords {
         self.recorded.values().flatten()
     }
 
-    /// Where to look for a merge that ends with `last` and has no valid entry.
-    pub(super) fn without_entry(&self, last: &Commit) -> Vec<&RecordSet> {
+    /// The sets whose entries claim a merge that ends with `last`, whoever has signed them.
+    pub(super) fn ending_at(&self, last: &Commit) -> impl Iterator<Item = &RecordSet> {
         let claimed = self.all_recorded().filter(|recorded| recorded.entry.last == last.id);
-        claimed.map(|recorded| &recorded.records).chain(&self.refs).collect()
+        claimed.map(|recorded| &recorded.records)
+    }
+
+    /// The entries that an applier has signed for a merge into `base`, oldest first.
+    pub(super) fn signed_after(&self, base: &Commit, rules: &Rules) -> Vec<&Recorded> {
+        let claimed = self.recorded.get(&base.id).into_iter().flatten();
+        claimed.filter(|recorded| recorded.is_signed(rules)).collect()
     }
 }
 
 impl Recorded {
-    pub(super) fn is_signed(&self, rules: &Rules) -> bool {
+    fn is_signed(&self, rules: &Rules) -> bool {
         MergeEntry::verified(&self.envelope, &rules.settings.name, &rules.root).is_some()
     }
 }

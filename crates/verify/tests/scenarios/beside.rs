@@ -97,6 +97,33 @@ scenarios! {
         vec![1, 2]
     }
 
+    fn a_later_entry_does_not_swallow_a_recorded_merge(history) {
+        history.enrol_applier();
+        let unsigned = vec![push(history), history.commit()];
+        let records = squash(history, OPERATORS);
+        history.record_merge(1, &records);
+        history.record_merge(3, &records);
+        unsigned
+    }
+
+    fn a_later_entry_does_not_split_a_recorded_merge(history) {
+        history.enrol_applier();
+        push(history);
+        let records = squash(history, OPERATORS);
+        history.record_merge(2, &records);
+        history.record_merge(1, &records);
+        vec![]
+    }
+
+    fn a_stranger_does_not_split_a_merge(history) {
+        history.enrol_applier();
+        push(history);
+        let records = sign_late(history);
+        history.record_merge_as("stranger", 1, &records, |_| {});
+        history.record_merge(2, &records);
+        vec![]
+    }
+
     fn a_merge_is_judged_at_the_time_of_its_entry(history) {
         history.enrol_applier();
         let records = squash(history, OPERATORS);
@@ -238,6 +265,38 @@ scenarios! {
         records.insert("plans/scale-change/approvals/carol-1.intoto.json".into(), "{}".into()).unwrap();
         history.beside.refs.push(records);
         vec![history.commit()]
+    }
+
+    fn a_copy_of_a_change_under_another_name_signs_nothing(history) {
+        let records = squash(history, OPERATORS);
+        let copy = records.into_iter().map(|(path, text)| (path.replace("scale", "copy"), text));
+        history.beside.refs.push(copy.collect());
+        vec![1]
+    }
+
+    fn a_ref_loses_the_approval_of_a_key_that_is_replaced(history) {
+        let edit = history.clone().scale(PROD);
+        let waiting = sign(history, "scale", &[edit], OPERATORS);
+        let key = Key::of("spare").public.to_openssh();
+        let edit = history.edit_trust(|trust| trust["principals"][0]["keys"] = json!([key]));
+        let revoking = sign(history, "revoke", &[edit], EVERYBODY);
+        history.commit();
+        history.beside.refs.extend([waiting, revoking]);
+        history.scale(PROD);
+        vec![history.commit()]
+    }
+
+    fn a_ref_signs_a_change_that_is_committed_after_its_edit(history) {
+        let edit = history.scale(PROD);
+        history.commit();
+        let change = history.propose("scale", &["prod"], &[edit]);
+        let mut signed = history.clone();
+        signed.take_records();
+        signed.approve(&change, OPERATORS);
+        let records = signed.take_records();
+        history.commit();
+        history.beside.refs.push(records);
+        vec![]
     }
 
     fn an_unrecorded_rebase_is_found_among_other_refs_by_its_diffs(history) {

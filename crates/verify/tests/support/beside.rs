@@ -70,7 +70,19 @@ impl History {
         records: &Texts,
         adjust: impl FnOnce(&mut MergeEntry),
     ) {
-        let ids = TestRepository::of(&self.commits).ids;
+        self.beside.ids = TestRepository::of(&self.commits).ids;
+        let last = self.commits.len() - 1;
+        self.add_entry(signer, [last - commits, last], records, adjust);
+    }
+
+    /// Records the merge between two commits whose ids are known.
+    pub(crate) fn add_entry(
+        &mut self,
+        signer: &str,
+        [base, last]: [usize; 2],
+        records: &Texts,
+        adjust: impl FnOnce(&mut MergeEntry),
+    ) {
         let approvals = records.values().filter_map(|text| {
             let envelope = Envelope::parse(text.as_bytes()).ok()?;
             let (_, statement) =
@@ -80,8 +92,8 @@ impl History {
         let mut entry = MergeEntry {
             format: EntryFormat::First,
             project: label("shop"),
-            base: ids[ids.len() - 1 - commits].clone(),
-            last: ids[ids.len() - 1].clone(),
+            base: self.beside.ids[base].clone(),
+            last: self.beside.ids[last].clone(),
             time: self.now,
             requests: ["1".to_owned()].into(),
             approvals: approvals.collect(),
@@ -92,7 +104,6 @@ impl History {
         let mut files = records.clone();
         files.insert(format!("{}merge.json", self.prefix), String::from_utf8(sealed).unwrap());
         self.beside.records.push(files);
-        self.beside.ids = ids;
     }
 }
 

@@ -4,7 +4,7 @@
 use super::{Offer, Verdict, Walk};
 use crate::document::{Circumstances, Document};
 use crate::git::{Commit, GitError};
-use crate::history::documents::may_sign;
+use crate::history::documents::{OpenSet, may_sign};
 use crate::history::fetched::Recorded;
 use crate::proof::{Cause, Signed};
 
@@ -49,10 +49,14 @@ impl<'w> Walk<'w> {
     /// How many of the `commits` are one recorded merge, and the versions of its records. The oldest entry
     /// decides about the commits, so that a key which is stolen later cannot divide the past anew.
     fn find_entries(&self, commits: &[Commit]) -> Option<(usize, Vec<&'w Recorded>)> {
-        let mut versions = Vec::from_iter(self.fetched.recorded.get(&self.newest().id)?);
-        versions.retain(|version| version.is_signed(&self.project.rules));
+        let rules = &self.project.rules;
+        let mut versions = self.fetched.signed_after(self.newest(), rules);
         let (count, last) = versions.iter().find_map(|version| {
-            (1..).zip(commits).find(|(_, commit)| commit.id == version.entry.last)
+            let (count, last) =
+                (1..).zip(commits).find(|(_, commit)| commit.id == version.entry.last)?;
+            let inner_bases = commits.iter().take(count - 1);
+            let mut inside = inner_bases.flat_map(|base| self.fetched.signed_after(base, rules));
+            inside.all(|other| other.position > version.position).then_some((count, last))
         })?;
         versions.retain(|version| version.entry.last == last.id);
         Some((count, versions))
@@ -92,7 +96,7 @@ impl<'w> Walk<'w> {
     }
 
     /// Looks for records whose diffs fit the last waiting commits, and reports those as one merge.
-    /// Returns whether there are any.
+    /// Returns whether any fitted, so that the commits before them are judged.
     pub(super) fn take_unrecorded(&mut self, last: &Commit) -> Result<bool, GitError> {
         let offers = self.approved_unrecorded(last)?;
         let bases = [&[self.judged], self.waiting.as_slice()].concat();
@@ -138,12 +142,18 @@ impl<'w> Walk<'w> {
 
     /// The documents of each pull request with a quorum, and then all of them, as a merge queue has them.
     fn approved_unrecorded(&mut self, last: &Commit) -> Result<Vec<Vec<Document>>, GitError> {
-        let mut offers = self.open_unrecorded(last)?;
+        let opened = self.open_unrecorded(last)?;
         let circumstances =
             Circumstances { time: Some(last.time), is_used: &|id| self.documents.is_used(id) };
-        offers.retain(|documents| {
-            documents.iter().any(|document| may_sign(document, &self.project.rules, circumstances))
-        });
+        let mut offers = Vec::new();
+        for documents in opened {
+            if documents
+                .iter()
+                .any(|document| may_sign(document, &self.project.rules, circumstances))
+            {
+                offers.push(documents.to_vec());
+            }
+        }
         if let [_, _, ..] = offers.as_slice() {
             offers.push(offers.concat());
         }
@@ -151,17 +161,11 @@ impl<'w> Walk<'w> {
     }
 
     /// The documents of each pull request that may end with a commit, unless it is rejected.
-    pub(super) fn open_unrecorded(
-        &mut self,
-        last: &Commit,
-    ) -> Result<Vec<Vec<Document>>, GitError> {
+    pub(super) fn open_unrecorded(&mut self, last: &Commit) -> Result<Vec<OpenSet>, GitError> {
         let rules = &self.project.rules;
-        let mut opened = Vec::new();
-        for records in self.fetched.without_entry(last) {
-            if records.rejected_by(self.repository, rules)?.is_none() {
-                opened.push(self.documents.open_beside(self.repository, records, rules)?);
-            }
-        }
+        let claimed = self.fetched.ending_at(last);
+        let mut opened = self.documents.open_unrejected(self.repository, claimed, rules)?;
+        opened.extend(self.documents.open_refs(self.repository, self.fetched, rules)?);
         Ok(opened)
     }
 }
