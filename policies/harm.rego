@@ -81,6 +81,12 @@ stays(change) if {
 	object.get(change.before, "DeletionPolicy", "") in {"Retain", "RetainExceptOnCreate"}
 }
 
+# An output is no resource. Removing one that another target reads is disruptive.
+is_harmless(change) if {
+	startswith(change.id, "opentofu/output/")
+	not lib.at_least(change, "disruptive")
+}
+
 # Helm and Argo CD make a hook for each run. An annotation that the plan adds does not make one.
 is_harmless(change) if {
 	change.resource.kind in hook_kinds

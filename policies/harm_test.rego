@@ -40,6 +40,12 @@ test_what_is_left_behind_is_harmless if {
 	count(harm.harmless) == 1 with input as fixtures.of_change({"flags": ["forgets"]})
 }
 
+test_an_output_is_harmless_unless_it_is_read if {
+	output := {"id": "opentofu/output//output.url", "actions": ["delete"], "class": "mutating"}
+	count(harm.harmless) == 1 with input as fixtures.of_change(output)
+	count(harm.harmless) == 0 with input as fixtures.of_change(object.union(output, {"class": "disruptive"}))
+}
+
 hook := {"metadata": {"annotations": {"helm.sh/hook": "pre-upgrade"}}}
 
 test_a_hook_is_harmless_unless_the_plan_makes_it_one if {

@@ -187,3 +187,17 @@ fn kubernetes_objects_go_through_the_kubernetes_rules() {
     diff(scale(0), "outage").exits(2);
     diff(scale(3), "disruptive").exits(0);
 }
+
+#[test]
+fn outputs_count_towards_no_limit() {
+    let mut plan = replaced_database();
+    for number in 0..9 {
+        plan["output_changes"][format!("url_{number}")] = json!({
+            "actions": ["delete"], "before": "x", "after": null,
+            "after_unknown": false, "before_sensitive": false, "after_sensitive": false,
+        });
+    }
+    let run = Shop::bare().fed(&["diff", "-", "--full"], plan.to_string().as_bytes()).exits(0);
+    assert_prints(&run, &["url_0", "1 to destroy"]);
+    assert!(!run.stdout.contains("max_deletes"), "{}", run.stdout);
+}
