@@ -177,7 +177,9 @@ fn summary(Audit { tip, rows, not_checked, has_unread_ledger }: &Audit) -> Strin
         uncovered.len(),
         overdue.len()
     ));
-    text.push_str("Hint: run `git fetch` first, so that branch and ledger are of the same time\n");
+    text.push_str(
+        "Hint: run `git fetch` first, so that the branch and the ledger are both up to date\n",
+    );
     if !uncovered.is_empty() && *has_unread_ledger {
         text.push_str("Hint: only the ledger shows what passed under an auto-approval rule, so run this where it can be read\n");
     } else if !uncovered.is_empty() {

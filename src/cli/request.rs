@@ -103,7 +103,9 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
         let state = match state {
             PathState::Outside => "is outside all targets",
             PathState::NoEffect => "has no effect on what is built",
-            PathState::Covered if !listed.contains(path) => "builds what is approved",
+            PathState::Covered if !listed.contains(path) => {
+                "is covered by the plans of the targets that render it"
+            }
             PathState::Exempt | PathState::Covered | PathState::Uncovered => continue,
         };
         text.push_str(&format!("  {}  {state}\n", Untrusted::value(path)));

@@ -12,7 +12,7 @@ fn comment_receipt_and_audit_say_who_accepted_what() {
     office.says("rm manifests/claim.yaml; check", 10, "--accept=data_loss");
     assert!(office.read("../comment").contains("accepts what is denied"));
     office.ok("git clean -qfd; git pull -q origin one");
-    office.says("cs status --requests", 0, "countersign approve --request one");
+    office.says("cs status --requests", 0, "countersign approve --pr one");
 
     let approve = "cs approve --request one --key ../bob --digest $(digest $(new_plan)) --acknowledge data-loss";
     office.says(approve, 10, "data_loss denies the plan, and --accept does not name it");

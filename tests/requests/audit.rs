@@ -162,7 +162,7 @@ fn built_targets_are_built_unless_a_receipt_vouches_for_them() {
         (office.kinds(""), office.kinds("--rebuild")),
         (expected.to_owned(), expected.to_owned())
     );
-    office.says("cs audit", 11, "rows were not rebuilt");
+    office.says("cs audit", 11, "not rebuilt: signatures");
     office.says(
         "mkdir ../bare; ln -s $(command -v git) ../bare/; PATH=$PWD/../bare cs audit",
         11,

@@ -71,7 +71,7 @@ fn rules_are_changed_by_requests_of_their_own() {
     shop.git(&["reset", "--quiet", "--hard", "main"]);
     shop.write("countersign.toml", &format!("{config}\n# other\n"));
     shop.commit("Rules alone");
-    shop.verify().assert_message(Code::ApprovalRequired, "a change of the rules needs a plan");
+    shop.verify().assert_message(Code::ApprovalRequired, "a configuration change needs a plan");
     // After these, no request could be checked.
     shop.write("countersign.toml", "name = \"other");
     shop.commit("Broken rules");

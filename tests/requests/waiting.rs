@@ -45,7 +45,7 @@ fn a_force_push_drops_no_rejection() {
 #[test]
 fn a_proposed_standing_approval_is_listed_shown_signed_and_rejected() {
     let office = Office::new("", &[], "");
-    office.says("propose carts --env prod --object 'apps/Deployment/shop/cart' --image-tags --class disruptive; check", 11, "approve --request");
+    office.says("propose carts --env prod --object 'apps/Deployment/shop/cart' --image-tags --class disruptive; check", 11, "approve --pr");
     let comment = office.read("../comment");
     assert!(comment.contains("apps/Deployment/shop/cart"), "{comment}");
     assert!(comment.contains("Who can sign: bob, carol."), "{comment}");

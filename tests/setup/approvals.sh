@@ -16,7 +16,7 @@ one_command_approves_a_request_and_leaves_the_clone_as_it_is() {
   exits 1 countersign approve --request one
   says "brings no plan"
   exits 11 check one carol
-  grep -F 'countersign approve --request one' "$ROOT/comment.md"
+  grep -F 'countersign approve --pr one' "$ROOT/comment.md"
   git -C "$ROOT/remote.git" update-ref refs/pull/7/head one
   as carol
   exits 0 countersign status
@@ -26,7 +26,7 @@ one_command_approves_a_request_and_leaves_the_clone_as_it_is() {
   edit b "not committed"
   before=$(clone_state)
   exits 0 countersign status
-  says "Open pull requests that wait for bob" "#7 one: waiting" "countersign approve --request 7"
+  says "Open pull requests that wait for bob" "#7 one: waiting" "countersign approve --pr 7"
   exits 0 approve bob one 7
   says ConfigMap "Pushed to branch one"
   same "$(clone_state)" "$before"

@@ -77,7 +77,7 @@ a_team_works_on_a_real_gitea() {
   exits 0 try_merge alice-dev true
   says '"status": 405'
   exits 0 countersign status
-  says "countersign approve --request 2"
+  says "countersign approve --pr 2"
   git config --global "url.$(git remote get-url origin).insteadOf" "$URL/team/shop.git"
   exits 0 approve alice one "$URL/team/shop/pulls/2"
   says "The check is running again"

@@ -67,7 +67,7 @@ pub(super) fn call_to_sign(
     let command = match (address, event.branch.as_ref().filter(|_| !event.is_fork)) {
         (Some(address), _) => code_span(&format!("countersign approve {address}")),
         (None, Some(branch)) => {
-            code_span(&format!("countersign approve --request {}", shell_quote(branch)))
+            code_span(&format!("countersign approve --pr {}", shell_quote(branch)))
         }
         (None, None) => "`countersign approve --push` on its branch".to_owned(),
     };

@@ -137,7 +137,7 @@ fn report_unread(
     }
     let noun = if lines.len() == 1 { "line" } else { "lines" };
     let mut text = format!(
-        "{input_name}: the text in {noun} {passages} was not read as edits, so a change that only it describes is not planned."
+        "{input_name}: the text in {noun} {passages} was not read as edits, so changes that are described only there are not planned."
     );
     if planning.args.agent.is_none() {
         text.push_str(&format!(

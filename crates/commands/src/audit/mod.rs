@@ -149,24 +149,24 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     for (count, text) in [
         (
             count(|row| row.kind == Kind::Unsigned),
-            "rows are signed by nobody: they passed under `sign-from`, and only the Git host knows who reviewed them",
+            "signed by nobody: under `sign-from`, only the Git host knows who reviewed a change",
         ),
         (
             count(|row| !row.rebuilt),
-            "rows were not rebuilt: signatures are checked, but what Kustomize, Helm or a root module makes of the files rests on the receipt; --rebuild builds manifests again",
+            "not rebuilt: signatures are checked, but the output of Kustomize, Helm or a root module is taken from the receipt; --rebuild renders manifests again",
         ),
         (
             count(|row| row.policies_by_receipt),
-            "rows were not judged by the policies again: their receipts show that the policies of their time passed",
-        ),
-        (
-            earlier,
-            "or more uncovered changes are dated before the period; dates of commits are only claims, and --since COMMIT does not rely on them",
+            "not judged by the policies again: the receipts show that the policies passed at the time",
         ),
     ] {
-        not_checked.extend((count > 0).then(|| format!("{count} {text}")));
+        let subject = if count == 1 { "row was" } else { "rows were" };
+        not_checked.extend((count > 0).then(|| format!("{count} {subject} {text}")));
     }
-    not_checked.push("no live target was compared, and a history that was rewritten shows only against a tip known from elsewhere".to_owned());
+    if earlier > 0 {
+        not_checked.push(format!("{earlier} or more uncovered changes are dated before the period; dates of commits are only claims, and --since COMMIT does not rely on them"));
+    }
+    not_checked.push("live targets, and whether the branch was rewritten; --since COMMIT shows a rewrite, with the last commit of an earlier audit".to_owned());
     Ok(Audit { tip, rows, not_checked, has_unread_ledger })
 }
 

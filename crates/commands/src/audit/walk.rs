@@ -303,7 +303,11 @@ impl<'w> Walk<'w> {
                 .map(|one| one.commit.name.clone())
                 .unwrap_or_default();
             let row = Row::new(Kind::RuleChange, last.time, last.id.to_string(), author);
-            self.rows.push(Row { reason: "the first rules".to_owned(), step: Some(step), ..row });
+            self.rows.push(Row {
+                reason: "the first configuration".to_owned(),
+                step: Some(step),
+                ..row
+            });
         }
         self.bypassed_by = None;
         // These rules may name other programs and addresses.

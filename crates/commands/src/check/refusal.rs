@@ -114,7 +114,7 @@ impl PullRequestCheck {
                     .iter()
                     .map(|one| format!("{}: {}", one.principal, Untrusted::value(&one.reason)));
                 WorkflowError::new(Code::ApprovalInvalid, message).because_all(reasons).hint(
-                    "close it, or the same person withdraws the rejection: `countersign approve --request BRANCH`",
+                    "close it, or the same person withdraws the rejection: `countersign approve --pr BRANCH`",
                 )
             }
             Objection::RulesAndTargets => {

@@ -32,7 +32,9 @@ pub(crate) fn open_even_if_recorded(
         Err(error) if trusted.config.keeps_records_in_refs() => error,
         opened => return Ok((opened?, None)),
     };
-    let copy = restore_if_removed(typed, session)?.ok_or(missing)?;
+    let copy = restore_if_removed(typed, session)?.ok_or_else(|| {
+        missing.hint("for the plans of an open pull request, run `countersign status --requests`")
+    })?;
     let mut folder = folder::open(&copy.path, limit, session)?;
     // The copy is gone when somebody reads the result.
     folder.raw_path.clone_from(&copy.place);

@@ -81,7 +81,7 @@ impl<'t> RejectionCopies<'t> {
             );
             return Err(WorkflowError::new(Code::ApprovalInvalid, message)
                 .because(format!("{person}: {}", Untrusted::value(reason)))
-                .hint(format!("change what {person} has rejected, or ask them to withdraw it: `countersign approve --request BRANCH`")));
+                .hint(format!("change what {person} has rejected, or ask them to withdraw it: `countersign approve --pr BRANCH`")));
         }
         Ok(())
     }

@@ -28,7 +28,7 @@ pub fn hint(error: &StandingError, name: &str) -> String {
     match error {
         StandingError::NotInForce(NotInForce::BelowQuorum(_)) => {
             format!(
-                "colleagues run `countersign standing sign {name}`, and commit that; for a pull request, `countersign approve --request BRANCH`"
+                "colleagues run `countersign standing sign {name}`, and commit that; for a pull request, `countersign approve --pr BRANCH`"
             )
         }
         StandingError::OtherPolicy

@@ -198,7 +198,7 @@ impl Coverage {
             let TextChange { environment, target, reason, .. } = text;
             let missing = if text.scope == SourceScope::Rules {
                 format!(
-                    "a change of the rules needs a plan, approved by the highest quorum of {environment}"
+                    "a configuration change needs a plan, approved by the highest quorum of {environment}"
                 )
             } else {
                 format!(

@@ -73,7 +73,7 @@ impl Report {
                 &["git switch -c set-up-countersign"][..],
                 if self.is_planned_by_check { &[] } else { &["countersign plan"] },
                 &commit,
-                &[&push, "# An approver runs `countersign approve --request set-up-countersign`. After the merge:"],
+                &[&push, "# An approver runs `countersign approve --pr set-up-countersign`. After the merge:"],
             ]
             .concat(),
         };

@@ -67,7 +67,7 @@ pub(super) fn check_logins(
     } else if !without_login.is_empty() {
         let names: Vec<&str> = without_login.iter().map(Label::as_str).collect();
         let found = format!(
-            "no login is set for {}: their names are taken for logins, and their approvals do not count for the pull requests of outsiders",
+            "no login is set for {}: their names are used as logins, and their approvals do not count for the pull requests of outsiders",
             names.join(", ")
         );
         findings.fail(State::Advice, check, found, set_logins(&without_login));

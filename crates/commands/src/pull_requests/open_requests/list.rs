@@ -54,7 +54,7 @@ impl RequestStatus {
     pub fn approve_command(&self) -> String {
         let name =
             self.number.map_or_else(|| shell_quote(&self.branch), |number| number.to_string());
-        format!("countersign approve --request {name}")
+        format!("countersign approve --pr {name}")
     }
 
     /// The digest that a signature names.
