@@ -46,7 +46,7 @@ impl ChangeSet {
         paths.map(|path| (path.clone(), state_of(path))).collect_map()
     }
 
-    /// What each built target, new entry point and root module says about the paths that it reads.
+    /// What each target and new entry point says about the paths that it reads, unless they are plain manifests.
     fn states_by_reader(&self, config: &Config) -> Vec<(&String, ReadState)> {
         let unknown_inputs = self.inputs_of_unknown_effects();
         let mut states = Vec::new();
@@ -76,6 +76,7 @@ impl ChangeSet {
         // The effect of a root module shows only when it is run.
         let of_modules = self.modules.iter().flat_map(|module| &module.text.paths);
         states.extend(of_modules.map(|path| (path, ReadState::PartlyRead)));
+        states.extend(self.encrypted.iter().map(|path| (path, ReadState::NotUnderstood)));
         states
     }
 
