@@ -10,7 +10,7 @@ use countersign_commands::{
     Session, User, VerifyRequest,
 };
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::statement::Outcome;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Page;
 

@@ -8,15 +8,15 @@ use std::path::{Path, PathBuf};
 use countersign_change::request::{ProposalMetadata, edit_proposal};
 use countersign_core::document::canonical;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{
-    Approval, ApprovalId, PlannerPredicate, Predicate, Receipt, Statement,
-};
+use countersign_core::document::statement::{Approval, ApprovalId, Predicate, Statement};
 use countersign_core::instant::Instant;
 use countersign_core::trust::envelope;
 use countersign_directory::preview::Directory;
 use countersign_gate::observe::{self, Preview as _};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::Consent;
+use countersign_manifest::document::planner::PlannerPredicate;
+use countersign_manifest::document::receipt::Receipt;
 use countersign_plan::Plan;
 use countersign_project::custody::key_file::SecretKey;
 use countersign_project::custody::passphrase::never_prompt;

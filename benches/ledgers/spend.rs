@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use countersign_core::document::statement::Outcome;
+use countersign_manifest::document::receipt::Outcome;
 
 use crate::Kind;
 use crate::kinds::{self, Ground};

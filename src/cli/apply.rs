@@ -2,8 +2,8 @@
 
 use countersign_commands::{AppliedPlan, ApplyRequest};
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::statement::{Fate, Outcome};
 use countersign_gate::apply::ApplyResult;
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_manifest::object;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;

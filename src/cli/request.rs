@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use countersign_change::request::is_plan_record;
 use countersign_commands::check::{PullRequestCheck, check_request};
-use countersign_core::document::basis::Basis;
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::{CoveredFile, PathState, RequestCheck};
+use countersign_manifest::document::basis::Basis;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_review::sanitize::sanitize_prose;

@@ -14,10 +14,11 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::PrincipalKind;
 use countersign_core::trust::quorum::RoleRequirement;
-use countersign_core::trust::root::{NewPrincipal, Revocation, RootError, TrustRoot};
+use countersign_core::trust::root::TrustRoot;
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::nearest::nearest;
 use countersign_project::files::{self, FileError};
+use countersign_project::trust_edit::{self, EditError, NewPrincipal, Revocation};
 use countersign_project::trusted::read_settings;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
@@ -185,10 +186,11 @@ pub(super) fn run(
             countersign_commands::rules::past::keep_root(&root, session)?;
             changed
         }
-        TrustCommand::Revoke(args) => root.revoke(&args.id).map_err(root_error)?,
+        TrustCommand::Revoke(args) => trust_edit::revoke(&root, &args.id).map_err(root_error)?,
         TrustCommand::Quorum(args) => {
             warn_unknown_environment(&args.environment, session);
-            root.with_quorum(
+            trust_edit::with_quorum(
+                &root,
                 &args.environment,
                 args.from,
                 &args.require,
@@ -199,7 +201,7 @@ pub(super) fn run(
         TrustCommand::Emergency(args) => emergency::edit(args, &root, session)?,
         TrustCommand::Renew(args) => {
             let at = session.now().plus_seconds(i64::from(args.days) * 86_400);
-            root.renewed(at, args.approval_max_hours).map_err(root_error)?
+            trust_edit::renewed(&root, at, args.approval_max_hours).map_err(root_error)?
         }
     };
     folder
@@ -253,7 +255,7 @@ fn write_error(error: FileError) -> WorkflowError {
     }
 }
 
-fn root_error(error: RootError) -> WorkflowError {
+fn root_error(error: EditError) -> WorkflowError {
     WorkflowError::from_error(Code::TrustInvalid, &error).hint("trust.json is unchanged")
 }
 
@@ -269,7 +271,7 @@ fn add(
     };
     let addition =
         NewPrincipal { id: args.name.clone(), kind: nature, key, roles: args.role.clone() };
-    let changed = root.with_principal(&addition).map_err(root_error)?;
+    let changed = trust_edit::with_principal(root, &addition).map_err(root_error)?;
     if !args.machine && root.principal(&args.name).is_none() {
         warn_of_self_approval(&changed, session);
     }

@@ -4,9 +4,9 @@
 use std::os::unix::fs::symlink;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use countersign_core::document::statement::{Fate, Outcome};
 use countersign_directory::execute::WriteError;
 use countersign_gate::apply::StopReason;
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_project::files::{FileError, failpoints};
 
 use super::sandbox::Sandbox;

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use countersign_core::document::statement::{Fate, Outcome};
 use countersign_ledger::LedgerError;
+use countersign_manifest::document::receipt::{Fate, Outcome};
 
 use super::sandbox::{Sandbox, files};
 use crate::support::apply::*;

@@ -4,11 +4,11 @@ use std::cell::Cell;
 use std::os::unix::fs::symlink;
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{Fate, Outcome};
 use countersign_directory::execute::{WriteError, write};
 use countersign_gate::apply::{Report, StopReason};
 use countersign_ledger::{Ledger, Spent};
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_project::files::open_folder;
 
 use super::sandbox::{Sandbox, change, files};

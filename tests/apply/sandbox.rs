@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use countersign_core::document::statement::Outcome;
 use countersign_core::instant::Instant;
 use countersign_directory::execute::execute;
 use countersign_gate::apply::{ExecuteContext, Report};
 use countersign_ledger::{Ledger, Spent};
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_project::files::open_folder;
 
 use crate::support::apply::*;

@@ -6,8 +6,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::AttemptState;
+use countersign_manifest::document::receipt::Outcome;
 
 use crate::support::apply::{locked, plan, target};
 use crate::support::crash::{

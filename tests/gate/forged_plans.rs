@@ -4,9 +4,10 @@
 use countersign_core::document::canonical;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{PlannerPredicate, Statement};
+use countersign_core::document::statement::Statement;
 use countersign_core::trust::envelope::{Envelope, seal};
 use countersign_core::trust::sign::Sign as _;
+use countersign_manifest::document::planner::PlannerPredicate;
 use countersign_plan::{OpenError, Plan};
 use serde_json::{Value, json};
 

@@ -5,9 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{PlannerPredicate, Statement};
+use countersign_core::document::statement::Statement;
 use countersign_core::trust::envelope::{Envelope, seal};
 use countersign_core::trust::sign::Sign as _;
+use countersign_manifest::document::planner::PlannerPredicate;
 use countersign_project::custody::key_file::SecretKey;
 
 use crate::support::apply::{label, now};

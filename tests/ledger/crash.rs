@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::local::LocalStore;
 use countersign_ledger::{ApprovalUse, AttemptState, Ledger, LedgerBackend, LedgerError};
+use countersign_manifest::document::receipt::Outcome;
 
 use super::kinds::{Ground, Kind, opened_by};
 use super::local::temporaries;

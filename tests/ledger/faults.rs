@@ -4,10 +4,10 @@
 use std::time::{Duration, Instant as Monotonic};
 
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::statement::Outcome;
 use countersign_core::error_chain;
 use countersign_ledger::store::StoreError;
 use countersign_ledger::{ApplyAttempt, ApprovalUse, Ledger, LedgerBackend, LedgerError};
+use countersign_manifest::document::receipt::Outcome;
 
 use crate::support::apply::*;
 use crate::support::crash::run_parallel_with;

@@ -8,11 +8,11 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::statement::Outcome;
 use countersign_core::error_chain;
 use countersign_ledger::git::{GitLocation, GitStore};
 use countersign_ledger::store::{BranchUpdate, StoreError};
 use countersign_ledger::{Ledger, LedgerBackend, LedgerError};
+use countersign_manifest::document::receipt::Outcome;
 use countersign_project::git::{GitEnvironment, Repository};
 
 use super::faults::{Far, LONG, Patience, every_fault_at_its_steps};

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::local::LocalStore;
 use countersign_ledger::store::{
     Change, Liveness, Name, Put, Store, StoreError, StoredRecord, Version,
 };
 use countersign_ledger::{HolderStatus, LedgerBackend, LedgerError};
+use countersign_manifest::document::receipt::Outcome;
 
 use super::suite::{LEASE, Place};
 use crate::support::apply::*;

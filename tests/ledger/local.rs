@@ -115,7 +115,7 @@ fn whole_apply(ledger: &Ledger) -> Result<(), LedgerError> {
     let spent = spend(ledger, lock, &[approval].into(), unique_id(), false)?;
     let recorded = ledger.begin(&spent, "web.yaml", None, None)?;
     ledger.record_done(&spent, recorded.written())?;
-    finish(ledger, spent, countersign_core::document::statement::Outcome::Applied).map(|_| ())
+    finish(ledger, spent, countersign_manifest::document::receipt::Outcome::Applied).map(|_| ())
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn a_full_disk_spends_nothing_or_can_be_resumed() {
         assert_eq!(temporaries(folder.path()), 0, "{most}: a full disk is not made fuller");
         let lock = locked(&ledger, "main", plan("a"), true);
         let spent = spend(&ledger, lock, &ids(&[10, 11]), id(101), true).unwrap();
-        finish(&ledger, spent, countersign_core::document::statement::Outcome::Applied).unwrap();
+        finish(&ledger, spent, countersign_manifest::document::receipt::Outcome::Applied).unwrap();
     }
 }
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::{Ledger, LedgerError};
+use countersign_manifest::document::receipt::Outcome;
 
 use super::kinds::{Ground, Kind, opened_by};
 use crate::support::apply::*;

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::store::Store as _;
 use countersign_ledger::{ApprovalUse, Ledger, LedgerBackend, LedgerError, RollbackGuard};
+use countersign_manifest::document::receipt::Outcome;
 use countersign_project::files::{open_folder, open_or_create_folder};
 
 use super::git::store;

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::local::LocalStore;
 use countersign_ledger::store::{Change, Liveness, Name, Store, StoreError, StoredRecord, Version};
 use countersign_ledger::{Ledger, LedgerBackend};
+use countersign_manifest::document::receipt::Outcome;
 
 use crate::support::apply::*;
 

@@ -1,10 +1,10 @@
 //! Ledger behaviour common to all backends. Each test takes a backend and opens stores in it.
 
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::store::{Change, Name, Put, StoreError, StoredRecord, Version};
 use countersign_ledger::{
     ApprovalUse, AttemptState, HolderStatus, JournalLine, Ledger, LedgerBackend, LedgerError,
 };
+use countersign_manifest::document::receipt::Outcome;
 
 use crate::support::apply::*;
 

@@ -5,14 +5,13 @@ use std::path::Path;
 
 use base64::Engine as _;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{
-    ApprovalId, Outcome, PAYLOAD_TYPE, Receipt, ReceiptItem, Statement,
-};
+use countersign_core::document::statement::{ApprovalId, PAYLOAD_TYPE, Statement};
 use countersign_core::instant::Instant;
 use countersign_ledger::local::LocalStore;
 use countersign_ledger::{
     Holder, HolderStatus, Ledger, LedgerBackend, LedgerError, Lock, SpendRequest, Spent, TargetKey,
 };
+use countersign_manifest::document::receipt::{Outcome, Receipt, ReceiptItem};
 
 pub(crate) fn label(text: &str) -> Label {
     text.parse().unwrap()

@@ -4,8 +4,6 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::basis::Basis;
-use countersign_core::document::denial::Acceptance;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Approval, ApprovalId};
 use countersign_core::instant::Instant;
@@ -16,6 +14,8 @@ use countersign_ledger::{
     ApplyAttempt, ApprovalUse, EarlyApply, Holder, Ledger, LedgerError, Lock, SpendRequest, Spent,
     TargetKey,
 };
+use countersign_manifest::document::basis::Basis;
+use countersign_manifest::document::receipt::Acceptance;
 use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 

@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::basis::{Basis, Emergency};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Approval, Decision, Purpose};
 use countersign_core::trust::quorum::{
     self, CountedApproval, QuorumError, QuorumInputs, QuorumStatus, RoleRequirement,
 };
 use countersign_core::trust::root::TrustRoot;
+use countersign_manifest::document::basis::{Basis, Emergency};
 use countersign_manifest::document::effect::{Class, Flag};
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::instant::Instant;
 use countersign_ledger::ApplyAttempt;
+use countersign_manifest::document::basis::Basis;
 use countersign_plan::{Plan, diff};
 use countersign_project::config::{Config, Freeze};
 

@@ -2,9 +2,9 @@
 //! and the required check excludes the author whom the forge names.
 
 use countersign_core::document::ids::Label;
-use countersign_core::document::statement::PlannerPredicate;
 use countersign_core::trust::principal::PLANNER;
 use countersign_core::trust::root::TrustRoot;
+use countersign_manifest::document::planner::PlannerPredicate;
 
 use crate::submission::Submission;
 

@@ -1,10 +1,11 @@
 //! Step 3: verifies that the plan was signed by the planner it names.
 
 use countersign_core::document::ids::Label;
-use countersign_core::document::statement::{PlannerPredicate, Statement};
+use countersign_core::document::statement::Statement;
 use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::principal::PLANNER;
 use countersign_core::trust::root::TrustRoot;
+use countersign_manifest::document::planner::PlannerPredicate;
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;
 

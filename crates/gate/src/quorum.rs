@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use countersign_core::document::denial::Denial;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::source_edit::SourceContent;
-use countersign_core::document::statement::{
-    Approval, ApprovalId, Decision, PlannerPredicate, Purpose,
-};
+use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purpose};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{QuorumError, QuorumInputs, QuorumStatus, RoleRequirement};
 use countersign_manifest::document::effect::{Class, Flag, SourceScope};
+use countersign_manifest::document::planner::PlannerPredicate;
 use countersign_plan::Plan;
 use countersign_plan::in_change::digest_of_other_paths;
 use countersign_policy::verdict::Verdict;

@@ -1,11 +1,12 @@
 //! Verifies the signature of a receipt.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{Receipt, Statement};
+use countersign_core::document::statement::Statement;
 use countersign_core::error_chain;
 use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::principal::APPLIER;
 use countersign_core::trust::root::TrustRoot;
+use countersign_manifest::document::receipt::Receipt;
 
 /// Verifies that a receipt is for `plan` and signed by the applier it names. Receipts stay valid
 /// after their key is revoked.

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::Editors;
+use countersign_manifest::document::basis::{Basis, Merge};
 use countersign_project::trusted::Trusted;
 
 /// How a plan comes before the gate.

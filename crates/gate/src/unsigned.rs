@@ -1,12 +1,12 @@
 //! `sign-from`: lets a harmless change pass without a signature. This is the one place where the
 //! analysis opens the gate, so everything that it does not fully understand needs people.
 
-use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{CountedApproval, QuorumStatus};
 use countersign_ledger::MAX_STORED_BYTES;
+use countersign_manifest::document::basis::{Basis, Merge};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Flag, PreviewState};
 use countersign_manifest::object::display_id;

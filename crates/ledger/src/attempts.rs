@@ -1,7 +1,8 @@
 //! Reads the recorded apply attempts of a plan, and whether they have spent an approval.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{ApprovalId, Outcome};
+use countersign_core::document::statement::ApprovalId;
+use countersign_manifest::document::receipt::Outcome;
 
 use crate::Ledger;
 use crate::error::LedgerError;

@@ -2,7 +2,8 @@
 //! attempt takes the receipt's outcome, so there is no resume and no second receipt.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{ApprovalId, Outcome, Receipt};
+use countersign_core::document::statement::ApprovalId;
+use countersign_manifest::document::receipt::{Outcome, Receipt};
 
 use crate::Ledger;
 use crate::error::LedgerError;

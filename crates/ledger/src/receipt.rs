@@ -1,8 +1,9 @@
 //! Ends an attempt: stores its receipt, closes it and releases the lock, all in one change.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{ApprovalId, Outcome, Receipt, Statement};
+use countersign_core::document::statement::{ApprovalId, Statement};
 use countersign_core::instant::Instant;
+use countersign_manifest::document::receipt::{Outcome, Receipt};
 
 use crate::error::LedgerError;
 use crate::lock::{Lock, LockView, lock_trailers};

@@ -9,10 +9,9 @@ use base64::engine::general_purpose::STANDARD;
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{
-    ApprovalId, Outcome, Receipt, Statement, StatementError,
-};
+use countersign_core::document::statement::{ApprovalId, Statement, StatementError};
 use countersign_core::instant::Instant;
+use countersign_manifest::document::receipt::{Outcome, Receipt};
 
 use crate::Ledger;
 use crate::error::LedgerError;

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{ApprovalId, Outcome};
+use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
+use countersign_manifest::document::receipt::Outcome;
 use serde::{Deserialize, Serialize};
 
 use crate::lock::LockView;

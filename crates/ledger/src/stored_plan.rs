@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::basis::{Basis, Emergency};
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::Outcome;
+use countersign_manifest::document::basis::{Basis, Emergency};
+use countersign_manifest::document::receipt::Outcome;
 use serde::{Deserialize, Serialize};
 
 use crate::error::LedgerError;

@@ -17,4 +17,5 @@ pub mod workflow_error;
 pub mod policy;
 pub mod attestations;
 pub mod standing;
+pub mod trust_edit;
 pub mod trusted;

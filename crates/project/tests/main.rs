@@ -13,6 +13,7 @@ mod config;
 mod custody;
 mod files;
 mod git;
+mod trust_edit;
 
 #[path = "../../../tests/support"]
 #[allow(dead_code, reason = "shared with the tests of the program")]

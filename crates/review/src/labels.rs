@@ -1,8 +1,8 @@
 //! Display labels for the values in a plan. Each state has exactly one term, so it is searchable.
 
-use countersign_core::document::statement::{Fate, Outcome};
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, PreviewState, Step};
 use countersign_manifest::document::operation::Propagation;
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_risk::objects::assessment::Assessment;
 
 use super::span::MAX_NAMES;

@@ -1,9 +1,9 @@
 //! Renders receipts for `log`: what was applied, by whom, the outcome, and whether the receipt
 //! chain is intact.
 
-use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{Fate, Receipt, ReceiptItem};
+use countersign_manifest::document::basis::Basis;
+use countersign_manifest::document::receipt::{Fate, Receipt, ReceiptItem};
 use countersign_manifest::object;
 
 use super::approvals::{self, DecisionReason};

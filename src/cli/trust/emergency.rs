@@ -2,6 +2,7 @@
 
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::{EmergencyRule, TrustRoot};
+use countersign_project::trust_edit;
 use countersign_project::trusted::read_settings;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
@@ -17,12 +18,12 @@ pub(super) fn edit(
     let EmergencyArgs { environment, role, review_hours, .. } = args;
     let Some(role) = role else {
         countersign_commands::rules::past::keep_root(root, session)?;
-        return root.without_emergencies(environment).map_err(root_error);
+        return trust_edit::without_emergencies(root, environment).map_err(root_error);
     };
     let allow_in = |root: &TrustRoot, environment: &Label| {
         let (environment, role) = (environment.clone(), role.clone());
         let rule = EmergencyRule { environment, review_hours: *review_hours, role };
-        root.with_emergencies(rule).map_err(root_error)
+        trust_edit::with_emergencies(root, rule).map_err(root_error)
     };
     let mut changed = allow_in(root, environment)?;
     for other in without_emergencies(&changed, session) {

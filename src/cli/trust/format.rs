@@ -8,6 +8,7 @@ use countersign_commands::ledger::open::git_environment;
 use countersign_core::document::exit_code::Code;
 use countersign_core::trust::root::{MAX_BYTES, TrustRoot};
 use countersign_project::git::{GitError, Repository, WorkTreeLocation};
+use countersign_project::trust_edit;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
 
@@ -24,7 +25,7 @@ pub(super) fn format_root(
         WorkflowError::from_error(Code::Error, &error)
             .hint("the committed versions of trust.json are compared, so that a merge gets a version of its own")
     })?;
-    root.merged(&earlier).map_err(super::root_error)
+    trust_edit::merged(root, &earlier).map_err(super::root_error)
 }
 
 /// Reads trust.json from both sides of a merge, or else from HEAD. Skips invalid versions, and

@@ -3,6 +3,7 @@
 use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::{APPLIER, PLANNER};
 use countersign_core::trust::root::TrustRoot;
+use countersign_project::trust_edit;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
 
@@ -19,7 +20,7 @@ pub(super) fn remove(
     let owned: Vec<&Label> =
         root.machines().filter(|one| one.person() == name).map(|one| one.id()).collect();
     let Some(successor) = &args.hand_over_to else {
-        return root.without_principal(name).map_err(|error| {
+        return trust_edit::without_principal(root, name).map_err(|error| {
             let hint = format!("`countersign trust remove {name} --hand-over-to PERSON` gives the machines of a pipeline to that person, and removes those on {name}'s computer");
             root_error(error).hint(if owned.is_empty() { String::new() } else { hint })
         });
@@ -27,14 +28,14 @@ pub(super) fn remove(
     let (mut changed, mut notes) = (root.clone(), Vec::new());
     for machine in owned {
         if is_personal(machine, name) {
-            changed = changed.without_principal(machine).map_err(root_error)?;
+            changed = trust_edit::without_principal(&changed, machine).map_err(root_error)?;
             notes.push(format!("Removed {machine}, whose key is on {name}'s computer."));
         } else {
-            changed = changed.with_owner(machine, successor).map_err(root_error)?;
+            changed = trust_edit::with_owner(&changed, machine, successor).map_err(root_error)?;
             notes.push(format!("{successor} is responsible for {machine}. It keeps its key: replace that if {name} may have a copy."));
         }
     }
-    let changed = changed.without_principal(name).map_err(root_error)?;
+    let changed = trust_edit::without_principal(&changed, name).map_err(root_error)?;
     notes.iter().for_each(|note| session.note(note));
     Ok(changed)
 }

@@ -3,7 +3,7 @@
 
 use std::cell::Cell;
 
-use countersign_core::document::statement::{Fate, Outcome};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_plan::Plan;
 use serde_json::{Value, json};
 

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use countersign_core::document::statement::Outcome;
 use countersign_gate::apply::ExecuteContext;
 use countersign_kubernetes::execute::{ExecutionTarget, execute};
 use countersign_kubernetes::preview::ClusterConnection;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
 use countersign_project::config::Target;
 use countersign_project::custody::vault::Vault;

@@ -1,7 +1,7 @@
 //! Fields that the cluster adds to a deferred change appear in the receipt, and stop the apply if
 //! they exceed the approved risk.
 
-use countersign_core::document::statement::{Fate, Outcome};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use serde_json::{Value, json};
 
 use super::harness::Stage;

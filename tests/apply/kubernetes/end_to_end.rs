@@ -3,11 +3,11 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use countersign_core::document::statement::{Fate, Outcome};
 use countersign_gate::apply::StopReason;
 use countersign_kubernetes::execute::{ApplyTimeouts, ExecutionTarget, report_abandoned};
 use countersign_ledger::local::LocalStore;
 use countersign_ledger::{Ledger, LedgerBackend};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_plan::Plan;
 use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};

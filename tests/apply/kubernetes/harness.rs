@@ -4,12 +4,12 @@ use std::cell::RefCell;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use countersign_core::document::statement::{Fate, Outcome};
 use countersign_core::instant::Instant;
 use countersign_gate::apply::{ExecuteContext, Report};
 use countersign_kubernetes::execute::{ApplyTimeouts, ExecutionTarget, execute};
 use countersign_kubernetes::preview::{ClusterConnection, ClusterTarget};
 use countersign_ledger::{Ledger, Spent};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_plan::Plan;
 use countersign_project::config::{Config, KubernetesTarget, Target};
 use countersign_project::custody::vault::Vault;

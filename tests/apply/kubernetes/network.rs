@@ -4,8 +4,8 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use countersign_core::document::statement::{Fate, Outcome};
 use countersign_kubernetes::execute::ApplyTimeouts;
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_plan::Plan;
 use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};

@@ -2,8 +2,8 @@
 //! written than was approved.
 
 use countersign_core::document::canonical;
-use countersign_core::document::statement::Outcome;
 use countersign_kubernetes::preview::ClusterTarget;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
 use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Changes to objects that others created, and to kinds that the same plan redefines.
 
-use countersign_core::document::statement::{Fate, Outcome};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use serde_json::{Value, json};
 
 use super::harness::Stage;

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use countersign_core::document::statement::{Fate, Outcome};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use serde_json::{Value, json};
 
 use super::harness::{Hooks, Stage};

@@ -12,7 +12,7 @@ fn the_history_of_the_branch_says_who_did_what() {
     let (clone, ledger) = made(&server);
     let lock = locked(&ledger, "main", plan("a"), false);
     let spent = spend(&ledger, lock, &ids(&[10, 11]), id(100), false).unwrap();
-    finish(&ledger, spent, countersign_core::document::statement::Outcome::Applied).unwrap();
+    finish(&ledger, spent, countersign_manifest::document::receipt::Outcome::Applied).unwrap();
     let log = git(&server.bare(), &["log", "--format=%an <%ae> %s", BRANCH]);
     assert!(log.ends_with("countersign <runner> Make the ledger of project shop"), "{log}");
     assert!(log.lines().all(|line| line.starts_with("countersign <runner> ")), "{log}");

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::store::BranchUpdate;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_remote::kubernetes::{self as remote, ClusterConfig};
 
 use super::*;

@@ -1,7 +1,7 @@
 //! Every backend notices records that are missing, misplaced or not its own.
 
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::{Damage, LedgerError};
+use countersign_manifest::document::receipt::Outcome;
 
 use super::{Place, name, read, write};
 use crate::support::apply::*;
@@ -10,7 +10,7 @@ pub(crate) fn a_receipt_that_does_not_belong_is_refused(place: &Place) {
     let ledger = place.created();
     type Spoil = fn(
         &mut countersign_core::document::statement::Statement<
-            countersign_core::document::statement::Receipt,
+            countersign_manifest::document::receipt::Receipt,
         >,
     );
     let spoils: [(&str, Spoil); 6] = [

@@ -1,6 +1,6 @@
 //! Failed stack creations and the configured `on-failure` action.
 
-use countersign_core::document::statement::{Fate, Outcome};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 
 use super::Script;
 use super::attempts::*;

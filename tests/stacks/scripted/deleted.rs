@@ -1,6 +1,6 @@
 //! Failing deletions, and stacks that change after their deletion is approved.
 
-use countersign_core::document::statement::{Fate, Outcome};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use serde_json::{Value, json};
 
 use super::Script;

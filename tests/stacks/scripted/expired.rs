@@ -1,7 +1,7 @@
 //! Credentials that expire mid-operation. LocalStack accepts any credentials.
 
-use countersign_core::document::statement::Outcome;
 use countersign_core::error_chain;
+use countersign_manifest::document::receipt::Outcome;
 
 use super::attempts::*;
 use super::replies::*;

@@ -1,8 +1,8 @@
 //! Express operations complete before resources are ready. Request, response and approval must
 //! agree on the mode and on failure handling, since AWS rolls them back only on request.
 
-use countersign_core::document::statement::Outcome;
 use countersign_core::error_chain;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_review::{Page, Style};
 
 use super::attempts::*;

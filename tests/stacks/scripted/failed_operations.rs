@@ -1,6 +1,6 @@
 //! Operation outcomes that LocalStack never produces.
 
-use countersign_core::document::statement::{Fate, Outcome};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use serde_json::json;
 
 use super::attempts::*;

@@ -1,7 +1,7 @@
 //! The response to starting an operation is lost. The stack shows whether it started, and somebody
 //! else's operation is not mistaken for it.
 
-use countersign_core::document::statement::Outcome;
+use countersign_manifest::document::receipt::Outcome;
 
 use super::attempts::*;
 use super::replies::*;

@@ -1,6 +1,6 @@
 //! The trusted stack settings are sent as configured. LocalStack ignores most of them.
 
-use countersign_core::document::statement::Outcome;
+use countersign_manifest::document::receipt::Outcome;
 use serde_json::{Value, json};
 
 use super::attempts::*;

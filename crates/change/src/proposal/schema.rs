@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use countersign_core::document::statement::Receipt;
 use countersign_manifest::document::operation::{Consent, Propagation};
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::receipt::Receipt;
 use countersign_project::config::Config;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::Outcome;
 use countersign_gate::apply::{ApplyResult, result_from_receipt};
 use countersign_ledger::{Holder, Ledger, LockView, StoredReceipt, TargetKey};
+use countersign_manifest::document::receipt::Outcome;
 use countersign_project::config::Edition;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::{WorkflowError, short_digest};

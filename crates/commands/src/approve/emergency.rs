@@ -1,11 +1,11 @@
 //! Decides whether a signature is an ordinary approval, an emergency approval, or the review of one.
 
-use countersign_core::document::basis::Emergency;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::{Approval, Purpose};
 use countersign_gate::approval::EMERGENCY_SECONDS;
 use countersign_gate::{OfflineChecks, Refusal, emergency};
 use countersign_ledger::{ApplyAttempt, Ledger};
+use countersign_manifest::document::basis::Emergency;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::{PlanUnderReview, Unsigned};

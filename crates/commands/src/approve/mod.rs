@@ -17,7 +17,6 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use countersign_core::document::basis::Emergency;
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
@@ -26,6 +25,7 @@ use countersign_core::instant::Instant;
 use countersign_gate::approval::ApprovalError;
 use countersign_gate::{OfflineChecks, Refusal, Submission};
 use countersign_ledger::Ledger;
+use countersign_manifest::document::basis::Emergency;
 use countersign_manifest::document::effect::Class;
 use countersign_project::attestations::Attestations;
 use countersign_project::trusted::Trusted;

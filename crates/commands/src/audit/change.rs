@@ -6,11 +6,11 @@ use std::ops::RangeInclusive;
 use countersign_change::request::{
     Authors, ChangeSet, RequestError, TextChange, editors, is_plan_record, split_standing_path,
 };
-use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::Label;
 use countersign_gate::Submission;
 use countersign_gate::request::{Occasion, PathState, judge};
 use countersign_gate::standing::TERMS_FILE;
+use countersign_manifest::document::basis::Basis;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_project::git::{AuthoredCommit, Difference};
 use countersign_project::trusted::Trusted;

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_change::request::{WorkTree, split_plan_path};
-use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{ApprovalId, Outcome, Receipt};
+use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
 use countersign_core::trust::root::TrustRoot;
 use countersign_ledger::git::GitStore;
 use countersign_ledger::{Ledger, LedgerBackend, LedgerError, StoredPlan, parse_receipt};
+use countersign_manifest::document::basis::{Basis, Merge};
+use countersign_manifest::document::receipt::{Outcome, Receipt};
 use countersign_manifest::text;
 use countersign_project::config::{self, Config};
 use countersign_project::files::line_endings::crlf_to_lf;

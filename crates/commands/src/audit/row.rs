@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::basis::{Basis, Emergency};
-use countersign_core::document::denial::Acceptance;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::instant::Instant;
+use countersign_manifest::document::basis::{Basis, Emergency};
 use countersign_manifest::document::effect::Class;
+use countersign_manifest::document::receipt::Acceptance;
 use serde::Serialize;
 
 use super::plans::Examined;

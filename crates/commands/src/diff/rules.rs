@@ -7,7 +7,7 @@ use countersign_change::request::ProposalMetadata;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::key::PublicKey;
-use countersign_core::trust::root::{InitialRoot, TrustRoot};
+use countersign_core::trust::root::TrustRoot;
 use countersign_core::trust::sign::Sign as _;
 use countersign_policy::input::PolicyInput;
 use countersign_project::config::{Config, DirectoryTarget, DownloadConsent};
@@ -15,6 +15,7 @@ use countersign_project::custody::key_file::SecretKey;
 use countersign_project::custody::random;
 use countersign_project::files;
 use countersign_project::policy::folders::BundleFolder;
+use countersign_project::trust_edit::{self, InitialRoot};
 use countersign_project::trusted::{Trusted, load_policies};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::command::CommandConsent;
@@ -257,7 +258,7 @@ fn policy_folder(typed: &Path, context: &Context) -> Result<BundleFolder, Workfl
 /// nobody can sign anything under it.
 fn root_of_nobody(environments: &[Label], context: &Context) -> Result<TrustRoot, WorkflowError> {
     let default = [label(DEFAULT_ENVIRONMENT)?];
-    let root = TrustRoot::initial(&InitialRoot {
+    let root = trust_edit::initial(&InitialRoot {
         person: &label(NOBODY)?,
         person_key: &unusable_key()?,
         planner_key: &unusable_key()?,

@@ -5,11 +5,11 @@ mod reasons;
 use std::path::Path;
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::Receipt;
 use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::TrustRoot;
 use countersign_ledger::{StoredReceipt, TargetKey};
+use countersign_manifest::document::receipt::Receipt;
 use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Style;

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{Approval, ApprovalId, Decision, Receipt};
+use countersign_core::document::statement::{Approval, ApprovalId, Decision};
 use countersign_gate::approval::{Subject, read_for_audit};
+use countersign_manifest::document::basis::Basis;
+use countersign_manifest::document::receipt::Receipt;
 use countersign_project::attestations::Attestations;
 use countersign_project::files;
 use countersign_review::approvals::DecisionReason;

@@ -2,9 +2,10 @@
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{GENERATOR, PlannerPredicate, Statement};
+use countersign_core::document::statement::{GENERATOR, Statement};
 use countersign_core::trust::envelope;
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::planner::PlannerPredicate;
 use countersign_plan::Plan;
 use countersign_project::files;
 use countersign_project::trusted::Trusted;

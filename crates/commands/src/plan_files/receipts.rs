@@ -2,11 +2,11 @@
 //! They are informational and authorize nothing.
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{Outcome, Receipt};
 use countersign_core::error_chain;
 use countersign_core::trust::envelope;
 use countersign_core::trust::root::TrustRoot;
 pub(crate) use countersign_gate::verify_receipt;
+use countersign_manifest::document::receipt::{Outcome, Receipt};
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::files::{FileError, Folder};
 use countersign_review::approvals::IgnoredApproval;

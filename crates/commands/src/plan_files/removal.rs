@@ -7,9 +7,9 @@ use countersign_change::request::{
     ChangeSet, Destination, RULES_TARGET, TargetName, WorkTree, claim_removals, target_of_plan,
 };
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::Outcome;
 use countersign_core::error_chain;
 use countersign_ledger::AttemptState;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_project::attestations::changes_in;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use countersign_change::request::RULES_TARGET;
-use countersign_core::document::basis::Basis;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::Outcome;
 use countersign_gate::{OfflineChecks, Refusal, freeze, target_key};
+use countersign_manifest::document::basis::Basis;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 

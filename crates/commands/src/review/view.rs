@@ -1,9 +1,10 @@
 //! Combines a plan with its verdict and approvals into a review page.
 
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::basis::Basis;
-use countersign_core::document::statement::{Decision, PlannerPredicate};
+use countersign_core::document::statement::Decision;
 use countersign_gate::{CheckedApproval, OfflineChecks};
+use countersign_manifest::document::basis::Basis;
+use countersign_manifest::document::planner::PlannerPredicate;
 use countersign_project::trusted::Trusted;
 use countersign_review::approvals::{DecisionReason, IgnoredApproval};
 use countersign_review::html::PolicySources;

@@ -5,12 +5,12 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Approval, Decision, Purpose, Statement};
 use countersign_core::instant::Instant;
-use countersign_core::trust::root::Revocation;
 use countersign_gate::standing::{
     FOLDER, Field, FieldChange, MAX_DAYS, NotInForce, Standing, StandingError, StandingFolder,
     TERMS_FILE, Terms,
 };
 use countersign_project::files::{self, Folder, Mode};
+use countersign_project::trust_edit::{self, Revocation};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
@@ -282,7 +282,7 @@ pub fn revoke(standing: &Standing, session: &Session<'_>) -> Result<(), Workflow
     let project = project_folder(session)?;
     let (_, root) = countersign_project::trusted::read_settings(project.path())?;
     if !root.is_revoked_approval(&standing.terms.id) {
-        let root = root.revoke(&Revocation::Approval(standing.terms.id.clone()));
+        let root = trust_edit::revoke(&root, &Revocation::Approval(standing.terms.id.clone()));
         let root = root.map_err(|error| WorkflowError::from_error(Code::TrustInvalid, &error))?;
         project.replace("trust.json", root.to_bytes(), Mode::Open)?;
     }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::Outcome;
 use countersign_ledger::ApplyAttempt;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_project::config;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;

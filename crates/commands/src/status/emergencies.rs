@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use countersign_core::document::basis::Emergency;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::TrustRoot;
 use countersign_gate::emergency;
 use countersign_ledger::{Ledger, StoredPlan};
+use countersign_manifest::document::basis::Emergency;
 use countersign_project::attestations::Attestations;
 use countersign_project::files;
 use countersign_project::trusted::Trusted;

@@ -1,9 +1,9 @@
 //! What the ledger and the protected branch add to the state of a plan whose time has passed.
 
 use countersign_change::request::protected_tip;
-use countersign_core::document::statement::{Fate, Outcome, Receipt, ReceiptItem};
 use countersign_gate::{PastInputs, Submission, approval};
 use countersign_ledger::Ledger;
+use countersign_manifest::document::receipt::{Fate, Outcome, Receipt, ReceiptItem};
 use countersign_manifest::object::display_item;
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{Outcome, Receipt, Statement};
+use countersign_core::document::statement::Statement;
 use countersign_core::error_chain;
 use countersign_core::trust::sign::Sign;
 use countersign_gate::apply::Report;
@@ -13,6 +13,7 @@ use countersign_ledger::applied::{AppliedPlan, Position, Record};
 use countersign_ledger::store::Version;
 use countersign_ledger::{AppliedUpdate, Ledger, StoredReceipt, TargetKey};
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::receipt::{Outcome, Receipt};
 use countersign_plan::Plan;
 use countersign_project::git::GitEnvironment;
 use countersign_project::trusted::Trusted;

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::class::Certainty;
-use super::ids::Label;
 
 /// The built-in rules about risk, size and mistakes. The denials of all other rules are final.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -139,17 +138,6 @@ impl std::fmt::Display for Denial {
             object => write!(f, "{} for {object}", self.rule),
         }
     }
-}
-
-/// Who let a plan pass despite its denials. Each of them accepted all.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct Acceptance {
-    /// The people whose approvals counted.
-    pub by: BTreeSet<Label>,
-    /// What they accepted, sorted.
-    pub denials: Vec<Denial>,
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 //! access files, the clock, the network or the environment.
 
 mod approval_id;
-pub mod basis;
 pub mod canonical;
 pub mod class;
 pub mod denial;

@@ -1,16 +1,13 @@
-//! Signed statements: in-toto Statement v1 with exactly one subject, and Countersign's
-//! predicates. Integers in predicates are strings, because some parsers read numbers as doubles.
+//! Signed statements: in-toto Statement v1 with exactly one subject, and the approval's
+//! predicate. Integers in predicates are strings, because some parsers read numbers as doubles.
 //! Format: in-toto attestation framework, spec/v1/statement.md.
-
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use thiserror::Error;
 
 pub use super::approval_id::{ApprovalId, ApprovalIdError};
-use super::basis::Basis;
 use super::canonical::{self, CanonicalError};
-use super::denial::{Acceptance, Denial};
+use super::denial::Denial;
 use super::ids::{Digest, Label};
 use crate::instant::Instant;
 
@@ -144,48 +141,6 @@ impl<P: Predicate> Statement<P> {
     }
 }
 
-/// The planner's predicate: who planned and from which input, plus the volatile details that the
-/// plan omits.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct PlannerPredicate {
-    /// Principal that planned: the plan's `planner`.
-    pub principal: Label,
-    /// When the plan was made.
-    pub planned_at: Instant,
-    /// `countersign <version>`.
-    pub generator: String,
-    /// `provider/name` of the model; empty if none was named.
-    pub model: String,
-    /// SHA-256 of the prompt; empty if none was given.
-    pub prompt_digest: String,
-    /// SHA-256 of the evidence given to the model; for several items, of their digests, one per
-    /// line. Omitted if there was none.
-    #[serde(default, skip_serializing_if = "String::is_empty", deserialize_with = "filled")]
-    pub evidence_digest: String,
-    /// SHA-256 of what the model wrote, as it was read.
-    pub input_digest: Digest,
-    /// Commit of the project, if it is a Git checkout; else empty.
-    pub commit: String,
-    /// Present if a pipeline planned a pull request: its author, or empty if the job was not told.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub request_author: Option<String>,
-}
-
-/// Rejects an empty string: the field must be omitted instead, so that each statement has one
-/// encoding.
-fn filled<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
-    let text = String::deserialize(from)?;
-    match text.is_empty() {
-        true => Err(serde::de::Error::custom("an empty field must be omitted")),
-        false => Ok(text),
-    }
-}
-
-impl Predicate for PlannerPredicate {
-    const TYPE: &'static str = "urn:countersign:planner:v1";
-}
-
 /// A person's decision on a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -309,132 +264,4 @@ impl Statement<Approval> {
         let other = Purpose::ALL.into_iter().find(|purpose| purpose.predicate_type() == found);
         other.map_or(usual, read_as)
     }
-}
-
-/// How an apply ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "kebab-case")]
-pub enum Outcome {
-    /// Everything was written.
-    Applied,
-    /// Everything was written, but something did not become ready in time.
-    NotReady,
-    /// Something failed, and the target rolled everything back.
-    RolledBack,
-    /// Nothing was written.
-    FailedClean,
-    /// Some changes were written.
-    Partial,
-    /// The result of a write is not known.
-    Indeterminate,
-    /// A person abandoned a partial apply.
-    Abandoned,
-}
-
-impl Outcome {
-    /// The serialized name.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Applied => "applied",
-            Self::NotReady => "not-ready",
-            Self::RolledBack => "rolled-back",
-            Self::FailedClean => "failed-clean",
-            Self::Partial => "partial",
-            Self::Indeterminate => "indeterminate",
-            Self::Abandoned => "abandoned",
-        }
-    }
-}
-
-/// The result of one change, or of one file for a directory target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "kebab-case")]
-pub enum Fate {
-    /// Written by this apply.
-    Written,
-    /// An earlier part of this apply had written it.
-    AlreadyWritten,
-    /// Not attempted.
-    NotWritten,
-    /// Attempted and failed.
-    Failed,
-}
-
-/// One line of a receipt.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct ReceiptItem {
-    /// Resource id, or path of a file.
-    pub item: String,
-    /// The result.
-    pub fate: Fate,
-    /// SHA-256 of the masked result; empty if deleted or not written.
-    pub digest: String,
-    /// Why it failed, or is not ready; else empty.
-    pub because: String,
-}
-
-/// The result of an apply.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Receipt {
-    /// Principal that applied.
-    pub principal: Label,
-    /// Id of the apply attempt in the ledger; also names the receipt.
-    pub apply_id: ApprovalId,
-    /// How it ended.
-    pub outcome: Outcome,
-    /// When it began.
-    pub started_at: Instant,
-    /// When it ended.
-    pub finished_at: Instant,
-    /// `countersign <version>`.
-    pub generator: String,
-    /// Environment of the plan.
-    pub environment: Label,
-    /// Target of the plan.
-    pub target: Label,
-    /// Digest of the policies.
-    pub policy_digest: Digest,
-    /// Version of the trust root, as a decimal number.
-    pub trust_version: String,
-    /// Approvals spent, sorted.
-    pub approvals: Vec<ApprovalId>,
-    /// Per change or file, in the order of execution.
-    pub items: Vec<ReceiptItem>,
-    /// Outputs returned by the target, such as stack outputs, by name.
-    pub outputs: BTreeMap<String, String>,
-    /// SHA-256 of the payload of the previous receipt of this target; empty for the first.
-    pub previous: String,
-    /// The reason given for abandoning the apply; otherwise empty.
-    pub reason: String,
-    /// What allowed the apply. Omitted if the usual quorum signed the plan.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
-    pub basis: Option<Basis>,
-    /// Who accepted which denials. Omitted if no rule denied the plan.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
-    pub accepted: Option<Acceptance>,
-    /// The plan's name, if the protected branch did not have the plan yet. Omitted otherwise.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
-    pub before_merge: Option<Label>,
-}
-
-impl Receipt {
-    /// The plan's name, if it has been applied before its merge. The target then waits for that merge.
-    pub fn awaits_merge(&self) -> Option<&Label> {
-        self.before_merge.as_ref().filter(|_| self.outcome == Outcome::Applied)
-    }
-}
-
-/// Rejects null: the field must be omitted instead, so that each statement has one encoding.
-fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Option<T>, D::Error> {
-    T::deserialize(from).map(Some)
-}
-
-impl Predicate for Receipt {
-    const TYPE: &'static str = "urn:countersign:receipt:v1";
 }

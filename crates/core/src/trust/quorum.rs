@@ -263,7 +263,7 @@ pub fn count(root: &TrustRoot, question: &QuorumInputs<'_>) -> Result<QuorumStat
 }
 
 /// Whether the `people` other than `excluded` can fill every required place.
-fn can_meet_without(
+pub fn can_meet_without(
     demands: &BTreeMap<Label, u32>,
     people: &BTreeMap<&Label, &Principal>,
     excluded: &BTreeSet<&Label>,

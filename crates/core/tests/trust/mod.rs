@@ -1,6 +1,5 @@
 //! Tests of `trust`.
 
-mod edit;
 mod envelope;
 mod key;
 mod p256_keys;

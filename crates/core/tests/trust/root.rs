@@ -1,4 +1,4 @@
-//! Trust roots that must not load, each for its own reason, and edits that keep the rules.
+//! Trust roots that must not load, each for its own reason.
 
 use countersign_core::document::class::Class;
 use countersign_core::document::ids::Digest;

@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use countersign_core::document::ids::Label;
-use countersign_core::document::statement::Receipt;
 use countersign_core::trust::quorum::QuorumStatus;
 use countersign_ledger::store::BranchUpdate;
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::receipt::Receipt;
 use countersign_plan::Plan;
 use countersign_project::files::{self, failpoints};
 use countersign_project::git::{

@@ -9,12 +9,13 @@ mod report;
 mod context;
 
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{ApprovalId, Outcome, Receipt};
+use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::QuorumStatus;
 use countersign_core::trust::sign::Sign;
 use countersign_ledger::{AppliedUpdate, Holder, Ledger, LedgerError, Lock, Spent};
+use countersign_manifest::document::receipt::{Outcome, Receipt};
 use countersign_plan::{Plan, check};
 
 use crate::observe::{Preview, RiskMonitor};

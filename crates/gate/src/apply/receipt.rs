@@ -1,11 +1,12 @@
 //! Builds, signs and names the receipt of an apply.
 
-use countersign_core::document::basis::Basis;
-use countersign_core::document::denial::Acceptance;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::document::statement::{ApprovalId, GENERATOR, Outcome, Receipt, Statement};
+use countersign_core::document::statement::{ApprovalId, GENERATOR, Statement};
 use countersign_core::instant::Instant;
 use countersign_core::trust::envelope;
+use countersign_manifest::document::basis::Basis;
+use countersign_manifest::document::receipt::Acceptance;
+use countersign_manifest::document::receipt::{Outcome, Receipt};
 use countersign_plan::Plan;
 use countersign_policy::builtin;
 

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::error::Error;
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{Fate, Outcome, ReceiptItem};
 use countersign_core::error_chain;
 use countersign_core::instant::Instant;
 use countersign_ledger::LedgerError;
 use countersign_ledger::applied::WrittenObject;
+use countersign_manifest::document::receipt::{Fate, Outcome, ReceiptItem};
 use countersign_project::files::FileError;
 use thiserror::Error;
 

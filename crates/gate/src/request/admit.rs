@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{Authors, ChangeSet, WorkTree, editors, is_plan_record};
-use countersign_core::document::basis::Basis;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::trust::root::TrustRoot;
+use countersign_manifest::document::basis::Basis;
 use countersign_project::attestations::ApprovalFile;
 use countersign_project::config::Config;
 use countersign_project::git::ObjectId;

@@ -4,10 +4,10 @@
 use countersign_change::request::{
     Authors, ChangeSet, RecordedMerges, RequestError, editors, target_of_plan,
 };
-use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::Outcome;
 use countersign_core::trust::quorum::Editors;
+use countersign_manifest::document::basis::{Basis, Merge};
+use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::trusted::Trusted;

@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{ChangeSet, TextChange, WorkTree, is_plan_record};
-use countersign_core::document::basis::{Basis, StandingUse};
 use countersign_core::document::statement::Decision;
 use countersign_core::instant::Instant;
+use countersign_manifest::document::basis::{Basis, StandingUse};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::{Plan, rebase};

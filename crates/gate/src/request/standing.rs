@@ -7,12 +7,12 @@ use countersign_change::request::{
     ChangeSet, ProposalMetadata, ReadState, SourceChange, TargetEdits, TargetName, changes_nothing,
     owners,
 };
-use countersign_core::document::basis::{Basis, Merge};
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::statement::Outcome;
 use countersign_core::instant::Instant;
 use countersign_ledger::Ledger;
+use countersign_manifest::document::basis::{Basis, Merge};
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;
 use countersign_project::config::{Config, Target};

@@ -5,9 +5,9 @@
 mod changes;
 mod terms;
 
-use countersign_core::document::basis::{Basis, Merge, StandingUse};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{QuorumStatus, RoleRequirement};
+use countersign_manifest::document::basis::{Basis, Merge, StandingUse};
 use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 use countersign_verify::standing::SignedTerms;

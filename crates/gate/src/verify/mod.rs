@@ -7,12 +7,12 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use countersign_core::document::basis::Basis;
 use countersign_core::document::denial::Denial;
 use countersign_core::document::statement::{Approval, ApprovalId};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::QuorumStatus;
 use countersign_ledger::{ApprovalUse, Ledger};
+use countersign_manifest::document::basis::Basis;
 use countersign_manifest::document::effect::Class;
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;

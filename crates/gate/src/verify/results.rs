@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign_core::document::basis::Basis;
-use countersign_core::document::denial::{Acceptance, Denial};
+use countersign_core::document::denial::Denial;
 use countersign_core::document::ids::Label;
-use countersign_core::document::statement::{Approval, Decision, PlannerPredicate};
+use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{QuorumError, QuorumStatus};
+use countersign_manifest::document::basis::Basis;
+use countersign_manifest::document::planner::PlannerPredicate;
+use countersign_manifest::document::receipt::Acceptance;
 use countersign_plan::Plan;
 use countersign_policy::verdict::Verdict;
 use countersign_project::attestations::Attestations;

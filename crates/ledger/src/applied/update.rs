@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Label, ResourceId};
-use countersign_core::document::statement::{Fate, Outcome, Receipt, ReceiptItem};
 use countersign_core::instant::Instant;
 use countersign_manifest::document::effect::{Change, TargetIdentity};
 use countersign_manifest::document::operation::{Action, Operation};
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::receipt::{Fate, Outcome, Receipt, ReceiptItem};
 use countersign_manifest::template::diff::stack_ref;
 use countersign_manifest::template::nested;
 use countersign_manifest::{Limits, mask, read, secret_values};

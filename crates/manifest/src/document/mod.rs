@@ -1,6 +1,7 @@
-//! Validated types for proposals, plans and their effects.
+//! Validated types for proposals, plans, their effects and their receipts.
 
 mod apply_error;
+pub mod basis;
 pub mod content;
 pub mod edited_file;
 pub mod effect;
@@ -8,8 +9,10 @@ mod facts;
 pub mod json;
 pub mod operation;
 pub mod plan;
+pub mod planner;
 pub mod preview;
 pub mod proposal;
+pub mod receipt;
 pub mod root_module;
 pub mod stack;
 mod stored_effect;

@@ -1,7 +1,7 @@
 //! Renders receipts as HTML.
 
 use askama::Template;
-use countersign_core::document::statement::{Fate, ReceiptItem};
+use countersign_manifest::document::receipt::{Fate, ReceiptItem};
 use countersign_manifest::object;
 
 use super::super::log::{ChainLink, Entry};

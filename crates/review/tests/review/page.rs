@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{
-    ApprovalId, Decision, Fate, Outcome, Receipt, ReceiptItem,
-};
+use countersign_core::document::statement::{ApprovalId, Decision};
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::receipt::{Fate, Outcome, Receipt, ReceiptItem};
 use countersign_review::approvals::{DecisionReason, IgnoredApproval};
 use countersign_review::log::{ChainLink, Entry};
 use countersign_review::{ApprovalsView, Detail, Page, Style};

@@ -9,8 +9,9 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::fingerprint::Fingerprint;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::principal::{APPROVER, PrincipalKind};
-use countersign_core::trust::root::{NewPrincipal, TrustRoot};
+use countersign_core::trust::root::TrustRoot;
 use countersign_manifest::document::effect::Class;
+use countersign_project::trust_edit::{self, NewPrincipal};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::names::label;
@@ -98,7 +99,8 @@ pub(super) fn enrol(
                 .note(&format!("{name} (@{login}) approves with the key {}.", key.fingerprint()));
             let (id, kind, roles) = (name.clone(), PrincipalKind::Person, vec![role.clone()]);
             let person = NewPrincipal { id, kind, key, roles };
-            root = root.with_principal(&person).map_err(|error| root_error(&error))?;
+            root =
+                trust_edit::with_principal(&root, &person).map_err(|error| root_error(&error))?;
         }
     }
     if count_people(&trusted.root) == 1 {
@@ -244,7 +246,8 @@ fn end_self_approval(
             if let Some(entry) =
                 entry.filter(|one| one.from_class == class && one.requester_may_approve)
             {
-                let changed = root.with_quorum(&environment, class, &entry.demands, false);
+                let changed =
+                    trust_edit::with_quorum(&root, &environment, class, &entry.demands, false);
                 // If a higher class still allows it, the user has set these quorums, and they stay.
                 root = changed.unwrap_or(root);
             }

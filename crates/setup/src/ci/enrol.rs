@@ -5,9 +5,10 @@ use countersign_commands::session::keys;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::{APPLIER, PLANNER, PrincipalKind};
-use countersign_core::trust::root::{NewPrincipal, Revocation, RootError, TrustRoot};
+use countersign_core::trust::root::TrustRoot;
 use countersign_project::config;
 use countersign_project::custody::state_dir::StateDir;
+use countersign_project::trust_edit::{self, EditError, NewPrincipal, Revocation};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
@@ -15,7 +16,7 @@ use countersign_terminal::session::Session;
 use crate::init::scaffold;
 use crate::pipeline::{APPLIER_NAME, PLANNER_NAME};
 
-pub(super) fn root_error(error: &RootError) -> WorkflowError {
+pub(super) fn root_error(error: &EditError) -> WorkflowError {
     WorkflowError::from_error(Code::TrustInvalid, error)
 }
 
@@ -35,7 +36,7 @@ pub(super) fn machines(
         if let (Some(known), Some(owner)) = (root.principal(&id), owner)
             && known.person() != owner
         {
-            root = root.with_owner(&id, owner).map_err(|error| root_error(&error))?;
+            root = trust_edit::with_owner(&root, &id, owner).map_err(|error| root_error(&error))?;
             session.note(&format!("{owner} is responsible for {id} once trust.json is merged."));
         }
         if !root.keys_of(&id).is_empty() {
@@ -52,7 +53,7 @@ pub(super) fn machines(
             key,
             roles: vec![label(role)?],
         };
-        root = root.with_principal(&new).map_err(|error| root_error(&error))?;
+        root = trust_edit::with_principal(&root, &new).map_err(|error| root_error(&error))?;
     }
     Ok(root)
 }
@@ -95,8 +96,8 @@ pub(super) fn revoke_spent(
             if !root.is_revoked_approval(&id) {
                 session
                     .note(&format!("Approval {id} was spent in the local ledger, and is revoked."));
-                root =
-                    root.revoke(&Revocation::Approval(id)).map_err(|error| root_error(&error))?;
+                root = trust_edit::revoke(&root, &Revocation::Approval(id))
+                    .map_err(|error| root_error(&error))?;
             }
         }
     }

@@ -20,10 +20,11 @@ use countersign_commands::session::{external_access, keys};
 use countersign_commands::{Context, ledger};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_core::trust::root::{InitialRoot, TrustRoot};
+use countersign_core::trust::root::TrustRoot;
 use countersign_manifest::kustomization::resolve;
 use countersign_project::config::{Config, Exclude, TargetPath};
 use countersign_project::files::{self, Folder};
+use countersign_project::trust_edit::{self, InitialRoot};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::builds::kustomized_paths;
@@ -171,7 +172,7 @@ pub fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, Workf
     // Validate the generated configuration, which also determines the ledger's name.
     let config = Config::parse(&toml).map_err(WorkflowError::general)?;
     let ledger = ledger::create(&config, &config.ledger, &mut session.workflow())?.place;
-    let trust = TrustRoot::initial(&InitialRoot {
+    let trust = trust_edit::initial(&InitialRoot {
         person: &person,
         person_key: &key,
         planner_key: &planner,

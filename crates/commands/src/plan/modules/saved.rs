@@ -9,10 +9,10 @@ use countersign_change::request::{
 use countersign_core::document::canonical;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::Outcome;
 use countersign_gate::observe;
 use countersign_gate::policy::live_text::StorablePlan;
 use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::workflow_error::WorkflowError;

@@ -10,7 +10,7 @@ use super::super::fingerprint::Fingerprint;
 use super::super::key::KeyError;
 use super::MAX_BYTES;
 
-/// Why a loaded or edited trust root is invalid.
+/// Why a trust root is invalid.
 #[derive(Debug, Error)]
 pub enum RootError {
     /// More than [`MAX_BYTES`].
@@ -216,18 +216,4 @@ pub enum RootError {
         /// What is wrong.
         problem: &'static str,
     },
-    /// An edit refers to an unknown principal.
-    #[error("there is no principal {0} in trust.json")]
-    PrincipalUnknown(Label),
-    /// An edit would change a principal's kind or owner.
-    #[error(
-        "{0} already exists, and cannot change between person and machine or get another owner"
-    )]
-    KindChanges(Label),
-    /// It is revoked already.
-    #[error("{0} is revoked already")]
-    RevokedAlready(String),
-    /// A key that nobody has.
-    #[error("no principal has the key {0}")]
-    KeyUnknown(Fingerprint),
 }

@@ -4,11 +4,9 @@
 //! The file is JSON. Regardless of its formatting, the digest is computed over the form that this
 //! module writes: sorted members and lists, two-space indent and a final line feed.
 
-mod edit;
 mod error;
 mod rules;
-mod raw;
-mod recovery;
+pub mod raw;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,14 +19,13 @@ use crate::document::ids::{Digest, Label};
 use crate::document::statement::ApprovalId;
 use crate::instant::Instant;
 
+use self::raw::RawRoot;
 use super::fingerprint::Fingerprint;
 use super::key::PublicKey;
 use super::principal::{Principal, PrincipalKind};
 use super::quorum::RoleRequirement;
 
-pub use edit::{InitialRoot, NewPrincipal, Revocation, RevocationError};
 pub use error::RootError;
-pub use recovery::LockOut;
 
 /// Maximum size of trust.json: 4 MiB.
 pub const MAX_BYTES: usize = 4 << 20;
@@ -97,6 +94,19 @@ impl TrustRoot {
         // Round-trip to catch lenient parsing: a list in place of an object, or a duplicate entry.
         let written = canonical::parse_strict(&root.bytes).map_err(RootError::Read)?;
         if sort_arrays(value) == sort_arrays(written) { Ok(root) } else { Err(RootError::Shape) }
+    }
+
+    /// Validates a document as [`TrustRoot::parse`] validates a file.
+    ///
+    /// # Errors
+    /// [`RootError`].
+    pub fn from_raw(raw: RawRoot) -> Result<Self, RootError> {
+        rules::validate(raw)
+    }
+
+    /// The document, with all its lists sorted.
+    pub fn to_raw(&self) -> RawRoot {
+        rules::to_raw(self)
     }
 
     /// The normalized bytes of trust.json.

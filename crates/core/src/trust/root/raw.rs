@@ -1,4 +1,5 @@
 //! The structure of trust.json before validation.
+#![expect(missing_docs, reason = "the specification describes the members of trust.json")]
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -15,64 +16,64 @@ const API_VERSION: &str = "countersign/v1";
 const KIND: &str = "TrustRoot";
 
 /// The whole file. Fields are in alphabetical order, as they are written.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct RawRoot {
-    pub(super) api_version: String,
+pub struct RawRoot {
+    pub api_version: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) emergencies: Vec<EmergencyRule>,
-    pub(super) expires_at: Instant,
-    pub(super) kind: String,
-    pub(super) limits: RawLimits,
-    pub(super) principals: Vec<RawPrincipal>,
-    pub(super) quorum: Vec<RawQuorumEntry>,
-    pub(super) revoked: RawRevocations,
-    pub(super) version: u64,
+    pub emergencies: Vec<EmergencyRule>,
+    pub expires_at: Instant,
+    pub kind: String,
+    pub limits: RawLimits,
+    pub principals: Vec<RawPrincipal>,
+    pub quorum: Vec<RawQuorumEntry>,
+    pub revoked: RawRevocations,
+    pub version: u64,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct RawLimits {
-    pub(super) approval_max_hours: u32,
+pub struct RawLimits {
+    pub approval_max_hours: u32,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct RawPrincipal {
-    pub(super) id: Label,
-    pub(super) keys: Vec<String>,
-    pub(super) machine: bool,
+pub struct RawPrincipal {
+    pub id: Label,
+    pub keys: Vec<String>,
+    pub machine: bool,
     /// Empty for a person.
-    pub(super) owner: String,
-    pub(super) roles: Vec<Label>,
+    pub owner: String,
+    pub roles: Vec<Label>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct RawQuorumEntry {
-    pub(super) class: Class,
-    pub(super) environment: Label,
-    pub(super) requester_may_approve: bool,
-    pub(super) require: Vec<RawRoleRequirement>,
+pub struct RawQuorumEntry {
+    pub class: Class,
+    pub environment: Label,
+    pub requester_may_approve: bool,
+    pub require: Vec<RawRoleRequirement>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct RawRoleRequirement {
-    pub(super) count: u32,
-    pub(super) role: Label,
+pub struct RawRoleRequirement {
+    pub count: u32,
+    pub role: Label,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct RawRevocations {
-    pub(super) approvals: Vec<ApprovalId>,
-    pub(super) keys: Vec<Fingerprint>,
+pub struct RawRevocations {
+    pub approvals: Vec<ApprovalId>,
+    pub keys: Vec<Fingerprint>,
 }
 
 impl RawRoot {
     /// An empty trust root document.
-    pub(super) fn new(version: u64, expires_at: Instant, approval_max_hours: u32) -> Self {
+    pub fn new(version: u64, expires_at: Instant, approval_max_hours: u32) -> Self {
         Self {
             api_version: API_VERSION.to_owned(),
             emergencies: Vec::new(),

@@ -12,11 +12,12 @@ mod write;
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Digest;
-use countersign_core::document::statement::{ApprovalId, Fate};
+use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
 use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
 use countersign_ledger::Ledger;
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::receipt::Fate;
 use countersign_manifest::kustomization::split;
 use countersign_plan::Plan;
 use countersign_project::files::{self, FileError, Folder};

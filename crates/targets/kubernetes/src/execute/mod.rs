@@ -31,10 +31,11 @@ use std::time::{Duration, Instant as Monotonic};
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
-use countersign_core::document::statement::{ApprovalId, Fate};
+use countersign_core::document::statement::ApprovalId;
 use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
 use countersign_ledger::Ledger;
 use countersign_ledger::applied::WrittenObject;
+use countersign_manifest::document::receipt::Fate;
 use countersign_manifest::document::tracking::HookPhase;
 use countersign_plan::Plan;
 use countersign_project::config::KubernetesTarget;

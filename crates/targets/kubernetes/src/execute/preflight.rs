@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, ResourceId};
-use countersign_core::document::statement::Fate;
 use countersign_gate::apply::{Report, StopReason};
 use countersign_manifest::document::effect::TargetIdentity;
+use countersign_manifest::document::receipt::Fate;
 use countersign_plan::Plan;
 use countersign_remote::kubernetes::{
     ApiError, Cluster, CompactObject, Kind, ObjectRef, ServedKinds,

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant as Monotonic};
 
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::statement::Fate;
 use countersign_gate::apply::{ExecuteContext, Report, StopReason};
+use countersign_manifest::document::receipt::Fate;
 use countersign_remote::kubernetes::{ApiError, Kind, StatusReason};
 use serde_json::Value;
 

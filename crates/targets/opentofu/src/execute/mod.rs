@@ -13,11 +13,12 @@ mod verify;
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::{Digest, ResourceId};
-use countersign_core::document::statement::{ApprovalId, Fate};
+use countersign_core::document::statement::ApprovalId;
 use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
 use countersign_gate::observe;
 use countersign_ledger::Ledger;
 use countersign_manifest::document::effect::Change;
+use countersign_manifest::document::receipt::Fate;
 use countersign_manifest::document::root_module::{CHECK, EXTERNAL, OUTPUT};
 use countersign_plan::Plan;
 use countersign_project::{config, files};

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::ResourceId;
-use countersign_core::document::statement::{ApprovalId, Fate, Outcome};
+use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
 use countersign_gate::apply::{Report, StopReason};
 use countersign_gate::observe;
 use countersign_ledger::{JournalLine, Ledger};
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_manifest::document::root_module::address_of;
 use countersign_manifest::object;
 use countersign_plan::Plan;

@@ -1,6 +1,8 @@
 //! Counts the quorum of a rule change that only replaces or removes one person's key. That person
 //! cannot sign it, so without its author a small team would be locked out.
 
+mod replacement;
+
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Label;
@@ -62,7 +64,7 @@ fn recovered_person<'t>(plan: &Plan, trusted: &'t Trusted) -> Option<&'t Label> 
     }
     let parse = |text: &Option<String>| TrustRoot::parse(text.as_ref()?.as_bytes()).ok();
     parse(&file.before).filter(|before| *before == trusted.root)?;
-    trusted.root.recovered_person(&parse(&file.after)?)
+    replacement::replaced_person(&trusted.root, &parse(&file.after)?)
 }
 
 /// Everybody who may have made the change.

@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::document::class::Class;
+use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::statement::ApprovalId;
+use countersign_core::instant::Instant;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::class::Class;
-use super::ids::{Digest, Label};
-use super::statement::ApprovalId;
-use crate::instant::Instant;
-
 /// The exceptions to a quorum that signs each plan.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase", deny_unknown_fields)]
 pub enum Basis {
     /// The quorum approved such changes in advance.
@@ -33,8 +32,7 @@ impl Basis {
 }
 
 /// A push to the protected branch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Merge {
     /// The commit that the branch was at.
@@ -53,8 +51,7 @@ impl Merge {
 }
 
 /// One use of a standing approval.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct StandingUse {
     /// The name of the standing approval.
@@ -68,8 +65,7 @@ pub struct StandingUse {
 }
 
 /// An emergency approval, and the review that it calls for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Emergency {
     /// The approval's id.
