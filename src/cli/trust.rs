@@ -164,7 +164,7 @@ pub(super) fn run(
             "restore it (`git checkout trust.json`); in a new project `countersign init` makes it",
         )
     })?;
-    let root = TrustRoot::parse(&bytes).map_err(root_error)?;
+    let root = TrustRoot::parse(&bytes).map_err(|error| root_error(error.into()))?;
     let changed = match command {
         TrustCommand::Show => {
             show::show(&root, session);

@@ -108,9 +108,13 @@ fn render_comment(
         notices.push_str(&format!("> {}\n\n", prose(notice, masker)));
     }
     let (emergencies, verdict) = (emergency_notices(checked, masker), checked.verdict());
-    let mut text =
-        format!("{COMMENT_MARK}\n{emergencies}{notices}{}", heading(verdict.as_ref(), masker));
     let call_to_sign = signers::call_to_sign(checked, event, trusted);
+    let heading = if call_to_sign.is_some() && signers::lacks_only_signatures(checked) {
+        "**Waiting for approval.** ".to_owned()
+    } else {
+        heading(verdict.as_ref(), masker)
+    };
+    let mut text = format!("{COMMENT_MARK}\n{emergencies}{notices}{heading}");
     text.extend(call_to_sign.as_deref());
     text.push_str(&uncovered_table(&coverage.uncovered, masker));
     let mut reasons = checked.found.not_standing.clone();

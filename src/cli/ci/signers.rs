@@ -21,10 +21,20 @@ const MAX_MENTIONS: usize = 10;
 
 /// Whether more signatures are what a plan needs first.
 pub(super) fn lacks_quorum(plan: &ExaminedPlan) -> bool {
-    let is_open = |objection: &PlanObjection<'_>| {
-        matches!(objection, PlanObjection::Refused(Refusal::BelowQuorum(_)))
-    };
-    plan.objections().iter().any(is_open) && !missing(plan).is_empty()
+    plan.objections().iter().any(is_below_quorum) && !missing(plan).is_empty()
+}
+
+/// Whether every edit has its plan, and nothing but signatures keeps a plan from passing.
+pub(super) fn lacks_only_signatures(checked: &PullRequestCheck) -> bool {
+    let judgement = &checked.found.judgement;
+    let mut objections = checked.found.plans.iter().flat_map(ExaminedPlan::objections);
+    matches!(judgement.mergeable(), Err(Objection::Uncovered | Objection::RefusedPlan))
+        && judgement.coverage().uncovered.iter().all(|file| file.planned)
+        && objections.all(|objection| is_below_quorum(&objection))
+}
+
+fn is_below_quorum(objection: &PlanObjection<'_>) -> bool {
+    matches!(objection, PlanObjection::Refused(Refusal::BelowQuorum(_)))
 }
 
 fn missing(plan: &ExaminedPlan) -> &[MissingApprovals] {
