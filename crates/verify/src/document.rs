@@ -96,6 +96,8 @@ pub struct Document {
     unauthentic: Vec<String>,
     /// For a plan, the change that lists it.
     listed_in: Option<ListingChange>,
+    /// For a change, its plans in each environment where those show all that it does.
+    pub(crate) complete_plans: BTreeMap<Label, Vec<Digest>>,
 }
 
 /// The change that lists a plan.
@@ -162,10 +164,16 @@ impl Document {
         if content.project != rules.settings.name || content.directory != rules.prefix {
             return Err(DocumentError::OtherProject);
         }
-        let environments = content.environments.iter();
         let mut document =
             Self::new(content.name.as_str(), change.digest(), content.sources.clone());
-        document.environments.extend(environments.map(|(name, entry)| (name.clone(), entry.class)));
+        for (environment, entry) in &content.environments {
+            document.environments.insert(environment.clone(), entry.class);
+            if entry.other_paths.is_empty() {
+                let plans = content.plans.values().filter(|plan| plan.environment == *environment);
+                let digests = plans.map(|plan| plan.digest).collect();
+                document.complete_plans.insert(environment.clone(), digests);
+            }
+        }
         document.add_decisions(files, &rules.root);
         Ok(document)
     }
@@ -223,6 +231,7 @@ impl Document {
             decisions: Vec::new(),
             unauthentic: Vec::new(),
             listed_in: None,
+            complete_plans: BTreeMap::new(),
         }
     }
 
@@ -279,6 +288,13 @@ impl Document {
     /// used up with the others.
     pub fn approval_ids(&self) -> impl Iterator<Item = &ApprovalId> {
         self.decisions.iter().map(|(_, approval)| &approval.approval_id)
+    }
+
+    /// The ids of the approvals that were given before a time.
+    pub(crate) fn approvals_before(&self, time: Instant) -> impl Iterator<Item = &ApprovalId> {
+        let earlier =
+            self.decisions.iter().filter(move |(_, approval)| approval.approved_at < time);
+        earlier.map(|(_, approval)| &approval.approval_id)
     }
 
     /// The quorum of an environment that has approved it, or else the signer of an emergency.

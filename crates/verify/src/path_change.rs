@@ -77,7 +77,15 @@ impl PathChange {
         let start = State::of(self.before.as_ref());
         let goal = State::of(self.after.as_ref());
         let mut attempts = MAX_ATTEMPTS;
-        !edits.is_empty() && start.leads_to(&goal, edits, &self.known_lines(edits), &mut attempts)
+        // Each target that reads the path has a copy, and those must not use up the attempts.
+        let mut distinct: Vec<&SourceEdit> = Vec::new();
+        for edit in edits {
+            if !distinct.contains(edit) {
+                distinct.push(edit);
+            }
+        }
+        !edits.is_empty()
+            && start.leads_to(&goal, &distinct, &self.known_lines(edits), &mut attempts)
     }
 
     /// What is left of the change after those of `edits` that fit, and whether all of them do.

@@ -11,6 +11,8 @@ const MAX_ALTERNATIVES: usize = 1_000;
 /// The longest pattern. Anybody can add standing terms, and their patterns are read before their
 /// signatures.
 const MAX_BYTES: usize = 1_000;
+/// The most that a list of patterns may have once its braces are expanded.
+const MAX_LIST_BYTES: usize = 256 << 10;
 
 /// Patterns as in a `.gitignore`, with `{a,b}` for alternatives. They ignore the case of ASCII
 /// letters, so that they mean the same on every file system.
@@ -38,6 +40,8 @@ enum Fault {
     TooManyAlternatives,
     #[error("it has more than {MAX_BYTES} bytes")]
     TooLong,
+    #[error("with it, the list has more than {MAX_LIST_BYTES} bytes once its braces are expanded")]
+    ListTooLong,
     #[error("it ends with a backslash")]
     Backslash,
     #[error("a range in it ends before it begins")]
@@ -93,7 +97,8 @@ impl Patterns {
 }
 
 impl Pattern {
-    fn parse(text: &str) -> Result<Self, Fault> {
+    /// `bytes_left` is what the list may still take.
+    fn parse(text: &str, bytes_left: &mut usize) -> Result<Self, Fault> {
         if text.trim().is_empty() || text.starts_with('#') {
             return Err(Fault::Empty);
         }
@@ -118,6 +123,8 @@ impl Pattern {
         }
         let mut alternatives = Vec::new();
         for alternative in expand_braces(glob)? {
+            *bytes_left =
+                bytes_left.checked_sub(alternative.len() + 1).ok_or(Fault::ListTooLong)?;
             alternatives.push(alternative.split('/').map(parse_segment).collect::<Result<_, _>>()?);
         }
         Ok(Self {
@@ -262,9 +269,10 @@ impl TryFrom<Vec<String>> for Patterns {
 
     fn try_from(texts: Vec<String>) -> Result<Self, PatternError> {
         let mut patterns = Vec::new();
+        let mut bytes_left = MAX_LIST_BYTES;
         for pattern in texts {
-            patterns
-                .push(Pattern::parse(&pattern).map_err(|fault| PatternError { pattern, fault })?);
+            let parsed = Pattern::parse(&pattern, &mut bytes_left);
+            patterns.push(parsed.map_err(|fault| PatternError { pattern, fault })?);
         }
         Ok(Self(patterns))
     }

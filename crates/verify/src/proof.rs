@@ -194,8 +194,44 @@ impl<'a> Prover<'a> {
                 prover.signers.insert((id, environment, Level::Highest), highest);
             }
         }
+        prover.hold_back_plans_of_waiting_changes();
         prover.find_all_misfits();
         prover
+    }
+
+    /// Whoever approves a change expects all of it to get its quorum. So a routine plan must not pass
+    /// with that approval alone: a dangerous plan of the same change may have the same diff.
+    fn hold_back_plans_of_waiting_changes(&mut self) {
+        let documents = self.question.documents;
+        let mut held_back = Vec::new();
+        for (&(id, environment, level), signers) in &self.signers {
+            let (Some(change), Level::Usual, Err(shortfall)) = (documents.get(id), level, signers)
+            else {
+                continue;
+            };
+            let plans = change.complete_plans.get(environment);
+            if *shortfall == Shortfall::NotNamed
+                || plans
+                    .is_some_and(|plans| plans.iter().all(|plan| self.passes(*plan, environment)))
+            {
+                continue;
+            }
+            for (plan, document) in documents.iter().enumerate() {
+                if document.lending_change() == Some(change.digest)
+                    && self.witness(plan, environment, level).is_some()
+                {
+                    held_back.push(((plan, environment, level), Err(shortfall.clone())));
+                }
+            }
+        }
+        self.signers.extend(held_back);
+    }
+
+    /// Whether a document with this digest is offered, and passes in an environment.
+    fn passes(&self, digest: Digest, environment: &Label) -> bool {
+        self.question.documents.iter().enumerate().any(|(id, document)| {
+            document.digest == digest && self.witness(id, environment, Level::Usual).is_some()
+        })
     }
 
     /// Voiding a document may take away a diff that another one builds on, so this goes in rounds.

@@ -262,8 +262,9 @@ pub fn environments_concerned(root: &TrustRoot, texts: Option<[&str; 2]>) -> BTr
 fn changed_quorums(before: &str, after: &str) -> Option<BTreeSet<Label>> {
     let before = SplitRoot::parse(before)?;
     let after = SplitRoot::parse(after)?;
-    if before.rest != after.rest || after.version > before.version.saturating_add(MAX_VERSION_STEP)
-    {
+    // A lower version would end the open approvals of the other environments.
+    let step = after.version.checked_sub(before.version)?;
+    if before.rest != after.rest || !(1..=MAX_VERSION_STEP).contains(&step) {
         return None;
     }
     let entries = before.quorum.iter().chain(&after.quorum);

@@ -80,8 +80,8 @@ fn a_change_has_one_valid_form() {
 #[test]
 fn a_change_tells_its_plans_and_other_paths() {
     let mut history = History::new();
-    let edit = history.scale(PROD);
-    let [record, plan] = history.propose_with_plan("web", &[edit]);
+    let edits = [history.scale(PROD), diff("prod/more.yaml", None, Some("a"))];
+    let [record, plan] = history.propose_with_plan("web", &edits);
     let change = Change::parse(bytes_of(&history, &record)).unwrap();
     assert_eq!(change.bytes(), bytes_of(&history, &record));
     assert!(Change::is_meant(change.bytes()) && !Change::is_meant(bytes_of(&history, &plan)));

@@ -200,3 +200,9 @@ fn an_edit_that_fits_first_may_have_to_come_last() {
     let second = diff("list", Some("a\n"), Some("d\n"));
     assert!(path_change("list", "a\nb\n", "d\nc\n").is_result_of(&[&second, &first]));
 }
+
+#[test]
+fn any_number_of_plans_may_have_a_copy_of_an_edit() {
+    let edit = diff("list", Some("a\n"), Some("b\n"));
+    assert!(path_change("list", "a\n", "b\n").is_result_of(&[&edit; 3_000]));
+}

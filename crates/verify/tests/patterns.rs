@@ -128,6 +128,15 @@ fn a_malformed_pattern_is_refused_with_its_fault() {
 }
 
 #[test]
+fn a_list_is_limited_by_what_its_braces_stand_for() {
+    // Each of the 256 alternatives takes 512 bytes.
+    let pattern = format!("/{}{}", "{a,b}".repeat(8), "c".repeat(503));
+    assert!(parse(&[&pattern, &pattern]).is_ok());
+    let error = parse(&[&pattern, &pattern, "/a"]).unwrap_err().to_string();
+    assert!(error.contains("once its braces are expanded"), "{error}");
+}
+
+#[test]
 fn patterns_are_written_as_they_were_read() {
     let patterns = parse(&["/a ", "!b/"]).unwrap();
     assert_eq!(serde_json::to_string(&patterns).unwrap(), r#"["/a ","!b/"]"#);

@@ -99,6 +99,8 @@ fn an_edit_of_quorums_concerns_only_their_environments() {
     let all = BTreeSet::from(["prod", "staging"].map(label));
     assert_eq!(concerned(&|trust| remove_entry(trust, 1_001)), BTreeSet::from([label("staging")]));
     assert_eq!(concerned(&|trust| remove_entry(trust, 1_002)), all);
+    assert_eq!(concerned(&|trust| remove_entry(trust, 1)), all);
+    assert_eq!(concerned(&|trust| remove_entry(trust, 0)), all);
     assert_eq!(concerned(&|trust| trust["version"] = 2.into()), all);
     assert_eq!(concerned(&|trust| trust["quorum"][4] = json!({"environment": "new"})), all);
     assert_eq!(concerned(&|trust| trust["quorum"][4] = json!({})), all);

@@ -39,8 +39,8 @@ pub(super) enum Proof {
     NotAskedFor,
 }
 
-/// The gate has checked each approval against its own clock and its ledger, and offers only plans
-/// that passed.
+/// For a verdict, the gate has checked each approval against its own clock and its ledger, and offers
+/// only plans that passed. For a build it is enough that a quorum has signed the files at some time.
 const CHECKED_BY_THE_GATE: Circumstances<'static> =
     Circumstances { time: None, is_used: &|_| false };
 

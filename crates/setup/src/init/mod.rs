@@ -20,7 +20,6 @@ use countersign_commands::session::{external_access, keys};
 use countersign_commands::{Context, ledger};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_core::trust::root::TrustRoot;
 use countersign_manifest::kustomization::resolve;
 use countersign_project::config::{Config, Exclude, TargetPath};
 use countersign_project::files::{self, Folder};

@@ -31,6 +31,9 @@ pub(super) struct Documents {
     /// Those that the waiting commits have touched.
     pending: BTreeMap<String, Pending>,
     used: BTreeSet<ApprovalId>,
+    /// How far back the search for used approvals went. Older approvals count as used, so that a later
+    /// and higher `approvalMaxHours` does not bring them back.
+    searched_since: Option<Instant>,
     /// Kept until the rules or the committed documents change, because verifying signatures is slow.
     opened_refs: Option<Vec<OpenSet>>,
 }
@@ -59,12 +62,12 @@ impl Documents {
         rules: &Rules,
         time: Instant,
     ) -> Result<Self, GitError> {
-        let longest = i64::from(rules.root.approval_max_hours()) * 3_600 + CLOCK_SKEW_SECONDS;
+        let since = time.plus_seconds(-i64::from(rules.root.approval_max_hours()) * 3_600);
+        let first_merge = since.plus_seconds(-CLOCK_SKEW_SECONDS);
         let commits = repository.commits_until(pinned)?;
         // A commit with an earlier date than its parent must not end the search.
-        let old =
-            commits.iter().take_while(|commit| time.seconds_since(commit.time) > longest).count();
-        let mut documents = Self::default();
+        let old = commits.iter().take_while(|commit| commit.time < first_merge).count();
+        let mut documents = Self { searched_since: Some(since), ..Self::default() };
         // An entry only takes approvals away here, so it also counts if its applier is gone since.
         let merged: BTreeSet<&String> = commits.iter().map(|commit| &commit.id).collect();
         for recorded in
@@ -311,6 +314,10 @@ impl Documents {
                 pending.document = Some(plan);
                 pending.group = group;
             }
+        }
+        let opened = names.iter().filter_map(|name| self.pending.get(name)?.document.as_ref());
+        if let Some(since) = self.searched_since {
+            self.used.extend(opened.flat_map(|document| document.approvals_before(since)).cloned());
         }
     }
 

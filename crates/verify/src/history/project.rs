@@ -112,7 +112,8 @@ impl Project {
         Ok(touched)
     }
 
-    /// Terms that cannot be read allow nothing, and are no error: anybody can add them.
+    /// Terms that cannot be read or have no signature allow nothing. Anybody can add them, so they are
+    /// no error, and must not stay in memory.
     fn open_standing(&mut self, names: BTreeSet<String>) {
         let Rules { settings, root, .. } = &self.rules;
         for name in names {
@@ -121,7 +122,7 @@ impl Project {
                 let terms = files.get(TERMS_FILE)?;
                 SignedTerms::open(&name, terms, &approvals, &settings.name, root, None).ok()
             });
-            match opened {
+            match opened.filter(|terms| !terms.signers().is_empty()) {
                 Some(terms) => self.standing.insert(name, terms),
                 None => self.standing.remove(&name),
             };

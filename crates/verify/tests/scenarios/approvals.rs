@@ -41,6 +41,22 @@ fn merge_by_ssh(history: &mut History, is_p256: bool, device_flags: Option<u8>) 
     history.commit()
 }
 
+/// Writes a change for `prod` whose two plans, `web` and `db`, have the same diff. Returns it and `db`.
+fn propose_routine_and_dangerous_plan(history: &mut History) -> [Record; 2] {
+    let edits = [history.scale(PROD)];
+    let references = [edits[0].clone().into_reference()];
+    let web = history.plan("web", "mutating", &references);
+    let db = history.plan("db", "data-loss", &references);
+    let change = history.propose_with("scale", &["prod"], &edits, |change| {
+        change["environments"]["prod"] = json!({"class": "data-loss", "otherPaths": []});
+        change["plans"] = json!({
+            "web": {"environment": "prod", "target": "web", "digest": web.digest, "class": "mutating"},
+            "db": {"environment": "prod", "target": "db", "digest": db.digest, "class": "data-loss"},
+        });
+    });
+    [change, db]
+}
+
 scenarios! {
     fn a_quorum_signs_a_change(history) {
         merge_adjusted(history, |_| {});
@@ -169,6 +185,57 @@ scenarios! {
         history.approve(&plan, &["bob"]);
         history.commit();
         vec![]
+    }
+
+    fn a_routine_plan_does_not_sign_for_a_dangerous_one(history) {
+        let [change, _] = propose_routine_and_dangerous_plan(history);
+        history.approve(&change, OPERATORS);
+        vec![history.commit()]
+    }
+
+    fn leaving_out_the_dangerous_plan_does_not_lower_the_quorum(history) {
+        let [change, dangerous] = propose_routine_and_dangerous_plan(history);
+        history.approve(&change, OPERATORS);
+        history.remove_all(&dangerous.directory);
+        vec![history.commit()]
+    }
+
+    fn a_dangerous_plan_may_get_its_last_approval_alone(history) {
+        let [change, dangerous] = propose_routine_and_dangerous_plan(history);
+        history.approve(&change, OPERATORS);
+        history.approve(&dangerous, &["carol"]);
+        history.commit();
+        vec![]
+    }
+
+    fn a_plan_does_not_sign_the_other_paths_of_its_change(history) {
+        let edits = [history.scale(PROD)];
+        let plan = history.plan("web", "additive", &[edits[0].clone().into_reference()]);
+        let change = history.propose_with("web", &["prod"], &edits, |change| {
+            change["plans"]["web"] = json!({
+                "environment": "prod", "target": "web", "digest": plan.digest, "class": "additive",
+            });
+        });
+        history.approve(&change, &["alice"]);
+        history.approve(&plan, &["bob"]);
+        vec![history.commit()]
+    }
+
+    fn a_higher_limit_brings_no_old_approval_back(history) {
+        history.edit_trust(|trust| trust["limits"]["approvalMaxHours"] = 1.into());
+        history.pin();
+        let limit = history.edit_trust(|trust| trust["limits"]["approvalMaxHours"] = 24.into());
+        let change = history.propose("limit", &["prod", "staging"], &[limit]);
+        let expires_at = history.now.plus_seconds(HOUR);
+        for person in ["alice", "bob", "carol", "dave"] {
+            history.decide(&change, person, Purpose::Apply, |approval| approval.expires_at = expires_at);
+        }
+        history.commit();
+        let change = propose_scaling(history);
+        history.wait(-2 * HOUR);
+        history.approve(&change, OPERATORS);
+        history.wait(2 * HOUR);
+        vec![history.commit()]
     }
 
     fn a_plan_in_a_change_needs_at_least_the_mutating_quorum(history) {

@@ -1,5 +1,7 @@
 //! Adds changes, plans, standing terms and decisions to a history.
 
+use std::collections::BTreeSet;
+
 use countersign_core::document::canonical;
 use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::SourceEdit;
@@ -81,6 +83,8 @@ impl History {
     pub(crate) fn propose_with_plan(&mut self, name: &str, edits: &[SourceEdit]) -> [Record; 2] {
         let plan = self.plan(name, "additive", &[edits[0].clone().into_reference()]);
         let change = self.propose_with(name, &["prod"], edits, |change| {
+            let other_paths: BTreeSet<&String> = edits[1..].iter().map(|edit| &edit.path).collect();
+            change["environments"]["prod"]["otherPaths"] = json!(other_paths);
             change["plans"][name] = json!({
                 "environment": "prod", "target": "web", "digest": plan.digest, "class": "additive",
             });

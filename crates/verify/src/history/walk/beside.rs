@@ -29,7 +29,8 @@ impl<'w> Walk<'w> {
             self.add_waiting(commit)?;
         }
         let verdict = self.prove_recorded(self.newest(), &versions)?;
-        // Only people excuse commits together. Otherwise an entry could hide a push and its revert.
+        // The range is one merge only if a signed document covers it. Otherwise the applier alone could
+        // hide a push and its revert.
         if self.commits_per_merge > 1 && verdict.as_ref().map_or(true, Signed::uses_document) {
             self.record(count, verdict)?;
         } else {
