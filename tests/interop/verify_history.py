@@ -20,6 +20,7 @@ from pathlib import Path
 from verify_history_beside import Beside, RecordSet, documents_with
 from verify_history_decisions import Judge, decisions_in
 from verify_history_formats import (
+    HOUR,
     MALFORMED,
     File,
     Json,
@@ -54,6 +55,7 @@ class Walk:
         self.last_judged = 0  # The commits after this one wait.
         self.earlier_bases: list[int] = []  # The bases of the latest merges that took no document.
         self.used_ids: set[str] = set()
+        self.used_before = 0  # All approvals that were given before this time are used.
         self.refused: list[int] = []
 
     def passes(self) -> bool:
@@ -78,6 +80,7 @@ class Walk:
 
     def use_pinned_approvals(self) -> None:
         tree, rules = self.commits[0].tree, self.rules()
+        self.used_before = self.commits[0].time - rules.approval_max_hours * HOUR
         for directory in {"/".join(path.split("/")[:2]) for path in tree if path.startswith("plans/")}:
             self.used_ids |= {decision.id for decision in decisions_in(tree, directory, rules)}
         for record in self.beside.ending_at(self.commits[0].id):
@@ -95,7 +98,7 @@ class Walk:
     ) -> Merge:
         """Judges at the time `at`, which usually is that of the last commit."""
         rules, old, new = self.rules(), self.commits[base].tree, self.commits[last].tree
-        judge = Judge(rules, self.commits[last].time if at is None else at, frozenset(self.used_ids))
+        judge = Judge(rules, self.commits[last].time if at is None else at, frozenset(self.used_ids), self.used_before)
         terms = terms_in_force(self.commits[self.last_judged].tree, rules, judge.time) if with_terms else []
         documents = documents_with(sets, new, changed_paths(old, new), rules) if with_documents else []
         return Merge(old, new, judge, terms, documents)

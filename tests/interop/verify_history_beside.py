@@ -7,7 +7,12 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from verify_history_decisions import decisions_in, read_decision
-from verify_history_documents import Document, documents_of_merge
+from verify_history_documents import (
+    Document,
+    documents_of_merge,
+    is_touched,
+    with_listed,
+)
 from verify_history_formats import (
     MALFORMED,
     File,
@@ -88,11 +93,18 @@ class RecordSet:
         return RecordSet(files, self.entry)
 
 
+def documents_of_set(one: RecordSet, last: Tree, changed: set[str], rules: Rules) -> list[Document]:
+    """The set's documents, and the merge's changes that list one of them, with their other plans."""
+    documents = documents_of_merge(one.files | last, changed | set(one.files), rules)
+    own = with_listed([document for document in documents if is_touched(document, set(one.files))], documents)
+    for document in own:
+        document.is_of_a_set = True
+    return with_listed(own + [change for change in documents if any(map(change.lists, own))], documents)
+
+
 def documents_with(sets: Sequence[RecordSet], last: Tree, changed: set[str], rules: Rules) -> list[Document]:
     """The documents of a merge with these sets. A set adds to the committed files, and replaces none."""
-    of_sets = [document for one in sets for document in documents_of_merge(one.files | last, set(one.files), rules)]
-    for document in of_sets:
-        document.is_of_a_set = True
+    of_sets = [document for one in sets for document in documents_of_set(one, last, changed, rules)]
     covered = {document.directory for document in of_sets}
     committed = documents_of_merge(last, changed, rules)
     return of_sets + [document for document in committed if document.directory not in covered]

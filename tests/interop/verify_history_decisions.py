@@ -25,6 +25,7 @@ CLOCK_TOLERANCE = 300
 @dataclass(frozen=True)
 class Decision:
     subject: str
+    subject_name: str
     purpose: str
     approves: bool
     id: str
@@ -40,7 +41,8 @@ class Decision:
         return self.given_at <= time + CLOCK_TOLERANCE and time < self.expires_at
 
     def withdraws(self, other: "Decision") -> bool:
-        if self.purpose != ORDINARY or self.signer != other.signer or self.approves == other.approves:
+        are_ordinary = self.purpose == other.purpose == ORDINARY
+        if not are_ordinary or self.signer != other.signer or self.approves == other.approves:
             return False
         is_later = self.given_at > other.given_at or (self.given_at == other.given_at and not self.approves)
         return other.id in self.withdrawn_ids or (is_later and self.id not in other.withdrawn_ids)
@@ -62,6 +64,7 @@ def read_decision(tree: Tree, path: str, rules: Rules) -> Decision:
     require(predicate["trustVersion"].isdecimal(), "not a version")
     decision = Decision(
         subject=subject["digest"]["sha256"],
+        subject_name=subject["name"],
         purpose=statement["predicateType"],
         approves={"approve": True, "reject": False}[predicate["decision"]],
         id=predicate["approvalId"],
@@ -95,6 +98,7 @@ class Judge:
     rules: Rules
     time: int
     used_ids: frozenset[str]
+    used_before: int
 
     def is_valid_approval(self, decision: Decision) -> bool:
         return (
@@ -102,6 +106,7 @@ class Judge:
             and decision.is_current(self.time)
             and decision.expires_at - decision.given_at <= self.rules.approval_max_hours * HOUR
             and decision.id not in self.used_ids
+            and decision.given_at >= self.used_before
             and decision.trust_version <= self.rules.version
         )
 

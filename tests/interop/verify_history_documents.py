@@ -26,10 +26,12 @@ LEAST_CLASS_OF_SCOPE = {"edits": "mutating", "rules": "data-loss", "unbuilt": "d
 @dataclass(eq=False)
 class Document:
     name: str
+    file_name: str
     digest: str
     class_ranks: dict[str, int]  # for each environment that it names
     sources: list[Json]
     plans: Json = field(default_factory=dict)  # only a change has any
+    other_paths: dict[str, list[str]] = field(default_factory=dict)  # for each environment of a change
     decisions: list[Decision] = field(default_factory=list)
     decided_changes: list["Document"] = field(default_factory=list)  # the changes whose decisions a plan has
     is_of_a_set: bool = False
@@ -63,16 +65,16 @@ def read_change(name: str, content: bytes, rules: Rules) -> Document:
     for plan in change["plans"].values():
         require(plan.keys() == {"environment", "target", "digest", "class"}, "other members")
         require(plan["environment"] in change["environments"], "a plan of another environment")
-    class_ranks = {}
+    class_ranks, other_paths = {}, {}
     for environment, entry in change["environments"].items():
         require(entry.keys() == {"class", "otherPaths"}, "other members")
-        other_paths = entry["otherPaths"]
-        require(other_paths == sorted(set(other_paths) & set(paths)), "other paths are unsorted or have no source")
+        others = other_paths[environment] = entry["otherPaths"]
+        require(others == sorted(set(others) & set(paths)), "other paths are unsorted or have no source")
         plan_classes = [plan["class"] for plan in change["plans"].values() if plan["environment"] == environment]
-        require(plan_classes or other_paths, "an empty environment")
+        require(plan_classes or others, "an empty environment")
         class_ranks[environment] = rank(entry["class"])
         require(class_ranks[environment] >= max(map(rank, ["mutating", *plan_classes])), "too low a class")
-    return Document(name, digest(content), class_ranks, change["sources"], change["plans"])
+    return Document(name, "change.json", digest(content), class_ranks, change["sources"], change["plans"], other_paths)
 
 
 def read_plan(name: str, content: bytes, rules: Rules) -> Document:
@@ -85,7 +87,7 @@ def read_plan(name: str, content: bytes, rules: Rules) -> Document:
     classes.append(LEAST_CLASS_OF_SCOPE.get(effect["target"].get("scope"), "none"))
     if any("inChange" in source["content"] for source in sources):
         classes.append("mutating")
-    return Document(name, digest(content), {proposal["environment"]: max(map(rank, classes))}, sources)
+    return Document(name, "plan.json", digest(content), {proposal["environment"]: max(map(rank, classes))}, sources)
 
 
 def all_documents(tree: Tree, rules: Rules) -> list[Document]:
@@ -99,18 +101,15 @@ def all_documents(tree: Tree, rules: Rules) -> list[Document]:
 
 
 def documents_of_merge(last: Tree, changed: set[str], rules: Rules) -> list[Document]:
-    """The documents whose directories changed and those that come with them, each with its decisions."""
+    """The documents whose directories changed and the plans that they list, each with its decisions."""
     everything = all_documents(last, rules)
-    documents = [document for document in everything if is_touched(document, changed)]
-    for document in documents:  # The list grows while it is read.
-        documents += [
-            other for other in everything if other not in documents and (document.lists(other) or other.lists(document))
-        ]
+    documents = with_listed([document for document in everything if is_touched(document, changed)], everything)
     for document in documents:
         document.decisions = [
             decision
             for decision in decisions_in(last, document.directory, rules)
-            if decision.subject == document.digest and decision.purpose != STANDING
+            if (decision.subject_name, decision.subject) == (document.file_name, document.digest)
+            and decision.purpose != STANDING
         ]
     for plan in documents:
         changes = [change for change in documents if change.lists(plan)]
@@ -118,6 +117,10 @@ def documents_of_merge(last: Tree, changed: set[str], rules: Rules) -> list[Docu
         plan.decided_changes = [change for change in changes if change.decisions]
         plan.decisions += [decision for change in changes for decision in change.decisions]
     return documents
+
+
+def with_listed(chosen: list[Document], among: list[Document]) -> list[Document]:
+    return [document for document in among if document in chosen or any(change.lists(document) for change in chosen)]
 
 
 def is_touched(document: Document, changed: set[str]) -> bool:

@@ -72,6 +72,21 @@ class Merge:
         return [source["path"] for source in document.sources if self.need(source["path"]).kind != Kind.NOTHING]
 
     def passes(self, document: Document, environment: str, for_rule: bool) -> bool:
+        return self.passes_alone(document, environment, for_rule) and all(
+            self.passes_alone(change, environment, for_rule) or self.passes_by_plans(change, environment, for_rule)
+            for change in document.decided_changes
+        )
+
+    def passes_by_plans(self, change: Document, environment: str, for_rule: bool) -> bool:
+        listed = {name for name, entry in change.plans.items() if entry["environment"] == environment}
+        passing = {
+            plan.name
+            for plan in self.documents
+            if change.lists(plan) and self.passes_alone(plan, environment, for_rule)
+        }
+        return not change.other_paths.get(environment) and listed <= passing
+
+    def passes_alone(self, document: Document, environment: str, for_rule: bool) -> bool:
         if for_rule:
             return self.judge.passes_for_rule(document.decisions, environment, list(document.class_ranks))
         class_rank = document.class_ranks.get(environment)

@@ -3,6 +3,7 @@
 import base64
 import re
 import tomllib
+from collections import Counter
 from dataclasses import dataclass
 from enum import Enum, auto
 
@@ -18,6 +19,7 @@ from verify_history_formats import (
     rank,
     require,
 )
+from verify_history_signatures import fingerprint
 
 HOSTS = (".github", ".gitlab", ".gitea", ".forgejo")
 PAGES = ("md", "png", "jpg", "jpeg", "gif", "svg")
@@ -30,6 +32,7 @@ PAPERWORK_DIRECTORIES = (
     "merge_request_templates",
     "pull_request_template",
 )
+TRUST_FIELDS = {"apiVersion", "kind", "version", "expiresAt", "limits", "principals", "quorum", "revoked"}
 DECISION = r"(?:approvals|receipts)/[^/]*\.json(?:\.sig)?"
 RECORD = re.compile(
     r"(?P<project>(?:.*/)?)(?:"
@@ -72,6 +75,25 @@ class Rules:
             for line in principal["keys"]:
                 key = base64.b64decode(line.split()[1], validate=True)
                 require(self.key_owners.setdefault(key, name) == name, "a key has two owners")
+        check_fields(self.trust)
+        self.check_principals()
+        self.check_quorums()
+
+    def check_principals(self) -> None:
+        for principal in self.trust["principals"]:
+            require(principal["keys"], "a principal has no key")
+            if principal["machine"]:
+                require(principal["owner"] in self.people, "no person owns a machine")
+            else:
+                require({"planner", "applier"}.isdisjoint(principal["roles"]), "a person has a machine's role")
+
+    def check_quorums(self) -> None:
+        with_keys = {name for key, name in self.key_owners.items() if fingerprint(key) not in self.revoked_keys}
+        for entry in self.trust["quorum"]:
+            require(self.meet(self.people & with_keys, entry), "a quorum cannot be met")
+            below = self.quorum(entry["environment"], max(rank(entry["class"]) - 1, 0))
+            require(below, "no quorum for the class none")
+            require(Counter(places_of(below)) <= Counter(places_of(entry)), "a higher class asks for less")
 
     def quorum(self, environment: str, class_rank: int) -> Json | None:
         entries = [entry for entry in entries_of(self.trust, environment) if rank(entry["class"]) <= class_rank]
@@ -81,7 +103,7 @@ class Rules:
         return self.quorum(environment, rank("data-loss"))
 
     def meet(self, people: set[str], quorum: Json) -> bool:
-        places = [need["role"] for need in quorum["require"] for _ in range(need["count"])]
+        places = places_of(quorum)
         return bool(places) and self.can_fill(people, places)
 
     def can_fill(self, people: set[str], places: list[str]) -> bool:
@@ -108,6 +130,24 @@ class Rules:
         if path.split("/")[-1] == ".gitattributes" or path in (".gitlab-ci.yml", "ci/countersign"):
             return True
         return "/" in path and path.split("/")[0] in HOSTS and not is_paperwork(lower)
+
+
+def check_fields(trust: Json) -> None:
+    require(trust["apiVersion"] == "countersign/v1" and trust["kind"] == "TrustRoot", "not a trust root")
+    for objects, fields in (
+        ([trust], TRUST_FIELDS | {"emergencies"}),
+        ([trust["limits"]], {"approvalMaxHours"}),
+        (trust["principals"], {"id", "keys", "machine", "owner", "roles"}),
+        (trust["quorum"], {"environment", "class", "require", "requesterMayApprove"}),
+        ([need for entry in trust["quorum"] for need in entry["require"]], {"role", "count"}),
+        (trust.get("emergencies", []), {"environment", "role", "reviewHours"}),
+        ([trust["revoked"]], {"approvals", "keys"}),
+    ):
+        require(all(one.keys() <= fields for one in objects), "other fields")
+
+
+def places_of(quorum: Json) -> list[str]:
+    return [need["role"] for need in quorum["require"] for _ in range(need["count"])]
 
 
 def entries_of(trust: Json, environment: str) -> list[Json]:

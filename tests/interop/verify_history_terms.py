@@ -55,7 +55,7 @@ def is_in_force(terms: Json, terms_digest: str, tree: Tree, rules: Rules, time: 
     signers = {
         decision.signer
         for decision in decisions_in(tree, f"standing-approvals/{terms['name']}", rules)
-        if decision.subject == terms_digest
+        if (decision.subject_name, decision.subject) == ("standing.json", terms_digest)
         and decision.purpose == STANDING
         and decision.approves
         and decision.is_current(time)
