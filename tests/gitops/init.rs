@@ -54,6 +54,21 @@ fn each_bootstrapped_cluster_is_a_target_in_its_environment() {
 }
 
 #[test]
+fn the_repository_keeps_its_address_where_git_fetches_from_a_mirror() {
+    for (configured, rewritten) in [(URL, "/srv/mirror.git"), ("short:shop", URL)] {
+        let project = Project::new();
+        let root = object("Application", "root", "source: {path: manifests/shop}");
+        write(&project.file("start/root.yaml"), &stream(&[root]));
+        git(&project.file(""), &["init", "--quiet"]);
+        git(&project.file(""), &["remote", "add", "origin", configured]);
+        git(&project.file(""), &["config", &format!("url.{rewritten}.insteadOf"), configured]);
+        let said = project.run(&["init", "--gitops"]);
+        let config = Config::parse(&format!("name = \"shop\"\n{}", said.out)).unwrap();
+        assert_eq!(config.gitops.repositories, [URL], "{}", said.err);
+    }
+}
+
+#[test]
 fn manifests_that_no_entry_point_reaches_are_named() {
     let project = Project::new();
     let root = object("Application", "root", "source: {path: live}");

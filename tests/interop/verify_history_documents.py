@@ -26,7 +26,6 @@ LEAST_CLASS_OF_SCOPE = {"edits": "mutating", "rules": "data-loss", "unbuilt": "d
 @dataclass(eq=False)
 class Document:
     name: str
-    file_name: str
     digest: str
     class_ranks: dict[str, int]  # for each environment that it names
     sources: list[Json]
@@ -74,7 +73,7 @@ def read_change(name: str, content: bytes, rules: Rules) -> Document:
         require(plan_classes or others, "an empty environment")
         class_ranks[environment] = rank(entry["class"])
         require(class_ranks[environment] >= max(map(rank, ["mutating", *plan_classes])), "too low a class")
-    return Document(name, "change.json", digest(content), class_ranks, change["sources"], change["plans"], other_paths)
+    return Document(name, digest(content), class_ranks, change["sources"], change["plans"], other_paths)
 
 
 def read_plan(name: str, content: bytes, rules: Rules) -> Document:
@@ -87,7 +86,7 @@ def read_plan(name: str, content: bytes, rules: Rules) -> Document:
     classes.append(LEAST_CLASS_OF_SCOPE.get(effect["target"].get("scope"), "none"))
     if any("inChange" in source["content"] for source in sources):
         classes.append("mutating")
-    return Document(name, "plan.json", digest(content), {proposal["environment"]: max(map(rank, classes))}, sources)
+    return Document(name, digest(content), {proposal["environment"]: max(map(rank, classes))}, sources)
 
 
 def all_documents(tree: Tree, rules: Rules) -> list[Document]:
@@ -108,7 +107,8 @@ def documents_of_merge(last: Tree, changed: set[str], rules: Rules) -> list[Docu
         document.decisions = [
             decision
             for decision in decisions_in(last, document.directory, rules)
-            if (decision.subject_name, decision.subject) == (document.file_name, document.digest)
+            if decision.subject == document.digest
+            and decision.subject_name in ("plan.json", "change.json")
             and decision.purpose != STANDING
         ]
     for plan in documents:

@@ -73,16 +73,16 @@ class Merge:
 
     def passes(self, document: Document, environment: str, for_rule: bool) -> bool:
         return self.passes_alone(document, environment, for_rule) and all(
-            self.passes_alone(change, environment, for_rule) or self.passes_by_plans(change, environment, for_rule)
+            for_rule or self.passes_alone(change, environment, False) or self.passes_by_plans(change, environment)
             for change in document.decided_changes
         )
 
-    def passes_by_plans(self, change: Document, environment: str, for_rule: bool) -> bool:
+    def passes_by_plans(self, change: Document, environment: str) -> bool:
         listed = {name for name, entry in change.plans.items() if entry["environment"] == environment}
         passing = {
             plan.name
             for plan in self.documents
-            if change.lists(plan) and self.passes_alone(plan, environment, for_rule)
+            if change.lists(plan) and self.passes_alone(plan, environment, False)
         }
         return not change.other_paths.get(environment) and listed <= passing
 

@@ -190,6 +190,6 @@ impl From<GitError> for WorkflowError {
         Self::new(Code::Error, "cannot get the changes from git")
             .because(error.to_string())
             .because_all(error_chain::causes(&error))
-            .hint("check that git works here: `git status`")
+            .hint(error.hint())
     }
 }

@@ -107,7 +107,7 @@ impl RequestError {
     /// What to do next; empty if the error already says so.
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Git(_) => "check that git works here: `git status`",
+            Self::Git(error) => error.hint(),
             Self::NoCheckout(_) => "name what to plan with `-f FILE`",
             Self::Unborn => "commit the manifests first, then edit them; or name a file with `-f`",
             Self::UnknownRevision(_) => "check the name, or fetch it: `git fetch origin`",

@@ -7,7 +7,7 @@ use countersign_change::request::WorkTree;
 use countersign_core::document::exit_code::Code;
 use countersign_project::config::{Config, DirectoryTarget, Gitops};
 use countersign_project::files;
-use countersign_project::git::{ObjectId, Repository};
+use countersign_project::git::{ObjectId, Repository, redact_urls};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::{Depth, Survey};
 
@@ -117,11 +117,21 @@ fn survey_checkout(
     session: &mut Session<'_>,
 ) -> Result<(Survey, Vec<String>), WorkflowError> {
     let repository = tree.repository().clone();
-    let origin = repository.default_remote().and_then(|name| repository.address(&name));
-    settings.repositories.extend(origin.ok().filter(|url| url.contains(':')));
+    settings.repositories.extend(own_url(&repository));
     let default = repository.default_branch()?;
     add_branch(&mut settings, default.or(tree.branch().ok().flatten()));
     survey_with(settings, repository, tree.prefix(), files, depth, session)
+}
+
+/// The address by which manifests probably name this repository. Git's `insteadOf` may lead to a mirror,
+/// so it counts only for an abbreviation such as `gh:team/shop`.
+fn own_url(repository: &Repository) -> Option<String> {
+    let configured = repository.default_remote_url().ok()??;
+    if configured.contains("://") || configured.contains('@') {
+        return Some(redact_urls(&configured));
+    }
+    let rewritten = repository.address(&repository.default_remote().ok()?).ok()?;
+    rewritten.contains(':').then_some(rewritten)
 }
 
 fn survey_with(

@@ -89,6 +89,19 @@ impl GitError {
         rest.get(..3)?.parse().ok()
     }
 
+    /// What to do next.
+    pub fn hint(&self) -> &'static str {
+        let is_about_remote = self.says("unable to access '")
+            || self.says("Could not read from remote repository")
+            || self.says("could not read Username")
+            || self.says("Authentication failed");
+        if is_about_remote {
+            "check the network and your login for the remote: `git ls-remote`"
+        } else {
+            "check that git works here: `git status`"
+        }
+    }
+
     /// Whether git exited unsuccessfully and wrote this to stderr.
     fn says(&self, text: &str) -> bool {
         matches!(self, Self::Failed { words, .. } if words.contains(text))

@@ -113,6 +113,12 @@ fn a_fetch_moves_the_named_ref_and_nothing_else() {
     let missing = repository.fetch(&origin(), &spec("nowhere"), Depth::Missing).unwrap_err();
     assert!(missing.is_missing_ref(), "{missing}");
     assert!(!missing.to_string().contains("warning"), "{missing}");
+    std::fs::remove_dir_all(server.bare()).unwrap();
+    let gone = repository.fetch(&origin(), &spec("main"), Depth::Missing).unwrap_err();
+    assert!(
+        gone.hint().contains("git ls-remote") && missing.hint().contains("git status"),
+        "{gone}"
+    );
     repository.remove_ref(&to).unwrap();
     assert_eq!(git(&folder, &["for-each-ref"]), before);
     assert!(!folder.join(".git/FETCH_HEAD").exists());
