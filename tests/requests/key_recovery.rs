@@ -27,6 +27,18 @@ fn two_people_replace_the_key_of_the_third_and_it_signs_afterwards() {
 }
 
 #[test]
+fn the_only_signature_of_a_replacement_is_asked_of_the_third_person() {
+    let setup = "git config --global user.name Alice; git config --global user.email alice@example.com
+        ssh-keygen -q -t ed25519 -N '' -f ../new
+        for environment in prod staging; do cs trust quorum $environment --from data-loss --require approver=1; done";
+    let office = Office::new("", &[], setup);
+    office.ok(r#"cs trust add carol --key ../new.pub --role approver; cs trust revoke "$(fingerprint carol)""#);
+    office.says("cs plan", 0, "Missing: 1 approver (bob).");
+    office.says("approve alice", 1, "eligible approvers: bob Caused by");
+    office.says("approve bob; check; land", 0, "Applied plans/one-rules");
+}
+
+#[test]
 fn commands_and_the_doctor_name_a_trap() {
     let office = office();
     assert!(!office.ok("cs trust renew").contains("warning"));

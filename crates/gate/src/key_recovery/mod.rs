@@ -21,7 +21,7 @@ pub(super) fn count(
     question: &QuorumInputs<'_>,
 ) -> Result<QuorumStatus, QuorumError> {
     let root = &trusted.root;
-    let usual = quorum::count(root, question)?;
+    let mut usual = quorum::count(root, question)?;
     let Some(absent) = recovered_person(plan, trusted).filter(|_| !usual.is_met()) else {
         return Ok(usual);
     };
@@ -43,13 +43,24 @@ pub(super) fn count(
     let others = count_without(&authors.iter().copied().chain([absent]).collect())?;
     let is_unchecked = recovery.missing.is_empty() && others.counted.is_empty();
     if is_unchecked || usual.counted.len() > recovery.counted.len() {
+        // Nobody should be sent to the person whose key is lost, unless there is nobody else.
+        for missing in &mut usual.missing {
+            if missing.could.len() > missing.count as usize {
+                missing.could.retain(|person| person != absent);
+            }
+        }
         return Ok(usual);
     }
     for counted in &mut recovery.counted {
         counted.self_approved = authors.contains(&counted.principal);
     }
+    let open_places: u32 = recovery.missing.iter().map(|missing| missing.count).sum();
+    let needs_another_person = open_places == 1 && others.counted.is_empty();
     for missing in &mut recovery.missing {
         missing.could.retain(|person| person != absent);
+        if needs_another_person && missing.could.iter().any(|person| !authors.contains(person)) {
+            missing.could.retain(|person| !authors.contains(person));
+        }
     }
     Ok(recovery)
 }
