@@ -104,6 +104,8 @@ fn a_chart_is_built_with_each_of_its_values_files() {
         ("charts/helpers/Chart.yaml", &library),
         ("charts/api/Chart.yaml", CHART),
         ("charts/api/values/big.yaml", ""),
+        ("charts/shop/Chart.yaml", CHART),
+        ("charts/shop/values-prod.yaml", ""),
     ];
     assert_eq!(
         targets_after_init(&files, &[]),
@@ -111,6 +113,7 @@ fn a_chart_is_built_with_each_of_its_values_files() {
             "web-dev charts/web Helm charts/web/values-dev.yaml",
             "api charts/api Helm",
             "api-big charts/api Helm charts/api/values/big.yaml",
+            "shop-prod charts/shop Helm charts/shop/values-prod.yaml",
             "web-prod charts/web Helm charts/web/values-prod.yaml",
         ]
     );

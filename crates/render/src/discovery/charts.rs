@@ -10,6 +10,7 @@ use countersign_project::config::{HelmOptions, TargetPath};
 use serde_json::Value;
 
 use super::builds::Build;
+use super::environment::{environment_of_variant, is_production};
 use super::names::label;
 use super::repository::{RepositoryFiles, ancestors};
 use crate::gitops::source_prefix;
@@ -127,7 +128,11 @@ fn value_sets(
         }
     }
     // With a file for each environment, the defaults are not deployed, and often cannot be built.
-    if sets.len() < 2 {
+    // Without a name they would count as production, so a file for production replaces them too.
+    let has_production = sets.iter().flatten().any(|values| {
+        environment_of_variant(&values.variant).is_some_and(|name| is_production(&name))
+    });
+    if sets.len() < 2 && !has_production {
         sets.insert(0, None);
     }
     sets
