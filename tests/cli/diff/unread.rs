@@ -111,3 +111,14 @@ fn an_overlay_that_cannot_be_built_fails_every_threshold() {
     shop.write("shop/k8s/web.yaml", web(3, "1.0"));
     shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
 }
+
+#[test]
+fn a_second_definition_of_a_changed_object_is_named() {
+    let shop = committed();
+    shop.write("shop/k8s/web.yaml", web(3, "1.0"));
+    assert!(!shop.run(&["diff"]).exits(0).stdout.contains("also defined"));
+    shop.write("shop/k8s/copy.yaml", web(3, "1.0"));
+    commit(&shop, "Copy");
+    shop.write("shop/k8s/web.yaml", web(4, "1.0"));
+    assert_prints(&shop.run(&["diff"]).exits(0), &["is also defined in copy.yaml"]);
+}

@@ -13,6 +13,7 @@ use countersign_gate::policy::live_text::withhold_live_text;
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
 use countersign_project::config::{Config, Target, TargetPath};
 use countersign_project::files;
@@ -27,7 +28,7 @@ use crate::Session;
 use crate::session::{builds, checkout};
 use crate::targets::connect::{self, ConnectOptions};
 
-/// How many failed applications of one target are explained.
+/// How many failed applications, or copies of objects, are explained for one target.
 const MAX_NOTES: usize = 10;
 /// How much of a plan's name its branch may take.
 const MAX_BRANCH_LEN: usize = 50;
@@ -186,21 +187,30 @@ pub(super) fn plan_folder_edits(
     let project = session.project()?;
     let target =
         connect::open_target(&proposal, ConnectOptions::default(), (&project, trusted), session)?;
-    plan_observed_edits(proposal, edits, &*target, trusted)
+    Ok(plan_observed_edits(proposal, edits, &*target, trusted)?.0)
 }
 
 /// Makes the plan of edited files among the others that `target` has.
+/// Also returns notes for the review.
 pub(crate) fn plan_observed_edits(
     proposal: Proposal,
     edits: Vec<FileChange>,
     target: &dyn Preview,
     trusted: &Trusted,
-) -> Result<Plan, WorkflowError> {
+) -> Result<(Plan, Vec<String>), WorkflowError> {
     let observed = target.observe_edits(trusted.bundle.with_risk_rules(proposal), edits)?;
-    observe::plan_from_observed(observed, target).map_err(|error| match error {
-        PlanError::Observe(error) => error.into(),
-        PlanError::Make(error) => WorkflowError::general(error),
-    })
+    let mut notes = Vec::new();
+    for (id, file) in observed.other_objects.copies.iter().take(MAX_NOTES) {
+        notes.push(format!(
+            "{} is also defined in {file}, which does not change. That copy may be deployed instead.",
+            display_id(id)
+        ));
+    }
+    match observe::plan_from_observed(observed, target) {
+        Ok(plan) => Ok((plan, notes)),
+        Err(PlanError::Observe(error)) => Err(error.into()),
+        Err(PlanError::Make(error)) => Err(WorkflowError::general(error)),
+    }
 }
 
 impl EditsToPlan {

@@ -311,7 +311,7 @@ fn plan_folder(
     // Only the author's own consent says that the object will be deleted first.
     let replace = proposal.operations.first().map_or(Consent::Refused, |edit| edit.replace);
     let (plan, notes) = plan_with_replacements(proposal, &rules.config, |proposal| {
-        Ok((plan_observed_edits(proposal, edits.to_vec(), folder.objects, rules)?, Vec::new()))
+        plan_observed_edits(proposal, edits.to_vec(), folder.objects, rules)
     })?;
     let plan = schema::record_apply_errors(plan, folder.origin, replace)?;
     let mut planned = Planned::new(plan, notes, input_digest(edits), rules);

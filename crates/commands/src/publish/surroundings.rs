@@ -201,10 +201,10 @@ impl Surroundings for Objects<'_, '_> {
             let built = self.builds.build(config, environment, name, self.after);
             let built = built.map_err(|error| error.of_target(name))?;
             let folder = RenderedDirectory { built, target, limits, executes: false };
-            return plan::plan_observed_edits(proposal, files.clone(), &folder, rules);
+            return Ok(plan::plan_observed_edits(proposal, files.clone(), &folder, rules)?.0);
         }
         let copy = self.export(target)?;
         let folder = Directory { project: copy.path(), target: Cow::Borrowed(target), limits };
-        plan::plan_observed_edits(proposal, files.clone(), &folder, rules)
+        Ok(plan::plan_observed_edits(proposal, files.clone(), &folder, rules)?.0)
     }
 }

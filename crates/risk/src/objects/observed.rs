@@ -86,6 +86,8 @@ pub struct RelatedObjects {
     pub folder: String,
     /// For a folder, the path of each object's file in it.
     pub files: BTreeMap<ResourceId, String>,
+    /// For a plain folder, the changed objects that a file which is not edited defines too, with its path.
+    pub copies: BTreeMap<ResourceId, String>,
     /// For a folder, how much of what it deploys is among the objects.
     pub contents: FolderContents,
 }

@@ -1,6 +1,8 @@
 //! Observes edited files in the context of the rest of their folder.
 
-use countersign_core::document::ids::Label;
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Because, FileChange, Preview, PreviewState};
 use countersign_manifest::document::operation::ResourceRef;
@@ -67,8 +69,35 @@ pub fn observe_edits(
     let mut unread_files = unread::find_files(&mut tree, &changes);
     // Edited files appear in the plan in full, so they do not count as unread.
     unread_files.retain(|file| !edits.iter().any(|edit| edit.path == file.path));
-    let related = LazyObjects::new(tree, edits.iter().map(|file| file.path.clone()).collect());
-    Ok(observation(proposal, target, changes, FileTexts::Edited(edits), related, unread_files))
+    let edited: BTreeSet<String> = edits.iter().map(|file| file.path.clone()).collect();
+    let copies = find_copies(&changes, &edited, &tree, target);
+    let related = LazyObjects::new(tree, edited);
+    let mut observed =
+        observation(proposal, target, changes, FileTexts::Edited(edits), related, unread_files);
+    observed.other_objects.copies = copies;
+    Ok(observed)
+}
+
+/// The changed objects that a file which is not edited defines too, each with that file.
+fn find_copies(
+    changes: &[ObservedChange],
+    edited: &BTreeSet<String>,
+    tree: &Tree,
+    target: &DirectoryTarget,
+) -> BTreeMap<ResourceId, String> {
+    let mut copies = BTreeMap::new();
+    // Overlays have such copies on purpose.
+    if target.render.is_some() || !tree.kustomizations.is_empty() {
+        return copies;
+    }
+    let changed: BTreeSet<ResourceId> = changes.iter().map(|change| change.resource.id()).collect();
+    for (file, object) in tree.objects().filter(|(file, _)| !edited.contains(&file.path)) {
+        let id = tree.with_default_namespace(&object.named).id();
+        if changed.contains(&id) {
+            copies.entry(id).or_insert_with(|| file.path.clone());
+        }
+    }
+    copies
 }
 
 /// Checks that every change is in the target's scope. Non-manifest files always are.
