@@ -288,7 +288,7 @@ fn compare_current(
         let diff = compare(&checkout, &range, rules, session)?;
         if !diff.is_empty() {
             if matches!(checkout.branch(), Ok(Some(_))) {
-                session.note("The commits of this branch are not in this review. Commit the edits to see both.");
+                session.note("The commits of this branch are not in this review. To see both, name the base: `countersign diff --base main`.");
             }
             return Ok((range.description, diff));
         }

@@ -22,3 +22,7 @@ pub mod unblock;
 pub use packing::{UnpackError, add_packed_members, read_unverified};
 pub use risk::{RecordedRisk, Risk, adopt, shorten};
 pub use sealed_plan::{MakeError, OpenError, Plan, first_difference};
+
+/// What a plan names as its planner if no key signs it: the check has made it for an auto-approval rule,
+/// or for `sign-from`. The name is the same before and after the merge, for policies.
+pub const PLANNER_WITHOUT_KEY: &str = "standing-approval";

@@ -25,7 +25,7 @@ const OUTCOMES: [Outcome; 4] = [
     Outcome { key: "denied", text: "would have been denied", applies: |commit| commit.is_denied },
     Outcome {
         key: "needsAcknowledgement",
-        text: "would have needed an acknowledgement",
+        text: "risked an outage or a loss of data, or could not be rendered",
         applies: |commit| commit.needs_acknowledgement,
     },
     Outcome {

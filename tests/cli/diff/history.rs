@@ -23,7 +23,7 @@ fn each_commit_is_judged_and_the_riskiest_comes_first() {
         &[
             "4 of the last 5 commits",
             "1 25 % would have been denied",
-            "1 25 % would have needed an acknowledgement",
+            "1 25 % risked an outage or a loss of data, or could not be rendered",
             "1 25 % had an unknown effect",
             "1 25 % would have passed under an auto-approval rule",
             "Tidy up DATA-LOSS: deletes PersistentVolumeClaim shop/uploads (1Gi). DENIED",

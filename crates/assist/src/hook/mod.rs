@@ -113,7 +113,9 @@ pub fn decide(
             .unwrap_or_default();
             let lines: String = found
                 .iter()
-                .map(|one| format!("{} is {}. {}\n", one.display_path, one.state.word(), one.next))
+                .map(|one| {
+                    format!("{} is {}. Next: {}\n", one.display_path, one.state.word(), one.next)
+                })
                 .collect();
             format!(
                 "\n{lines}Tell the user what the plan does and who can approve it. Do not make the change in another way.\n"

@@ -29,9 +29,6 @@ use crate::{
     OfflineChecks, PastInputs, Refusal, Submission, VerifyInputs, verify_offline, verify_past,
 };
 
-/// What these plans name as their planner. It is the same before and after the merge, for policies.
-const PLANNER: &str = "standing-approval";
-
 /// Whether the ledgers of the targets have a say.
 #[derive(Clone, Copy)]
 pub(super) enum Ledgers {
@@ -348,7 +345,9 @@ impl Unplanned<'_> {
             .map_err(WorkflowError::general)?,
             environment: environment.clone(),
             target: target.clone(),
-            planner: PLANNER.parse().map_err(WorkflowError::general)?,
+            planner: countersign_plan::PLANNER_WITHOUT_KEY
+                .parse()
+                .map_err(WorkflowError::general)?,
             requested_by: None,
             sources: sources.clone(),
         };

@@ -129,6 +129,9 @@ fn attribution(page: &Page<'_>) -> Line {
     match &proposal.requested_by {
         Some(person) => fact("Requested by ", format!("{person}.")),
         None if page.change.is_some() => fact("Stands for ", "the whole pull request.".to_owned()),
+        None if proposal.planner.as_str() == countersign_plan::PLANNER_WITHOUT_KEY => {
+            fact("Planned by ", "the check.".to_owned())
+        }
         None => fact("Planner key: ", format!("{}.", proposal.planner)),
     }
 }

@@ -102,9 +102,10 @@ pub(super) fn report(directory: &Path, findings: &mut Findings) {
             State::Ok,
             "required check, which administrators and edits of the workflow get past; docs/reference/enforcement.md has the next level",
         ),
-        _ if is_unasked => {
-            (State::Advice, "comment, or required check if the Git host requires it")
-        }
+        _ if is_unasked => (
+            State::Advice,
+            "unknown, because the check stops a merge only if the Git host requires it",
+        ),
         _ if has_workflow(&top) => (State::Advice, "comment, which stops no merge"),
         _ => (State::Advice, "none, because no pipeline examines pull requests"),
     };
