@@ -57,6 +57,30 @@ fn propose_routine_and_dangerous_plan(history: &mut History) -> [Record; 2] {
     [change, db]
 }
 
+/// Pins a limit of one hour for approvals, and raises it. Then commits a change whose approvals were given
+/// `seconds` before the pinned commit.
+fn merge_after_raising_the_limit(history: &mut History, seconds: i64) -> usize {
+    history.edit_trust(|trust| trust["limits"]["approvalMaxHours"] = 1.into());
+    let approved_at = history.now.plus_seconds(-seconds);
+    history.pin();
+    let limit = history.edit_trust(|trust| trust["limits"]["approvalMaxHours"] = 24.into());
+    let change = history.propose("limit", &["prod", "staging"], &[limit]);
+    let expires_at = history.now.plus_seconds(HOUR);
+    for person in ["alice", "bob", "carol", "dave"] {
+        history
+            .decide(&change, person, Purpose::Apply, |approval| approval.expires_at = expires_at);
+    }
+    history.commit();
+    let change = propose_scaling(history);
+    for person in OPERATORS {
+        history.decide(&change, person, Purpose::Apply, |approval| {
+            approval.approved_at = approved_at;
+            approval.expires_at = approved_at.plus_seconds(24 * HOUR);
+        });
+    }
+    history.commit()
+}
+
 scenarios! {
     fn a_quorum_signs_a_change(history) {
         merge_adjusted(history, |_| {});
@@ -222,20 +246,12 @@ scenarios! {
     }
 
     fn a_higher_limit_brings_no_old_approval_back(history) {
-        history.edit_trust(|trust| trust["limits"]["approvalMaxHours"] = 1.into());
-        history.pin();
-        let limit = history.edit_trust(|trust| trust["limits"]["approvalMaxHours"] = 24.into());
-        let change = history.propose("limit", &["prod", "staging"], &[limit]);
-        let expires_at = history.now.plus_seconds(HOUR);
-        for person in ["alice", "bob", "carol", "dave"] {
-            history.decide(&change, person, Purpose::Apply, |approval| approval.expires_at = expires_at);
-        }
-        history.commit();
-        let change = propose_scaling(history);
-        history.wait(-2 * HOUR);
-        history.approve(&change, OPERATORS);
-        history.wait(2 * HOUR);
-        vec![history.commit()]
+        vec![merge_after_raising_the_limit(history, HOUR + 1)]
+    }
+
+    fn an_approval_within_the_pinned_limit_counts_under_a_higher_one(history) {
+        merge_after_raising_the_limit(history, HOUR);
+        vec![]
     }
 
     fn a_plan_in_a_change_needs_at_least_the_mutating_quorum(history) {
