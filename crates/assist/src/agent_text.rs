@@ -13,7 +13,7 @@ static SIGNING_COMMAND: LazyLock<Option<Regex>> = LazyLock::new(|| {
 /// A message for people, without the commands that only they may run.
 pub(crate) fn without_signing_commands(text: &str) -> String {
     match SIGNING_COMMAND.as_ref() {
-        Some(command) => command.replace_all(text, "[a person has to sign]").into_owned(),
+        Some(command) => command.replace_all(text, "[a command for people only]").into_owned(),
         None => text.to_owned(),
     }
 }
