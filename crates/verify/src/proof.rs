@@ -203,12 +203,19 @@ impl<'a> Prover<'a> {
     /// with that approval alone: a dangerous plan of the same change may have the same diff.
     fn hold_back_plans_of_waiting_changes(&mut self) {
         let documents = self.question.documents;
+        let mut borrowers: BTreeMap<Digest, Vec<DocumentId>> = BTreeMap::new();
+        for (plan, document) in documents.iter().enumerate() {
+            if let Some(change) = document.lending_change() {
+                borrowers.entry(change).or_default().push(plan);
+            }
+        }
         let mut held_back = Vec::new();
         for (&(id, environment, level), signers) in &self.signers {
             let (Some(change), Level::Usual, Err(shortfall)) = (documents.get(id), level, signers)
             else {
                 continue;
             };
+            let Some(borrowers) = borrowers.get(&change.digest) else { continue };
             let plans = change.complete_plans.get(environment);
             if *shortfall == Shortfall::NotNamed
                 || plans
@@ -216,10 +223,8 @@ impl<'a> Prover<'a> {
             {
                 continue;
             }
-            for (plan, document) in documents.iter().enumerate() {
-                if document.lending_change() == Some(change.digest)
-                    && self.witness(plan, environment, level).is_some()
-                {
+            for &plan in borrowers {
+                if self.witness(plan, environment, level).is_some() {
                     held_back.push(((plan, environment, level), Err(shortfall.clone())));
                 }
             }

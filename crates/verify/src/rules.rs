@@ -20,8 +20,7 @@ pub const TRUST_FILE: &str = "trust.json";
 const HOST_DIRECTORIES: [&str; 4] = [".github/", ".gitlab/", ".gitea/", ".forgejo/"];
 /// GitLab's pipeline, and the copy of Countersign that pipelines may run.
 const PIPELINE_FILES: [&str; 2] = [".gitlab-ci.yml", "ci/countersign"];
-/// The most that an edit of some quorums may raise the version of `trust.json` by. The highest
-/// version would end all later changes, in every environment.
+/// See [`is_ordinary_step`].
 const MAX_VERSION_STEP: u64 = 1_000;
 
 /// The part of `countersign.toml` that decides about signatures.
@@ -258,13 +257,17 @@ pub fn environments_concerned(root: &TrustRoot, texts: Option<[&str; 2]>) -> BTr
     concerned.filter(|some| !some.is_empty() && some.is_subset(&all)).unwrap_or(all)
 }
 
+/// Whether less than the whole quorum may take `trust.json` from one version to another. A lower
+/// version would end everybody's open approvals, and the highest one all later changes.
+pub fn is_ordinary_step(before: u64, after: u64) -> bool {
+    (1..=MAX_VERSION_STEP).contains(&after.saturating_sub(before))
+}
+
 /// The environments whose quorum differs; `None` if more differs.
 fn changed_quorums(before: &str, after: &str) -> Option<BTreeSet<Label>> {
     let before = SplitRoot::parse(before)?;
     let after = SplitRoot::parse(after)?;
-    // A lower version would end the open approvals of the other environments.
-    let step = after.version.checked_sub(before.version)?;
-    if before.rest != after.rest || !(1..=MAX_VERSION_STEP).contains(&step) {
+    if before.rest != after.rest || !is_ordinary_step(before.version, after.version) {
         return None;
     }
     let entries = before.quorum.iter().chain(&after.quorum);

@@ -5,9 +5,7 @@ use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::principal::Principal;
 use countersign_core::trust::root::TrustRoot;
 use countersign_core::trust::root::raw::{RawRevocations, RawRoot};
-
-/// The most that a recovery may raise the version by. The highest version would end all changes.
-const MAX_VERSION_STEP: u64 = 1_000;
+use countersign_verify::rules::is_ordinary_step;
 
 /// The person whose keys `next` replaces or revokes, or whom it removes, if it does nothing else.
 /// Their machines may be removed, lose keys, or get another owner.
@@ -39,7 +37,7 @@ fn keeps_the_rest(root: &TrustRoot, next: &TrustRoot) -> bool {
         revoked: RawRevocations { approvals, keys },
         version,
     } = next.to_raw();
-    (1..=MAX_VERSION_STEP).contains(&version.saturating_sub(old.version))
+    is_ordinary_step(old.version, version)
         && expires_at == old.expires_at
         && quorum == old.quorum
         && emergencies == old.emergencies
