@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use countersign_change::request::ReadState;
+use countersign_change::request::protected_name;
 use countersign_commands::diff::{
     self, Checkout, Diff, Range, Rules, TreeComparer, TypedCommand, judge_history,
 };
@@ -19,7 +20,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Class;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::Detail;
+use countersign_review::{Detail, shell_quote};
 use countersign_terminal::options::OutputFormat;
 use countersign_terminal::session::Session;
 
@@ -288,7 +289,8 @@ fn compare_current(
         let diff = compare(&checkout, &range, rules, session)?;
         if !diff.is_empty() {
             if matches!(checkout.branch(), Ok(Some(_))) {
-                session.note("The commits of this branch are not in this review. To see both, name the base: `countersign diff --base main`.");
+                let base = default_branch(&checkout)?;
+                session.note(&format!("The commits of this branch are not in this review. To see both, name the base: `countersign diff --base {base}`."));
             }
             return Ok((range.description, diff));
         }
@@ -314,6 +316,11 @@ fn compare_current(
     }
 }
 
+/// The default branch, as one would type it.
+fn default_branch(checkout: &Checkout) -> Result<String, WorkflowError> {
+    Ok(shell_quote(&protected_name(checkout.tree())?))
+}
+
 /// Reviews what the branch and the uncommitted edits do to some paths.
 fn compare_current_paths(
     paths: &[PathBuf],
@@ -331,7 +338,10 @@ fn compare_current_paths(
             "no edit and no commit of this branch changes the paths after `--`",
         )
         .hint("to compare two files, or to review a plan, leave out the `--`")
-        .hint("where no change is fine, name the base: `countersign diff --base main -- PATH`"));
+        .hint(format!(
+            "where no change is fine, name the base: `countersign diff --base {} -- PATH`",
+            default_branch(&checkout)?
+        )));
     }
     let diff = compare(&checkout, &range, rules, session)?;
     Ok((range.description, diff))

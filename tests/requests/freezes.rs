@@ -16,7 +16,8 @@ fn freeze(environment: &str) -> String {
 #[test]
 fn an_approved_plan_waits_and_keeps_its_approvals() {
     let office = Office::new("", &[], &freeze("prod"));
-    office.says("bump manifests 2; cs plan; verify", 19, "prod is frozen until");
+    office.says("bump manifests 2; cs plan", 0, "prod is frozen until");
+    office.says("verify", 19, "prod is frozen until");
     office.says("approve bob; check", 19, "year-end sale");
     assert!(office.read("../comment").contains("prod is frozen until"));
     office.says("cs status", 0, "plans/one-manifests: frozen");

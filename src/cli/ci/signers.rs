@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use countersign_commands::check::PullRequestCheck;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::MissingApprovals;
-use countersign_gate::Refusal;
 use countersign_gate::request::{ExaminedPlan, Objection, PlanObjection};
 use countersign_gate::standing::{NotInForce, StandingError};
 use countersign_project::config::Requests;
@@ -21,7 +20,7 @@ const MAX_MENTIONS: usize = 10;
 
 /// Whether more signatures are what a plan needs first.
 pub(super) fn lacks_quorum(plan: &ExaminedPlan) -> bool {
-    plan.objections().iter().any(is_below_quorum) && !missing(plan).is_empty()
+    plan.objections().iter().any(PlanObjection::is_below_quorum) && !missing(plan).is_empty()
 }
 
 /// Whether every edit has its plan, and nothing but signatures keeps a plan from passing.
@@ -30,11 +29,7 @@ pub(super) fn lacks_only_signatures(checked: &PullRequestCheck) -> bool {
     let mut objections = checked.found.plans.iter().flat_map(ExaminedPlan::objections);
     matches!(judgement.mergeable(), Err(Objection::Uncovered | Objection::RefusedPlan))
         && judgement.coverage().uncovered.iter().all(|file| file.planned)
-        && objections.all(|objection| is_below_quorum(&objection))
-}
-
-fn is_below_quorum(objection: &PlanObjection<'_>) -> bool {
-    matches!(objection, PlanObjection::Refused(Refusal::BelowQuorum(_)))
+        && objections.all(|objection| objection.is_below_quorum())
 }
 
 fn missing(plan: &ExaminedPlan) -> &[MissingApprovals] {

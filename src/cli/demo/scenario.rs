@@ -9,7 +9,7 @@ use super::runner::{DemoRunner, Expectation};
 
 const PLAN: &str = "plans/scale-web";
 /// The check of a pull request, under the rules of a checkout of `main`.
-const CHECK: &[&str] = &["verify", "--request", "--trusted", "../main"];
+const CHECK: &[&str] = &["verify", "--pr", "--trusted", "../main"];
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
 pub(super) fn run(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(), WorkflowError> {

@@ -12,6 +12,7 @@ use countersign_review::{Page, Untrusted};
 
 use super::{Acknowledgement, ApproveRequest, PlanUnderReview, Question, accept};
 use crate::Session;
+use crate::plan::freeze_notice;
 use crate::review::view::PageData;
 use crate::session::keys::Person;
 
@@ -71,9 +72,7 @@ fn warn_of_limits(reviewed: &PlanUnderReview<'_>, session: &mut Session<'_>) {
         session.warn(&format!("This plan was applied in an emergency, which {signer} approved alone: {reason}. Your signature is the follow-up approval, and applies nothing."));
     }
     if let Some(frozen) = reviewed.examined.refusals().iter().find(|refusal| refusal.is_freeze()) {
-        session.warn(&format!(
-            "{frozen}. Until then, only an emergency approval lets this plan through."
-        ));
+        session.warn(&freeze_notice(frozen));
     }
 }
 

@@ -9,13 +9,13 @@ use countersign_project::attestations::Attestations;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
+use super::auditor::{Auditor, BATCH, BATCH_BYTES, Snapshot};
 use super::plans::{self, Examined, Examiner, Files};
 use super::receipts::Entry;
 use super::row::{Kind, Review, Row};
-use super::walk::{BATCH, BATCH_BYTES, Snapshot, Walk};
 use crate::Session;
 
-impl Walk<'_> {
+impl Auditor<'_> {
     /// Returns all rows, with one for each apply that no change of the branch accounts for.
     pub(super) fn finish(mut self, session: &mut Session<'_>) -> Result<Vec<Row>, WorkflowError> {
         let open = self.receipts.open.iter().filter(|(_, entries)| !entries.is_empty());

@@ -10,11 +10,11 @@ use crate::history::History;
 
 /// Reads the branch. For each of its commits, also returns the commits that it brings, without the files
 /// of plans.
-pub(super) fn read_history<'t>(
-    tree: &'t WorkTree,
+pub(super) fn read_history(
+    tree: &WorkTree,
     tip: &ObjectId,
     now: Instant,
-) -> Result<(History<'t>, Vec<Vec<AuthoredCommit>>), RequestError> {
+) -> Result<(History, Vec<Vec<AuthoredCommit>>), RequestError> {
     let repository = tree.repository();
     let all = repository.commits(tip)?;
     let line = Commit::first_parents(&all, tip);

@@ -10,8 +10,8 @@ use countersign_project::config::{Config, Target, TargetPath};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
+use super::auditor::Auditor;
 use super::plans::Examined;
-use super::walk::Walk;
 use crate::Session;
 use crate::session::builds;
 use crate::targets::release;
@@ -32,7 +32,7 @@ fn target_of(examined: &Examined) -> TargetName {
     (proposal.environment.clone(), proposal.target.clone())
 }
 
-impl Walk<'_> {
+impl Auditor<'_> {
     /// Whether a path, from the repository root, is in the folder of a plan's target.
     pub(super) fn is_in_target_folder(
         &self,

@@ -16,10 +16,10 @@ use countersign_project::git::{AuthoredCommit, Difference};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
+use super::auditor::Auditor;
 use super::builds::Built;
 use super::plans::{self, Examined, Examiner};
 use super::row::{Kind, Row};
-use super::walk::Walk;
 use crate::Session;
 use crate::history::{self, Merge, Step, is_plan_of, needs_approval};
 use crate::session::checkout;
@@ -27,7 +27,7 @@ use crate::session::checkout;
 /// How many causes an uncovered row names.
 const MAX_CAUSES: usize = 5;
 
-/// The verdict on consecutive commits. Nothing is recorded until the walk accepts it.
+/// The verdict on consecutive commits. Nothing is recorded until the auditor accepts it.
 pub(super) struct Judged {
     pub(super) range: RangeInclusive<usize>,
     /// What they change, and then the records that are kept beside them.
@@ -50,7 +50,7 @@ impl Judged {
     }
 }
 
-impl Walk<'_> {
+impl Auditor<'_> {
     pub(super) fn judge(
         &self,
         merge: &Merge,

@@ -2,13 +2,13 @@
 //! It asks the gate as the required check does, and reads only Git and the ledgers.
 
 mod applies;
+mod auditor;
 mod authors;
 mod builds;
 mod change;
 mod plans;
 mod receipts;
 mod row;
-mod walk;
 
 use std::time::Duration;
 
@@ -18,8 +18,8 @@ use countersign_core::instant::Instant;
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 
+use self::auditor::Auditor;
 use self::receipts::Receipts;
-use self::walk::Walk;
 use crate::Session;
 use crate::history::{self, Step};
 use crate::session::checkout;
@@ -119,7 +119,7 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     session.progress("reading the ledger");
     let (receipts, mut not_checked) = Receipts::read(&tree, steps, session)?;
     let has_unread_ledger = !not_checked.is_empty();
-    let mut walk = Walk::new(&tree, &history, commits, receipts, args.rebuild);
+    let mut auditor = Auditor::new(&tree, &history, commits, receipts, args.rebuild);
     if fetched.is_err() {
         let text = "origin cannot be reached, so the plans and signatures of pull requests are known only as far as this clone has them";
         not_checked.push(text.to_owned());
@@ -128,16 +128,16 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
         let text = "origin cannot be reached, so who pushed the edits of pull requests is known only as far as this clone has it";
         not_checked.push(text.to_owned());
     }
-    walk.push_records = countersign_change::request::PushRecords::load(tree.repository())?;
-    (walk.period, walk.rules_since) = ((since, until), rules_since);
+    auditor.push_records = countersign_change::request::PushRecords::load(tree.repository())?;
+    (auditor.period, auditor.rules_since) = ((since, until), rules_since);
     let start = crate::rules::starting_rules::find(&tree, &tip, session);
-    walk.start = start.and_then(|start| steps.iter().position(|step| step.id == start));
-    walk.run(session)?;
-    if walk.rules.in_force().is_none() {
+    auditor.start = start.and_then(|start| steps.iter().position(|step| step.id == start));
+    history.walk(0, &mut auditor, session)?;
+    if auditor.rules.in_force().is_none() {
         return Err(WorkflowError::new(Code::TrustInvalid, format!("no commit up to {tip} has rules that load"))
             .hint("commit countersign.toml and trust.json to the protected branch, or name another with --branch"));
     }
-    let mut rows = walk.finish(session)?;
+    let mut rows = auditor.finish(session)?;
     rows.retain(|row| !until.is_some_and(|until| until.is_passed(row.time, row.step)));
     let is_earlier = |row: &Row| since.is_some_and(|since| !since.is_passed(row.time, row.step));
     let earlier = rows.iter().filter(|row| is_earlier(row) && row.kind == Kind::Uncovered).count();

@@ -23,11 +23,8 @@ pub(crate) const AUTHORS_DO_NOT_COUNT: &str =
 
 /// Whether a plan misses its quorum, and has an approval that is no part of the count.
 pub(crate) fn has_uncounted_approval(plan: &ExaminedPlan) -> bool {
-    let is_below_quorum = |objection: &PlanObjection<'_>| {
-        matches!(objection, PlanObjection::Refused(Refusal::BelowQuorum(_)))
-    };
     let Some(checks) = plan.checks() else { return false };
-    plan.objections().iter().any(is_below_quorum)
+    plan.objections().iter().any(PlanObjection::is_below_quorum)
         && checks.quorum().is_some_and(|quorum| quorum.counted.len() < checks.approvals().len())
 }
 

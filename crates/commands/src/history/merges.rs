@@ -52,7 +52,7 @@ pub(super) fn place_entries(steps: &[Step], recorded: &RecordedMerges) -> Vec<Ve
     placed
 }
 
-impl History<'_> {
+impl History {
     /// The entries that claim a commit, newest first.
     fn entries_at(&self, at: usize) -> impl Iterator<Item = (&PlacedEntry, &RecordedMerge)> {
         let placed = self.entries.get(at).into_iter().flatten();
@@ -164,7 +164,7 @@ impl History<'_> {
         }
         let (differences, _) = combine(self.slice(&range));
         // Files that cannot be read match nothing. Judging their commit reports the cause.
-        RequestRef::matching_among(self.tree, &differences, related, rules).unwrap_or_default()
+        RequestRef::matching_among(&self.tree, &differences, related, rules).unwrap_or_default()
     }
 
     /// Whether a commit changes a file that a ref has a diff of, or a plan that the ref signs.

@@ -1,12 +1,13 @@
-//! Reads the protected branch for all that judge its past: the audit, the publisher and the history of
-//! the rules. It lists the commits, divides them into merges, finds the records of each merge, and keeps
-//! the rules that are in force.
+//! Reads the protected branch for all that judge its past: the audit, the publisher and the check of
+//! the rules. It lists the commits, divides them into merges, finds the records of each merge, keeps
+//! the rules that are in force, and walks from change to change.
 //!
 //! Nothing here is a verdict. Records count only by their signatures, which the gate verifies.
 
 mod approved_rules;
 mod merges;
 mod records;
+mod walk;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -19,6 +20,7 @@ use countersign_project::git::{Commit, Difference, ObjectId};
 pub(crate) use approved_rules::{ApprovedRules, is_plan_of, needs_approval};
 pub(crate) use merges::Merge;
 pub(crate) use records::{FetchedRecords, add_late_decisions, fetch_if_used, uses_refs};
+pub(crate) use walk::ChangeJudge;
 
 /// How many commits a rebased pull request may have, unless an entry names them.
 pub(crate) const MAX_COMMITS: usize = 100;
@@ -38,8 +40,8 @@ pub(crate) struct Step {
 }
 
 /// Consecutive commits of the branch, and the records beside it. A commit is known by its position.
-pub(crate) struct History<'t> {
-    tree: &'t WorkTree,
+pub(crate) struct History {
+    tree: WorkTree,
     /// Oldest first.
     pub(crate) steps: Vec<Step>,
     pub(crate) records: FetchedRecords,
@@ -47,16 +49,28 @@ pub(crate) struct History<'t> {
     entries: Vec<Vec<merges::PlacedEntry>>,
 }
 
-impl<'t> History<'t> {
+impl History {
     /// Reads a line of first parents.
     pub(crate) fn of(
-        tree: &'t WorkTree,
+        tree: &WorkTree,
         line: &[&Commit],
         now: Instant,
     ) -> Result<Self, RequestError> {
+        Self::of_paths(tree, line, &[], now)
+    }
+
+    /// The same, with only the differences in `paths`. With no paths, it has all differences.
+    pub(crate) fn of_paths(
+        tree: &WorkTree,
+        line: &[&Commit],
+        paths: &[String],
+        now: Instant,
+    ) -> Result<Self, RequestError> {
+        let pathspecs = Vec::from_iter(paths.iter().map(|path| format!(":(literal){path}")));
+        let changes = tree.repository().changes_of(line, &pathspecs)?;
         let mut steps = Vec::new();
         let mut time = Instant::from(UNIX_EPOCH);
-        for (commit, differences) in line.iter().zip(tree.repository().changes_of(line, &[])?) {
+        for (commit, differences) in line.iter().zip(changes) {
             let date = Instant::from(UNIX_EPOCH).plus_seconds(commit.date);
             time = date.min(now).max(time);
             steps.push(Step {
@@ -70,13 +84,13 @@ impl<'t> History<'t> {
         }
         let records = FetchedRecords::read(tree)?;
         let entries = merges::place_entries(&steps, &records.recorded);
-        Ok(Self { tree, steps, records, entries })
+        Ok(Self { tree: tree.clone(), steps, records, entries })
     }
 
     /// Reads the `commits` that follow `base`. Each is compared with the one before it, even where a
     /// merge has moved that one off the line of first parents.
     pub(crate) fn after(
-        tree: &'t WorkTree,
+        tree: &WorkTree,
         base: &ObjectId,
         commits: &[ObjectId],
         now: Instant,

@@ -1,6 +1,7 @@
-//! What every interface says when there is nothing to plan.
+//! What every interface says when there is nothing to plan, or a plan has to wait.
 
 use countersign_core::document::ids::Label;
+use countersign_gate::Refusal;
 use countersign_review::Untrusted;
 
 /// The message for when nothing was edited since `base`.
@@ -27,4 +28,9 @@ pub fn stray_files_message(paths: &[String]) -> Option<String> {
     let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
     let first = Untrusted::value(first);
     Some(format!("Edited, but not part of any target in countersign.toml: {first}{more}."))
+}
+
+/// Says what a freeze means for a plan that is made or approved during it.
+pub(crate) fn freeze_notice(frozen: &Refusal) -> String {
+    format!("{frozen}. Until then, only an emergency approval lets this plan through.")
 }

@@ -34,6 +34,7 @@ use std::path::{Path, PathBuf};
 use self::edits::EditsToPlan;
 pub(crate) use self::edits::{plan_observed_edits, plan_unattended};
 use self::input::ReadProposal;
+pub(crate) use self::messages::freeze_notice;
 pub use self::messages::{no_edits_message, stray_files_message, unchanged_message};
 pub use self::modules::saved::plan_saved;
 pub(super) use self::observation::observe_and_plan;
@@ -49,7 +50,7 @@ use countersign_change::request::{OTHER_FILES_TARGET, RULES_TARGET};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_gate::policy::live_text::{StorablePlan, withhold_live_text};
-use countersign_gate::{OfflineChecks, evaluate_policies, required_quorum};
+use countersign_gate::{OfflineChecks, evaluate_policies, freeze, required_quorum};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_project::config::Config;
@@ -413,7 +414,10 @@ impl<'a> PlanningContext<'a> {
             }
             Some(None) | None => (verdict, None),
         };
-        let notes = [notes, render_note(plan.document(), session).as_slice()].concat();
+        let mut notes = notes.to_vec();
+        notes.extend(render_note(plan.document(), session));
+        let frozen = freeze::refusal(&plan, None, &trusted.config, session.now(), || None);
+        notes.extend(frozen.as_ref().map(freeze_notice));
         done.plans.push(CreatedPlan { place: shown, plan, written, verdict, quorum, notes });
         Ok(())
     }

@@ -1,37 +1,29 @@
 //! Reads the waiting commits with their records beside the branch. The publisher often sees a merge
 //! before `ci merged` does, and believes nothing that an entry says.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use countersign_change::request::{Records, WorkTree};
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Purpose, Statement};
 use countersign_core::instant::Instant;
 use countersign_gate::approval::verify_signature;
-use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::Publisher;
 use crate::history::{History, uses_refs};
 
-/// What each waiting commit brings.
-pub(super) type Backlog = HashMap<ObjectId, Brought>;
-
-pub(super) struct Brought {
-    /// From the commit before it.
-    pub(super) differences: Vec<Difference>,
-    /// Those of each merge that it may be a part of.
-    pub(super) records: Vec<Records>,
+/// The commits that waited when the round began.
+pub(super) struct Backlog {
+    pub(super) history: History,
+    /// For each commit, the records of each merge that it may be a part of.
+    pub(super) records: Vec<Vec<Records>>,
 }
 
 impl Publisher<'_> {
     /// Fetches the records of the waiting commits, and notes when their signatures were first seen.
     pub(super) fn read_backlog(&mut self, now: Instant) -> Result<Backlog, WorkflowError> {
-        let mut backlog = Backlog::new();
-        if self.record.waiting.is_empty() {
-            return Ok(backlog);
-        }
         let tree = &self.repositories.tree;
         let rules = self.repositories.rules(&self.record.position.published)?;
         let commits =
@@ -43,27 +35,24 @@ impl Publisher<'_> {
             self.repositories.fetch_beside(&rules)?;
         }
         let history = History::after(tree, &self.record.position.source, &commits, now)?;
-        let all_records = if has_records {
+        let mut all_records = if has_records {
             history.newest_records(&rules)
         } else {
             vec![Vec::new(); commits.len()]
         };
         let mut has_news = false;
-        for ((waiting, step), mut records) in
-            self.record.waiting.iter_mut().zip(history.steps).zip(all_records)
-        {
+        for (waiting, records) in self.record.waiting.iter_mut().zip(&mut all_records) {
             // Records that cannot be read admit nothing, and must not keep a revert from being judged.
             records.retain(|records| {
                 let Ok(signatures) = list_signatures(records, tree, &rules) else { return false };
                 has_news |= waiting.note_signatures(signatures, now);
                 true
             });
-            backlog.insert(step.id, Brought { differences: step.differences, records });
         }
         if has_news {
             self.store.write(&self.record)?;
         }
-        Ok(backlog)
+        Ok(Backlog { history, records: all_records })
     }
 }
 

@@ -14,9 +14,9 @@ use countersign_project::workflow_error::WorkflowError;
 use serde::Serialize;
 
 use super::Route;
+use super::admitted::End;
 use super::record::Record;
 use super::step::Step;
-use super::walk::End;
 use crate::PullRequestCheck;
 use crate::check::refusal::{AUTHORS_DO_NOT_COUNT, has_uncounted_approval};
 

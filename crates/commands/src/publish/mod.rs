@@ -1,12 +1,13 @@
 //! Passes the approved part of the protected branch on to a repository that only the publisher writes.
 //!
 //! A round fetches the branch, notes when it first saw each commit, judges all that is not published
-//! (`walk`), and pushes the newest state that has only admitted changes. Nothing of the repository is
+//! (`admitted`), and pushes the newest state that has only admitted changes. Nothing of the repository is
 //! checked out or run, and no ledger is read: whoever controls the forge may control that too.
 //!
 //! The record is written before a push and after it. So a publisher that is killed finds the published
 //! repository either as it was, or at a commit that the record knows.
 
+mod admitted;
 mod backlog;
 mod controllers;
 mod hold;
@@ -18,7 +19,6 @@ pub mod requirements;
 mod start;
 mod step;
 mod surroundings;
-mod walk;
 
 use countersign_core::document::exit_code::Code;
 use countersign_project::git::{ObjectId, RefName, Remote};
@@ -98,12 +98,13 @@ pub fn round(
     let settled = publisher.settle(session);
     let tip = publisher.repositories.fetch_source(session)?;
     let is_continued = publisher.note_commits(&tip, session)?;
-    let backlog = is_continued.then(|| publisher.read_backlog(session.now()));
+    let has_backlog = is_continued && !publisher.record.waiting.is_empty();
+    let backlog = has_backlog.then(|| publisher.read_backlog(session.now()));
     settled?;
-    let hold = if let Some(backlog) = backlog {
-        publisher.publish_admitted(&backlog?, &tip, session)?
-    } else {
-        Some(Hold::rewritten(&tip, publisher.record.last_kept(), route))
+    let hold = match backlog {
+        Some(backlog) => publisher.publish_admitted(&backlog?, &tip, session)?,
+        None if is_continued => None,
+        None => Some(Hold::rewritten(&tip, publisher.record.last_kept(), route)),
     };
 
     let published = publisher.record.position.published.clone();
@@ -194,15 +195,15 @@ impl Publisher<'_> {
     ) -> Result<Option<Hold>, WorkflowError> {
         while !self.record.waiting.is_empty() {
             let walked =
-                walk::judge_waiting(&self.record, backlog, &self.repositories, tip, session)?;
+                admitted::judge_waiting(&self.record, backlog, &self.repositories, tip, session)?;
             if !walked.rule_changes.is_empty() {
                 walked.rule_changes.into_iter().for_each(|change| self.record.accept_rules(change));
                 self.store.write(&self.record)?;
             }
             match walked.end {
-                walk::End::Publish(publication) => self.publish(publication)?,
-                walk::End::Hold(hold) => return Ok(Some(hold)),
-                walk::End::Fault(error) => return Err(error),
+                admitted::End::Publish(publication) => self.publish(publication)?,
+                admitted::End::Hold(hold) => return Ok(Some(hold)),
+                admitted::End::Fault(error) => return Err(error),
             }
         }
         Ok(None)

@@ -6,11 +6,10 @@ use countersign_change::request::{Authors, Records, WorkTree, split_plan_path};
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file;
 use countersign_plan::Plan;
-use countersign_project::git::ObjectId;
+use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::backlog::Brought;
 use super::record::Waiting;
 use super::surroundings::read_plan;
 
@@ -45,16 +44,17 @@ impl OpenRecords {
     /// of a rejected pull request.
     pub(super) fn add(
         &mut self,
-        brought: &Brought,
+        differences: &[Difference],
+        brought: &[Records],
         rules: &Trusted,
         tree: &WorkTree,
     ) -> Result<BTreeSet<String>, WorkflowError> {
-        let paths = brought.differences.iter().map(|difference| &difference.path);
+        let paths = differences.iter().map(|difference| &difference.path);
         let in_plans =
             paths.clone().filter_map(|path| split_plan_path(path.strip_prefix(tree.prefix())?));
         let mut committed: BTreeSet<&str> = in_plans.map(|(name, _)| name).collect();
         let mut beside = BTreeSet::new();
-        for records in &brought.records {
+        for records in brought {
             if let Some((_, rejection)) = records.rejections(tree, rules)?.pop_first() {
                 self.rejected
                     .extend(paths.clone().map(|path| (path.clone(), rejection.principal.clone())));

@@ -89,8 +89,7 @@ fn approvers_of_rules(root: &TrustRoot) -> BTreeSet<&Label> {
     let highest = root.environments().filter_map(|name| root.requirement(name, Class::DataLoss));
     let mut approvers = BTreeSet::new();
     for demand in highest.flat_map(|requirement| requirement.demands) {
-        let has_role = |person: &&Principal| person.has_role(&demand.role);
-        approvers.extend(people_with_keys(root).into_values().filter(has_role).map(Principal::id));
+        approvers.extend(root.people_with_role(&demand.role).map(Principal::id));
     }
     approvers
 }

@@ -1,6 +1,6 @@
 //! Looks for the approval of each version of the rules, before they judge an apply.
 //!
-//! This runs after every merge, so it visits only the commits that change rules. Unlike the audit, it
+//! This runs after every merge, so it judges only the commits that change rules. Unlike the audit, it
 //! takes an approval whenever it was merged: a late one must unlock the pipeline.
 
 use std::borrow::Cow;
@@ -22,7 +22,7 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::starting_rules;
 use crate::Session;
-use crate::history::{self, ApprovedRules, FetchedRecords, is_plan_of};
+use crate::history::{self, ApprovedRules, ChangeJudge, FetchedRecords, History, Step, is_plan_of};
 use crate::ledger::selection::LedgerSelection;
 use crate::plan_files::folder;
 use crate::session::checkout;
@@ -74,7 +74,7 @@ pub(crate) fn ensure_approved_since(
     tree: &WorkTree,
     tip: &ObjectId,
     since: Option<&ObjectId>,
-    session: &Session<'_>,
+    session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
     let repository = tree.repository();
     let mut paths = vec![format!("{}countersign.toml", tree.prefix())];
@@ -101,20 +101,19 @@ pub(crate) fn ensure_approved_since(
     paths.push(format!("{}trust.json", tree.prefix()));
     paths.sort();
     paths.dedup();
-    let mut commits = repository.commits_changing(tip, &paths)?;
+    let line = repository.first_parent_line(tip, since)?;
+    let history = History::of_paths(tree, &Vec::from_iter(&line), &paths, session.now())?;
+    let head = repository.head()?.unwrap_or_else(|| tip.clone());
+    let mut search = Search::new(tree, &history.records, head)?;
     if let Some(since) = since {
-        let earlier = repository.commits_changing(since, &paths)?;
-        commits.retain(|commit| !earlier.contains(commit));
-        commits.insert(0, since.clone());
-        commits.push(tip.clone());
+        search.judge_version(since, session)?;
     }
-    let mut search = Search::new(tree, repository.head()?.unwrap_or_else(|| tip.clone()))?;
-    let mut first_unapproved = None;
-    for commit in &commits {
-        first_unapproved =
-            if search.advance(commit, session)? { None } else { first_unapproved.or(Some(commit)) };
+    history.walk(0, &mut search, session)?;
+    if since.is_some() {
+        // If the tip does not descend from that commit, no step leads from its rules to those of the tip.
+        search.judge_version(tip, session)?;
     }
-    let (Some(commit), Some(accepted)) = (first_unapproved, search.rules.commit()) else {
+    let (Some(commit), Some(accepted)) = (&search.first_unapproved, search.rules.commit()) else {
         return Ok(());
     };
     Err(WorkflowError::new(Code::ApprovalRequired, "the rules on this branch are not approved; nothing was applied")
@@ -134,11 +133,30 @@ struct Search<'t> {
     plans: Vec<String>,
     /// All records beside the branch.
     records: Vec<Records>,
+    /// The commit since which the rules on the branch are not approved.
+    first_unapproved: Option<ObjectId>,
+}
+
+impl ChangeJudge for Search<'_> {
+    fn judge_change(
+        &mut self,
+        at: usize,
+        step: &Step,
+        session: &mut Session<'_>,
+    ) -> Result<usize, WorkflowError> {
+        if !step.differences.is_empty() {
+            self.judge_version(&step.id, session)?;
+        }
+        Ok(at)
+    }
 }
 
 impl<'t> Search<'t> {
-    fn new(tree: &'t WorkTree, head: ObjectId) -> Result<Self, RequestError> {
-        let fetched = FetchedRecords::read(tree)?;
+    fn new(
+        tree: &'t WorkTree,
+        fetched: &FetchedRecords,
+        head: ObjectId,
+    ) -> Result<Self, RequestError> {
         let mut plans = find_plans_of_rules(tree, &head)?;
         if let Some(tip) = RecordedMerges::tip(tree)? {
             plans.extend(find_plans_of_rules(tree, &tip)?);
@@ -159,7 +177,21 @@ impl<'t> Search<'t> {
             head,
             plans,
             records,
+            first_unapproved: None,
         })
+    }
+
+    fn judge_version(
+        &mut self,
+        commit: &ObjectId,
+        session: &Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        if self.advance(commit, session)? {
+            self.first_unapproved = None;
+        } else {
+            self.first_unapproved.get_or_insert_with(|| commit.clone());
+        }
+        Ok(())
     }
 
     /// Accepts the rules of `commit` if they load and are approved.

@@ -135,7 +135,7 @@ pub enum Refusal {
     #[error("{}", describe_shortfall(.0))]
     BelowQuorum(QuorumStatus),
     /// Too few people have approved, and at least one approval is invalid.
-    #[error("{}; {} present but {} not count", describe_shortfall(.standing), if .faults.len() == 1 { "an approval is" } else { "approvals are" }, if .faults.len() == 1 { "does" } else { "do" })]
+    #[error("{}", describe_bad_approvals(.standing, .faults.len(), *.spent))]
     BadApproval {
         /// The quorum status.
         standing: QuorumStatus,
@@ -366,6 +366,16 @@ fn summarize_findings(findings: &[Finding]) -> String {
     match findings {
         [one] => one.rule.clone(),
         many => format!("{} findings", many.len()),
+    }
+}
+
+/// A second apply of a plan leads with its cause, or it would read as if nobody had approved.
+fn describe_bad_approvals(quorum: &QuorumStatus, count: usize, is_spent: bool) -> String {
+    let shortfall = describe_shortfall(quorum);
+    match (is_spent, count) {
+        (true, _) => format!("an approval of this plan was used before; {shortfall}"),
+        (false, 1) => format!("{shortfall}; an approval is present but does not count"),
+        (false, _) => format!("{shortfall}; approvals are present but do not count"),
     }
 }
 

@@ -51,6 +51,13 @@ pub enum PlanObjection<'p> {
     Doubt(&'p AuthorDoubt),
 }
 
+impl PlanObjection<'_> {
+    /// Whether too few people have approved.
+    pub fn is_below_quorum(&self) -> bool {
+        matches!(self, Self::Refused(Refusal::BelowQuorum(_)))
+    }
+}
+
 impl ExaminedPlan {
     /// A plan that this program has made under a standing approval.
     pub(super) fn made(checks: OfflineChecks, is_applied: bool) -> Self {

@@ -9,7 +9,7 @@ use countersign_gate::request::Admission;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::workflow_error::WorkflowError;
 
-use super::Walk;
+use super::AdmittedTree;
 use crate::Session;
 use crate::publish::hold::{Cause, EmergencyObstacle};
 use crate::publish::judge::Question;
@@ -17,7 +17,7 @@ use crate::publish::own_commits::commit_emergency;
 use crate::publish::record::{Publication, RuleChange, UsedApprovals, Waiting};
 use crate::publish::step::{Step, planned_paths};
 
-impl Walk<'_> {
+impl AdmittedTree<'_> {
     /// Tries some differences of a commit on top of what is admitted. Returns the plans among those of
     /// the commit that are approved as an emergency.
     pub(super) fn try_part(

@@ -1,6 +1,6 @@
 //! Judges the waiting commits in order.
 //!
-//! The walk keeps a tree that has nothing but admitted changes. It starts as what is published, and
+//! The publisher keeps a tree that has nothing but admitted changes. It starts as what is published, and
 //! moves only by changes that the gate admits under the rules in that tree. Each commit's own change
 //! is tried on top of it, so that approved work behind a hold keeps its approvals. A commit can be
 //! published when the tree has become equal to it: by itself, after a revert, or because the quorum has
@@ -24,6 +24,7 @@ use super::repositories::Repositories;
 use super::step::{OpenRecords, Step, planned_paths};
 use super::{own_commits, requirements};
 use crate::Session;
+use crate::history::{self, ChangeJudge};
 
 const MAX_WALKS: usize = 4;
 
@@ -57,17 +58,17 @@ pub(super) fn judge_waiting(
     let mut newest = published_rules.clone();
     for _ in 0..MAX_WALKS {
         judge.add_newest_rules(&newest, session.now());
-        let walk = Walk::run(record, backlog, &judge, published_rules.clone(), session)?;
-        if (&walk.rules.root, &walk.rules.config) == (&newest.root, &newest.config) {
-            return walk.end(tip);
+        let tree = AdmittedTree::build(record, backlog, &judge, published_rules.clone(), session)?;
+        if (&tree.rules.root, &tree.rules.config) == (&newest.root, &newest.config) {
+            return tree.end(tip);
         }
-        newest = walk.rules;
+        newest = tree.rules;
     }
     Err(WorkflowError::new(Code::Error, "the waiting changes of the rules contradict each other")
         .hint("revert them"))
 }
 
-struct Walk<'a> {
+struct AdmittedTree<'a> {
     record: &'a Record,
     backlog: &'a Backlog,
     judge: &'a Judge<'a>,
@@ -90,8 +91,32 @@ struct Walk<'a> {
     refusals: Refusals,
 }
 
-impl<'a> Walk<'a> {
-    fn run(
+impl ChangeJudge for AdmittedTree<'_> {
+    /// Takes one commit at a time, because the publisher believes no entry about where a merge ends.
+    fn judge_change(
+        &mut self,
+        at: usize,
+        step: &history::Step,
+        session: &mut Session<'_>,
+    ) -> Result<usize, WorkflowError> {
+        let record = self.record;
+        let mut remaining = record.waiting.iter().skip(at - self.first_waiting());
+        let waiting = remaining.next().ok_or_else(|| RequestError::NoBase(step.id.to_string()))?;
+        // A state from before an emergency that is published would take it back.
+        let is_outdated = remaining.any(|one| record.position.emergencies.contains(&one.commit));
+        // A commit that cannot be judged must not keep its revert from being judged.
+        if let Err(error) = self.take(waiting, (at, step), is_outdated, session) {
+            // Going on without rules that are in force would bring the old ones back.
+            self.restore_rules_of(waiting)?;
+            self.refusals.add_whole(&waiting.commit, Cause::Fault(error));
+        }
+        Ok(at)
+    }
+}
+
+impl<'a> AdmittedTree<'a> {
+    /// Starts from what is published, and walks through all that waits.
+    fn build(
         record: &'a Record,
         backlog: &'a Backlog,
         judge: &'a Judge<'a>,
@@ -99,7 +124,7 @@ impl<'a> Walk<'a> {
         session: &mut Session<'_>,
     ) -> Result<Self, WorkflowError> {
         let position = record.position.clone();
-        let mut walk = Self {
+        let mut tree = Self {
             record,
             backlog,
             judge,
@@ -115,24 +140,13 @@ impl<'a> Walk<'a> {
             emergency: None,
             refusals: Refusals::default(),
         };
-        let mut previous = &record.position.source;
-        for (index, waiting) in record.waiting.iter().enumerate() {
-            session.progress(&format!("judging commit {} of {}", index + 1, record.waiting.len()));
-            // A state from before an emergency that is published would take it back.
-            let mut later = record.waiting.iter().skip(index + 1);
-            let is_outdated = later.any(|one| record.position.emergencies.contains(&one.commit));
-            // A commit that cannot be judged must not keep its revert from being judged.
-            if let Err(error) = walk.take(waiting, previous, is_outdated, session) {
-                // Going on without rules that are in force would bring the old ones back.
-                walk.restore_rules_of(waiting)?;
-                walk.refusals.add_whole(&waiting.commit, Cause::Fault(error));
-            }
-            if session.is_interrupted() {
-                return Err(WorkflowError::new(Code::Interrupted, "interrupted"));
-            }
-            previous = &waiting.commit;
-        }
-        Ok(walk)
+        backlog.history.walk(tree.first_waiting(), &mut tree, session)?;
+        Ok(tree)
+    }
+
+    /// The position of the first commit of the backlog that this round has not published.
+    fn first_waiting(&self) -> usize {
+        self.backlog.history.steps.len().saturating_sub(self.record.waiting.len())
     }
 
     fn end(self, tip: &ObjectId) -> Result<Walked, WorkflowError> {
@@ -152,14 +166,15 @@ impl<'a> Walk<'a> {
     fn read_step<'s>(
         &mut self,
         waiting: &'s Waiting,
-        previous: &'s ObjectId,
+        (at, brought): (usize, &'s history::Step),
         outstanding: &[Difference],
     ) -> Result<Step<'s>, WorkflowError> {
         let tree = self.tree;
         let commit = &waiting.commit;
-        let brought =
-            self.backlog.get(commit).ok_or_else(|| RequestError::NoBase(commit.to_string()))?;
-        let folders = self.open_records.add(brought, &self.rules, tree)?;
+        let previous = brought.parent.as_ref();
+        let previous = previous.ok_or_else(|| RequestError::NoBase(commit.to_string()))?;
+        let records = self.backlog.records.get(at).map(Vec::as_slice).unwrap_or_default();
+        let folders = self.open_records.add(&brought.differences, records, &self.rules, tree)?;
         let scratch = self.judge.repositories.scratch()?;
         let with_records = match self.open_records.records.add_to(tree, commit, &scratch) {
             Err(RequestError::InTheWay(_)) => commit.clone(),
@@ -190,13 +205,13 @@ impl<'a> Walk<'a> {
     fn take(
         &mut self,
         waiting: &Waiting,
-        previous: &ObjectId,
+        brought: (usize, &history::Step),
         is_outdated: bool,
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let (tree, commit) = (self.tree, &waiting.commit);
         let all = tree.repository().differences(&self.admitted, commit)?;
-        let step = &self.read_step(waiting, previous, &all)?;
+        let step = &self.read_step(waiting, brought, &all)?;
         self.open_plans.extend(step.plans.iter().cloned());
         self.refusals.forget_emergency_among(&step.plans);
 

@@ -1,4 +1,4 @@
-//! Walks the branch from its first commit, and keeps the rules that were last approved.
+//! Follows the branch from its first commit, and keeps the rules that were last approved.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -22,7 +22,7 @@ use super::plans::{self, Listing};
 use super::receipts::Receipts;
 use super::row::{Kind, Row};
 use crate::Session;
-use crate::history::{self, ApprovedRules, History, MAX_COMMITS, Merge, Step};
+use crate::history::{self, ApprovedRules, ChangeJudge, History, MAX_COMMITS, Merge, Step};
 
 /// How many commits are read from Git at once, and the most that their files may have, in bytes.
 pub(super) const BATCH: usize = 200;
@@ -35,14 +35,14 @@ pub(super) struct Snapshot {
     pub(super) name: String,
     pub(super) listing: Listing,
     pub(super) step: usize,
-    /// The place in [`Walk::rules`] of the rules that were in force then.
+    /// The place in [`Auditor::rules`] of the rules that were in force then.
     pub(super) rules: usize,
 }
 
 /// What is known about the branch up to the commit being judged.
-pub(super) struct Walk<'w> {
+pub(super) struct Auditor<'w> {
     pub(super) tree: &'w WorkTree,
-    pub(super) history: &'w History<'w>,
+    pub(super) history: &'w History,
     /// What each commit of the history brings.
     pub(super) commits: Vec<Vec<AuthoredCommit>>,
     pub(super) receipts: Receipts,
@@ -63,13 +63,33 @@ pub(super) struct Walk<'w> {
     pub(super) used: BTreeSet<(Digest, ApprovalId)>,
     /// The plans of standing approvals for the commits at hand.
     pub(super) stored: BTreeMap<Digest, StoredPlan>,
+    /// The first commit whose files and stored plans are not read yet.
+    next_batch: usize,
     pub(super) rows: Vec<Row>,
 }
 
-impl<'w> Walk<'w> {
+impl ChangeJudge for Auditor<'_> {
+    fn judge_change(
+        &mut self,
+        at: usize,
+        _: &Step,
+        session: &mut Session<'_>,
+    ) -> Result<usize, WorkflowError> {
+        if at >= self.next_batch && self.rules.in_force().is_some() {
+            self.preload(at)?;
+            self.next_batch = at + BATCH;
+        }
+        let judged = self.judge_from(at, session)?;
+        let last = *judged.range.end();
+        self.accept(judged, session)?;
+        Ok(last)
+    }
+}
+
+impl<'w> Auditor<'w> {
     pub(super) fn new(
         tree: &'w WorkTree,
-        history: &'w History<'w>,
+        history: &'w History,
         commits: Vec<Vec<AuthoredCommit>>,
         receipts: Receipts,
         rebuild: bool,
@@ -92,23 +112,9 @@ impl<'w> Walk<'w> {
             snapshots: BTreeMap::new(),
             used: BTreeSet::new(),
             stored: BTreeMap::new(),
+            next_batch: 0,
             rows: Vec::new(),
         }
-    }
-
-    pub(super) fn run(&mut self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
-        let (mut at, mut loaded) = (0, 0);
-        while at < self.history.steps.len() {
-            if at >= loaded && self.rules.in_force().is_some() {
-                session.progress(&format!("judging commit {at} of {}", self.history.steps.len()));
-                self.preload(at)?;
-                loaded = at + BATCH;
-            }
-            let judged = self.judge_from(at, session)?;
-            at = judged.range.end() + 1;
-            self.accept(judged, session)?;
-        }
-        Ok(())
     }
 
     /// Judges the merge that begins with a commit.
