@@ -84,6 +84,8 @@ def read_plan(name: str, content: bytes, rules: Rules) -> Document:
     check_sources(sources)
     classes = [change["class"] for change in effect["changes"]]
     classes.append(LEAST_CLASS_OF_SCOPE.get(effect["target"].get("scope"), "none"))
+    if any("effect-unknown" in change.get("flags", []) for change in effect["changes"]):
+        classes.append("data-loss")
     if any("inChange" in source["content"] for source in sources):
         classes.append("mutating")
     return Document(name, digest(content), {proposal["environment"]: max(map(rank, classes))}, sources)

@@ -148,6 +148,16 @@ enum Scope {
 #[derive(Deserialize)]
 struct ClassHeader {
     class: Class,
+    #[serde(default)]
+    flags: Vec<String>,
+}
+
+impl ClassHeader {
+    /// What nobody could examine may be as bad as anything.
+    fn for_quorum(&self) -> Class {
+        let is_unknown = self.flags.iter().any(|flag| flag == "effect-unknown");
+        if is_unknown { Class::DataLoss } else { self.class }
+    }
 }
 
 impl Document {
@@ -215,7 +225,7 @@ impl Document {
             Some(Scope::Edits) => Class::Mutating,
             Some(Scope::Rules | Scope::Unbuilt) => Class::DataLoss,
         };
-        let class = effect.changes.iter().map(|change| change.class).fold(lowest, Class::max);
+        let class = effect.changes.iter().map(ClassHeader::for_quorum).fold(lowest, Class::max);
         document.environments.insert(proposal.environment, class);
         document.add_decisions(files, &rules.root);
         Ok(document)
@@ -295,6 +305,12 @@ impl Document {
         let earlier =
             self.decisions.iter().filter(move |(_, approval)| approval.approved_at < time);
         earlier.map(|(_, approval)| &approval.approval_id)
+    }
+
+    /// Whether one of its decisions is given by a time, and has not expired then.
+    pub(crate) fn is_current(&self, time: Instant) -> bool {
+        let mut decisions = self.decisions.iter().map(|(_, decision)| decision);
+        decisions.any(|one| time < one.expires_at && !approval::is_future_dated(one, time))
     }
 
     /// The quorum of an environment that has approved it, or else the signer of an emergency.

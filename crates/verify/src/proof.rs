@@ -201,6 +201,9 @@ impl<'a> Prover<'a> {
 
     /// Whoever approves a change expects all of it to get its quorum. So a routine plan must not pass
     /// with that approval alone: a dangerous plan of the same change may have the same diff.
+    ///
+    /// A change that lacks its quorum holds nothing back if its plans show all that it does, and each of
+    /// them has got its own quorum.
     fn hold_back_plans_of_waiting_changes(&mut self) {
         let documents = self.question.documents;
         let mut borrowers: BTreeMap<Digest, Vec<DocumentId>> = BTreeMap::new();
@@ -217,10 +220,7 @@ impl<'a> Prover<'a> {
             };
             let Some(borrowers) = borrowers.get(&change.digest) else { continue };
             let plans = change.complete_plans.get(environment);
-            if *shortfall == Shortfall::NotNamed
-                || plans
-                    .is_some_and(|plans| plans.iter().all(|plan| self.passes(*plan, environment)))
-            {
+            if plans.is_some_and(|plans| plans.iter().all(|plan| self.passes(*plan, environment))) {
                 continue;
             }
             for &plan in borrowers {

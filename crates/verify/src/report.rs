@@ -115,7 +115,11 @@ impl fmt::Display for Report {
             writeln!(f, "FAILED: not all that changed since {:.12} is signed.", self.pinned)?;
             writeln!(
                 f,
-                "Read what those commits change. To trust it, pin the last one with --from."
+                "If this clone may lack the newest signatures, run `git fetch` and try again."
+            )?;
+            writeln!(
+                f,
+                "Otherwise read what those commits change. To trust it, pin the last one with --from."
             )?;
         }
         writeln!(f, "This does not prove:")?;

@@ -34,8 +34,15 @@ pub(super) struct Documents {
     /// How far back the search for used approvals went. Older approvals count as used, so that a later
     /// and higher `approvalMaxHours` does not bring them back.
     searched_since: Option<Instant>,
-    /// Kept until the rules or the committed documents change, because verifying signatures is slow.
-    opened_refs: Option<Vec<OpenSet>>,
+    /// What each ref has, by its position. It is kept, because verifying signatures is slow.
+    opened_refs: BTreeMap<usize, OpenRef>,
+}
+
+/// The documents of a ref. They hold until the rules change, or one of the `directories` does.
+struct OpenRef {
+    /// Empty if its pull request is rejected.
+    documents: OpenSet,
+    directories: BTreeSet<String>,
 }
 
 /// The files of a document, and what they say under the current rules.
@@ -101,10 +108,8 @@ impl Documents {
         time: Instant,
     ) -> Result<BTreeSet<String>, GitError> {
         let touched = self.update_listings(differences, rules);
-        if !touched.is_empty() {
-            self.opened_refs = None;
-        }
         let touched = self.read_documents(repository, touched, &RecordSet::default(), rules)?;
+        self.close_refs(&touched);
 
         let circumstances =
             Circumstances { time: Some(time), is_used: &|id| self.used.contains(id) };
@@ -127,13 +132,21 @@ impl Documents {
         records: &RecordSet,
         rules: &Rules,
     ) -> Result<Vec<Document>, GitError> {
+        Ok(documents_of(self.read_beside(repository, records, rules)?))
+    }
+
+    fn read_beside(
+        &mut self,
+        repository: &mut Repository,
+        records: &RecordSet,
+        rules: &Rules,
+    ) -> Result<BTreeMap<String, Pending>, GitError> {
         let committed = std::mem::take(&mut self.pending);
         // The records may have only the signatures of a plan, whose diffs are in a committed change.
         let groups = records.plans.keys().filter_map(|name| Some(&committed.get(name)?.group));
         let names = records.plans.keys().chain(groups).cloned().collect();
         self.read_documents(repository, names, records, rules)?;
-        let opened = std::mem::replace(&mut self.pending, committed);
-        Ok(opened.into_values().filter_map(|pending| pending.document).collect())
+        Ok(std::mem::replace(&mut self.pending, committed))
     }
 
     /// Opens each of the sets whose pull request is not rejected.
@@ -159,12 +172,32 @@ impl Documents {
         fetched: &FetchedRecords,
         rules: &Rules,
     ) -> Result<Vec<OpenSet>, GitError> {
-        let opened = match self.opened_refs.take() {
-            Some(opened) => opened,
-            None => self.open_unrejected(repository, fetched.refs.iter(), rules)?,
+        for (position, records) in fetched.refs.iter().enumerate() {
+            if !self.opened_refs.contains_key(&position) {
+                let opened = self.open_ref(repository, records, rules)?;
+                self.opened_refs.insert(position, opened);
+            }
+        }
+        Ok(self.opened_refs.values().map(|opened| Rc::clone(&opened.documents)).collect())
+    }
+
+    fn open_ref(
+        &mut self,
+        repository: &mut Repository,
+        records: &RecordSet,
+        rules: &Rules,
+    ) -> Result<OpenRef, GitError> {
+        let read = match records.rejected_by(repository, rules)? {
+            Some(_) => BTreeMap::new(),
+            None => self.read_beside(repository, records, rules)?,
         };
-        self.opened_refs = Some(opened.clone());
-        Ok(opened)
+        let directories = read.keys().cloned().collect();
+        Ok(OpenRef { documents: documents_of(read).into(), directories })
+    }
+
+    /// Forgets the documents of the refs that depend on one of these directories.
+    fn close_refs(&mut self, names: &BTreeSet<String>) {
+        self.opened_refs.retain(|_, opened| opened.directories.is_disjoint(names));
     }
 
     /// Leaves out the approvals that are neither committed nor `listed` in an entry. The applier has not
@@ -185,7 +218,7 @@ impl Documents {
 
     /// Verifies the signatures of the pending documents again, under new rules.
     pub(super) fn reopen(&mut self, rules: &Rules) {
-        self.opened_refs = None;
+        self.opened_refs.clear();
         self.open_documents(&self.pending.keys().cloned().collect(), rules);
     }
 
@@ -223,10 +256,8 @@ impl Documents {
     /// Ends the pending documents, because the commits that brought them are judged.
     pub(super) fn use_up_pending(&mut self) {
         let pending = std::mem::take(&mut self.pending);
-        if !pending.is_empty() {
-            self.opened_refs = None;
-        }
-        for document in pending.into_values().filter_map(|pending| pending.document) {
+        self.close_refs(&pending.keys().cloned().collect());
+        for document in documents_of(pending) {
             self.used.extend(document.approval_ids().cloned());
         }
     }
@@ -259,8 +290,8 @@ impl Documents {
         touched
     }
 
-    /// Makes directories pending. What happens to a change also concerns the plans that it lists, so this
-    /// reads those too, and returns the names of all.
+    /// Makes directories pending. What happens to a change also concerns the plans that it lists or has
+    /// listed, so this reads those too, and returns the names of all.
     fn read_documents(
         &mut self,
         repository: &mut Repository,
@@ -268,6 +299,9 @@ impl Documents {
         beside: &RecordSet,
         rules: &Rules,
     ) -> Result<BTreeSet<String>, GitError> {
+        // Otherwise a plan would keep the approvals of a change that is deleted or replaced.
+        let members = self.pending.iter().filter(|(_, pending)| names.contains(&pending.group));
+        names.extend(Vec::from_iter(members.map(|(name, _)| name.clone())));
         self.read_directories(repository, &names, beside)?;
         let changes = names.iter().filter_map(|name| self.pending.get(name)?.change.as_ref());
         let listed = changes.flat_map(|change| change.content().plans.keys());
@@ -299,13 +333,14 @@ impl Documents {
     fn open_documents(&mut self, names: &BTreeSet<String>, rules: &Rules) {
         // Changes come first, because their plans take over their decisions.
         for name in names {
-            if let Some(Pending { files, change: Some(change), document, .. }) =
-                self.pending.get_mut(name)
-            {
-                let opened = Document::of_change(change, &records::approval_files(files), rules);
-                // A copy in another directory could leave a rejection behind.
-                *document = opened.ok().filter(|opened| opened.name == *name);
-            }
+            let Some(Pending { files, change, document, .. }) = self.pending.get_mut(name) else {
+                continue;
+            };
+            let opened = change.as_ref().and_then(|change| {
+                Document::of_change(change, &records::approval_files(files), rules).ok()
+            });
+            // A copy in another directory could leave a rejection behind.
+            *document = opened.filter(|opened| opened.name == *name);
         }
         for name in names {
             if let Some((plan, group)) = self.open_plan(name, rules)
@@ -338,6 +373,10 @@ impl Documents {
         plan.adopt_decisions(change);
         Some((plan, change.name.clone()))
     }
+}
+
+fn documents_of(directories: BTreeMap<String, Pending>) -> Vec<Document> {
+    directories.into_values().filter_map(|pending| pending.document).collect()
 }
 
 /// The directory in `plans/` that a path belongs to, and its path in there. A receipt comes after the

@@ -113,7 +113,7 @@ impl Project {
     }
 
     /// Terms that cannot be read or have no signature allow nothing. Anybody can add them, so they are
-    /// no error, and must not stay in memory.
+    /// no error, and their expanded patterns must not stay in memory.
     fn open_standing(&mut self, names: BTreeSet<String>) {
         let Rules { settings, root, .. } = &self.rules;
         for name in names {

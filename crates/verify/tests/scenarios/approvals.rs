@@ -57,6 +57,13 @@ fn propose_routine_and_dangerous_plan(history: &mut History) -> [Record; 2] {
     [change, db]
 }
 
+fn propose_plan_with_flag(history: &mut History, flag: &str) -> Record {
+    let edits = [history.scale(PROD)];
+    history.plan_with("web", "mutating", &edits, |plan| {
+        plan["effect"]["changes"][0]["flags"] = json!([flag]);
+    })
+}
+
 /// Pins a limit of one hour for approvals, and raises it. Then commits a change whose approvals were given
 /// `seconds` before the pinned commit.
 fn merge_after_raising_the_limit(history: &mut History, seconds: i64) -> usize {
@@ -222,6 +229,38 @@ scenarios! {
         history.approve(&change, OPERATORS);
         history.remove_all(&dangerous.directory);
         vec![history.commit()]
+    }
+
+    fn a_plan_loses_the_approvals_of_a_change_that_is_deleted(history) {
+        let [change, _] = propose_routine_and_dangerous_plan(history);
+        history.approve(&change, OPERATORS);
+        let first = history.commit();
+        history.put(&format!("{}change.json", change.directory), None);
+        history.commit();
+        vec![first]
+    }
+
+    fn a_plan_loses_the_approvals_of_a_change_that_is_replaced(history) {
+        let [change, _] = propose_routine_and_dangerous_plan(history);
+        history.approve(&change, OPERATORS);
+        let first = history.commit();
+        let other = history.write("README.md", "Nothing to sign\n");
+        history.propose("scale", &["prod"], &[other]);
+        history.commit();
+        vec![first]
+    }
+
+    fn a_plan_with_an_unknown_effect_needs_the_highest_quorum(history) {
+        let plan = propose_plan_with_flag(history, "effect-unknown");
+        history.approve(&plan, OPERATORS);
+        vec![history.commit()]
+    }
+
+    fn other_flags_of_a_plan_raise_no_quorum(history) {
+        let plan = propose_plan_with_flag(history, "privilege");
+        history.approve(&plan, OPERATORS);
+        history.commit();
+        vec![]
     }
 
     fn a_dangerous_plan_may_get_its_last_approval_alone(history) {

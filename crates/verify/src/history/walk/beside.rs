@@ -148,10 +148,9 @@ impl<'w> Walk<'w> {
             Circumstances { time: Some(last.time), is_used: &|id| self.documents.is_used(id) };
         let mut offers = Vec::new();
         for documents in opened {
-            if documents
-                .iter()
-                .any(|document| may_sign(document, &self.project.rules, circumstances))
-            {
+            // Counting a quorum is slow, and most refs of a long history belong to another time.
+            let mut current = documents.iter().filter(|document| document.is_current(last.time));
+            if current.any(|document| may_sign(document, &self.project.rules, circumstances)) {
                 offers.push(documents.to_vec());
             }
         }
