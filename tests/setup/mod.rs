@@ -132,6 +132,7 @@ scripts! {
         a_project_switches_with_pull_requests_open,
         a_ref_cannot_hide_what_the_branch_has,
         a_later_entry_hides_no_recorded_push_from_the_audit,
+        a_reused_work_tree_makes_no_open_pull_request_merged,
         an_encrypted_manifest_is_signed_by_its_digest,
         only_what_is_dangerous_or_unknown_needs_a_signature,
         github_must_review_what_nobody_signs,

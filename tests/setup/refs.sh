@@ -482,3 +482,19 @@ a_later_entry_hides_no_recorded_push_from_the_audit() {
   exits 11 countersign audit
   same "$(countersign audit -o json | jq -c '[.rows[-3:][].kind]')" '["uncovered","uncovered","approved"]'
 }
+
+a_reused_work_tree_makes_no_open_pull_request_merged() {
+  team github
+  change carol open a 2
+  change carol one b 2
+  sign one
+  squash one
+  runner
+  git switch -q --detach origin/open
+  request_event open carol >../event.json
+  GITHUB_EVENT_PATH=../event.json COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner exits 11 countersign ci request
+  git switch -q main
+  [ -d plans ]
+  COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 0 countersign ci merged --base HEAD^
+  lacks 'is merged, and not applied'
+}

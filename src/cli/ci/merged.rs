@@ -39,7 +39,8 @@ pub(super) fn run(
     authors::fetch_push_records(&step.tree, &mut session.workflow());
     let records = record(&step, session)?;
     let result = check_and_apply(args, &step, records.as_ref(), session);
-    let unapplied = unapplied::plans(&step.trusted, &mut session.workflow())?;
+    let mut unapplied = unapplied::plans(&step.trusted, &mut session.workflow())?;
+    merged_records::retain_merged(&mut unapplied, &step.tree)?;
     if records.is_some()
         && let Err(error) =
             merged_records::settle(&step.tree, &unapplied, &step.trusted, &mut session.workflow())

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use countersign_change::request::{
     RecordedMerge, RecordedMerges, Records, RequestError, RequestRef, WorkTree, is_document,
-    merge_result, protected_tip, split_plan_path,
+    merge_result, protected_tip, split_plan_path, taken_names,
 };
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Purpose;
@@ -171,6 +171,19 @@ pub fn unpack_unfinished(tree: &WorkTree) -> Result<(), RequestError> {
         // What cannot be unpacked has never been applied, and must not stop other pull requests.
         let _not_applicable = merge.records.unpack(tree);
     }
+    Ok(())
+}
+
+/// Leaves out the plans that the check of an open pull request has left in the same work tree.
+///
+/// # Errors
+/// [`RequestError`].
+pub fn retain_merged(plans: &mut Vec<Unapplied>, tree: &WorkTree) -> Result<(), RequestError> {
+    let mut merged = taken_names(tree, Some("HEAD"))?;
+    for merge in RecordedMerges::read(tree)?.all() {
+        merged.extend(merge.records.plan_names().into_iter().map(str::to_owned));
+    }
+    plans.retain(|plan| plan.is_begun || merged.iter().any(|name| plan.path.ends_with(name)));
     Ok(())
 }
 
