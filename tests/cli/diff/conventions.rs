@@ -29,6 +29,15 @@ fn on_another_branch_main_is_the_base() {
 }
 
 #[test]
+fn a_hint_names_the_default_branch_as_it_is_called() {
+    let shop = on_a_branch();
+    run_git(&shop, &["branch", "--move", "main", "master"]);
+    shop.run(&["diff", "--", "README.md"]).exits(64).says(&["--base master -- PATH"]);
+    std::fs::remove_file(shop.path("shop/k8s/claim.yaml")).unwrap();
+    shop.run(&["diff"]).exits(0).says(&["--base master"]);
+}
+
+#[test]
 fn a_tag_or_a_detached_checkout_still_names_one_commit() {
     let shop = on_a_branch();
     let is_last_commit_of_main = |name| {

@@ -150,6 +150,7 @@ impl RenderError {
     /// What to do next; empty if the message is enough.
     pub fn hint(&self) -> &'static str {
         match self {
+            Self::NoProgram("kubectl" | "kustomize") => "put kustomize or kubectl on the PATH",
             Self::NoProgram(_) => "install it, or put it on the PATH",
             Self::Failed { .. } => "run it by hand in that directory",
             Self::Nondeterministic(_) => {
