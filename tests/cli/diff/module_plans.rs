@@ -37,7 +37,8 @@ fn what_is_no_complete_plan_is_an_error() {
     let whole = failed.to_string();
     failed["errored"] = json!(true);
     let state = json!({"format_version": "1.0", "terraform_version": "1.9.0", "values": {}});
-    for input in [&failed.to_string(), &state.to_string(), &whole[..200], ""] {
+    let part = json!({"resource_changes": failed["resource_changes"]}).to_string();
+    for input in [&failed.to_string(), &state.to_string(), &part, &whole[..200], ""] {
         let run = shop.fed(&["diff", "-"], input.as_bytes()).exits(1).says(&["standard input is"]);
         assert_eq!(run.stdout, "");
     }

@@ -113,6 +113,12 @@ pub fn review_module_plans(
                 .because("it lacks the changes after the error")
                 .hint("fix what `terraform plan` reports, then plan again"));
         }
+        if json.get("format_version").is_none() {
+            let message = format!("{name} is only a part of a plan");
+            return Err(WorkflowError::new(Code::Error, message)
+                .because("it has no `format_version`")
+                .hint(HOW_TO_SHOW));
+        }
         let is_incomplete = json.get("complete") == Some(&Value::Bool(false));
         let of_file = names::label(name.trim_end_matches(".json").trim_end_matches("/tfplan"));
         let module = match of_file.filter(|_| has_one_each) {
