@@ -125,6 +125,27 @@ fn an_overlay_that_never_built_stays_out_of_other_edits() {
 }
 
 #[test]
+fn another_values_file_of_a_chart_is_named_and_can_be_listed_as_not_deployed() {
+    let team = Team::new(
+        "[environments.prod.targets.web]\nkind = \"directory\"\npath = \"chart\"\nrender = \"helm\"\n",
+        &[
+            ("chart/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n"),
+            ("chart/values.yaml", "size: 1Gi\n"),
+            ("chart/values.minikube.yaml", "size: 2Gi\n"),
+            ("chart/templates/claim.yaml", &CLAIM.replace("1Gi", "{{ .Values.size }} ")),
+        ],
+    );
+    let edit = "sed -i s/uploads/media/ chart/templates/claim.yaml; cs diff; git restore chart";
+    team.says(edit, 0, "The change affects what chart/values.minikube.yaml deploys");
+    rewrite_rules(
+        &team,
+        r#"sed -i 's/^not-deployed = \[/&"values.minikube.yaml", /' countersign.toml"#,
+    );
+    let text = team.says(edit, 0, "media");
+    assert!(!text.contains("minikube"), "{text}");
+}
+
+#[test]
 fn a_missing_program_makes_the_effect_unknown_and_blocks_nothing() {
     let team = with_overlay("namePrefix: us-\nresources: [claim.yaml]\n");
     team.ok(

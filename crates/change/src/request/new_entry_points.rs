@@ -35,6 +35,16 @@ pub struct NewEntryPoint {
     pub(super) text: TextChange,
 }
 
+impl NewEntryPoint {
+    /// Its directory; or its values files, since the chart itself may be a target with other ones.
+    pub(super) fn name(&self) -> String {
+        match self.target.helm.values.as_slice() {
+            [] => self.target.path.to_string(),
+            values => values.join(" with "),
+        }
+    }
+}
+
 /// The search for the new entry points of one change.
 struct Search<'s> {
     changes: &'s ChangeSet,

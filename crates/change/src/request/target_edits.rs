@@ -10,6 +10,7 @@ use countersign_manifest::{object, parallel};
 use countersign_project::config::{Config, Target};
 use countersign_render::will_not_apply::Origin;
 
+use super::new_entry_points::NewEntryPoint;
 use super::owner::{owners, retain_in_scope};
 use super::plain_files::{changes_no_object, ensure_content_change};
 use super::{ChangeSet, ChangedFile, RequestError, TargetName};
@@ -158,17 +159,17 @@ impl ChangeSet {
 
     /// Says which entry points change although no target declares them, if any do.
     pub fn new_entry_points_notice(&self, config: &Config) -> Option<String> {
-        let folders: BTreeSet<&str> =
-            self.new_entry_points.iter().map(|new| new.target.path.as_str()).collect();
+        let names: BTreeSet<String> =
+            self.new_entry_points.iter().map(NewEntryPoint::name).collect();
         let consequence = if config.sign_sources {
             "so every environment must approve this"
         } else {
             "so no plan covers this"
         };
-        (!folders.is_empty()).then(|| {
+        (!names.is_empty()).then(|| {
             format!(
-                "The change affects what {} deploys. No target declares that, {consequence}. `countersign doctor` prints the target to add.",
-                Vec::from_iter(folders).join(", ")
+                "The change affects what {} deploys. No target declares that, {consequence}. `countersign doctor` prints the target to add. If nothing deploys it, list it in `not-deployed`.",
+                Vec::from_iter(names).join(", ")
             )
         })
     }
