@@ -115,6 +115,8 @@ def documents_of_merge(last: Tree, changed: set[str], rules: Rules) -> list[Docu
         ]
     for plan in documents:
         changes = [change for change in documents if change.lists(plan)]
+        changes.sort(key=lambda change: (all(said.approves for said in change.decisions), not change.decisions))
+        changes = changes[:1]
         plan.sources = [with_content(source, changes) for source in plan.sources]
         plan.decided_changes = [change for change in changes if change.decisions]
         plan.decisions += [decision for change in changes for decision in change.decisions]

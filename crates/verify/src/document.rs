@@ -307,6 +307,14 @@ impl Document {
         earlier.map(|(_, approval)| &approval.approval_id)
     }
 
+    pub(crate) fn has_decision(&self) -> bool {
+        !self.decisions.is_empty()
+    }
+
+    pub(crate) fn has_rejection(&self) -> bool {
+        self.decisions.iter().any(|(_, said)| said.decision == Decision::Reject)
+    }
+
     /// Whether one of its decisions is given by a time, and has not expired then.
     pub(crate) fn is_current(&self, time: Instant) -> bool {
         let mut decisions = self.decisions.iter().map(|(_, decision)| decision);

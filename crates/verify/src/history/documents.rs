@@ -142,10 +142,14 @@ impl Documents {
         rules: &Rules,
     ) -> Result<BTreeMap<String, Pending>, GitError> {
         let committed = std::mem::take(&mut self.pending);
-        // The records may have only the signatures of a plan, whose diffs are in a committed change.
-        let groups = records.plans.keys().filter_map(|name| Some(&committed.get(name)?.group));
-        let names = records.plans.keys().chain(groups).cloned().collect();
-        self.read_documents(repository, names, records, rules)?;
+        let own = records.plans.keys().cloned().collect();
+        let read = self.read_documents(repository, own, records, rules)?;
+        // A committed plan stays with its committed change, which has its diffs and may be rejected.
+        let groups = read.iter().filter_map(|name| Some(committed.get(name)?.group.clone()));
+        let with_groups = &read | &groups.collect();
+        if with_groups != read {
+            self.read_documents(repository, with_groups, records, rules)?;
+        }
         Ok(std::mem::replace(&mut self.pending, committed))
     }
 
@@ -361,11 +365,14 @@ impl Documents {
         let Pending { files, change: None, .. } = self.pending.get(name)? else { return None };
         let bytes = files.get(PLAN_FILE)?;
         let digest = Digest::of(bytes);
-        let listing = self.pending.values().find_map(|other| {
+        let listings = self.pending.values().filter_map(|other| {
             let change = other.change.as_ref()?;
             let entry = change.content().plans.get(&name.parse().ok()?)?;
             (entry.digest == digest).then_some((change, other.document.as_ref()?))
         });
+        // Anybody can add a change that lists the plan. That must not take it from one that is signed.
+        let listing =
+            listings.min_by_key(|(_, change)| (!change.has_rejection(), !change.has_decision()));
         let approvals = records::approval_files(files);
         let change = listing.map(|(change, _)| change);
         let mut plan = Document::of_plan(name, bytes, change, &approvals, rules).ok()?;

@@ -1,7 +1,8 @@
 //! Which decisions count.
 
+use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Approval, Purpose};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::support::history::{HOUR, History, PROD, SHARED, STAGING};
 use crate::support::people::{DEVELOPER, Key, OPERATORS, SshKey, label};
@@ -55,6 +56,25 @@ fn propose_routine_and_dangerous_plan(history: &mut History) -> [Record; 2] {
         });
     });
     [change, db]
+}
+
+/// Writes a change whose name comes first, and which lists the plan `web` of `scale-change` too.
+fn propose_decoy(history: &mut History) -> Record {
+    let mut document: Value =
+        serde_json::from_str(history.text("plans/scale-change/change.json").unwrap()).unwrap();
+    let mut decoy = document["change"].take();
+    decoy["name"] = "a-change".into();
+    decoy["plans"].as_object_mut().unwrap().remove("db");
+    history.propose_with("a", &["prod"], &[], |change| *change = decoy)
+}
+
+/// Gives the routine plan of a change its own quorum, and returns that change.
+fn approve_only_the_routine_plan(history: &mut History) -> Record {
+    let [change, _] = propose_routine_and_dangerous_plan(history);
+    let digest = Digest::of(history.text("plans/web/plan.json").unwrap().as_bytes());
+    let plan = Record { directory: "plans/web/".to_owned(), file: "plan.json", digest };
+    history.approve(&plan, OPERATORS);
+    change
 }
 
 fn propose_plan_with_flag(history: &mut History, flag: &str) -> Record {
@@ -248,6 +268,31 @@ scenarios! {
         history.propose("scale", &["prod"], &[other]);
         history.commit();
         vec![first]
+    }
+
+    fn an_unsigned_change_does_not_take_a_plan_from_a_waiting_one(history) {
+        let change = approve_only_the_routine_plan(history);
+        history.approve(&change, &["alice"]);
+        propose_decoy(history);
+        vec![history.commit()]
+    }
+
+    fn an_approved_change_does_not_take_a_plan_from_a_rejected_one(history) {
+        let change = approve_only_the_routine_plan(history);
+        history.reject(&change, "bob");
+        let decoy = propose_decoy(history);
+        history.approve(&decoy, &["alice"]);
+        vec![history.commit()]
+    }
+
+    fn a_change_in_a_ref_does_not_take_a_plan_from_a_rejected_one(history) {
+        let change = approve_only_the_routine_plan(history);
+        history.reject(&change, "bob");
+        let merge = history.commit();
+        propose_decoy(history);
+        let records = history.take_records();
+        history.beside.refs.push(records);
+        vec![merge]
     }
 
     fn a_plan_with_an_unknown_effect_needs_the_highest_quorum(history) {

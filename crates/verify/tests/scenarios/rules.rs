@@ -34,6 +34,16 @@ scenarios! {
         vec![]
     }
 
+    fn a_rule_that_looks_like_trust_json_needs_every_environment(history) {
+        let mut copy = trust();
+        history.write(".github/trust.json", &copy.to_string());
+        history.pin();
+        let_requesters_approve_in_staging(&mut copy);
+        copy["version"] = 2.into();
+        let edit = history.write(".github/trust.json", &copy.to_string());
+        vec![history.merge(&["staging"], &[edit], EVERYBODY)]
+    }
+
     fn a_direct_push_is_not_signed(history) {
         push_each(history, &[(PROD, "a\n"), ("prod/docs/a.yaml", "a\n")])
     }
