@@ -146,6 +146,21 @@ fn another_values_file_of_a_chart_is_named_and_can_be_listed_as_not_deployed() {
 }
 
 #[test]
+fn listed_values_files_do_not_hide_an_undeclared_chart() {
+    let team = Team::new(
+        "",
+        &[
+            ("db/Chart.yaml", "apiVersion: v2\nname: db\nversion: 1.0.0\n"),
+            ("db/templates/claim.yaml", CLAIM),
+        ],
+    );
+    let list = r#"sed -i 's/^not-deployed = \[/&"values.*.yaml", /' countersign.toml"#;
+    rewrite_rules(&team, list);
+    team.ok("echo {} | tee db/values.kind.yaml db/values.minikube.yaml; sed -i s/uploads/media/ db/templates/claim.yaml");
+    team.says("cs diff --fail-on data-loss", 2, "The change affects what db deploys");
+}
+
+#[test]
 fn a_missing_program_makes_the_effect_unknown_and_blocks_nothing() {
     let team = with_overlay("namePrefix: us-\nresources: [claim.yaml]\n");
     team.ok(

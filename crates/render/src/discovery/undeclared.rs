@@ -42,12 +42,21 @@ impl Builds {
         let mut builds = BuildSearch::default().find(&files, &TargetPath::project());
         builds.retain(|build| survey.is_apart(build.path.as_str(), files.prefix()));
 
-        let of_controllers = survey.entry_points.iter().map(|found| target_of(&found.entry));
         let mut targets: Vec<DirectoryTarget> =
-            of_controllers.chain(builds.iter().map(Build::target)).collect();
+            survey.entry_points.iter().map(|found| target_of(&found.entry)).collect();
+        for mut target in builds.iter().map(Build::target) {
+            // Many charts come with example values. The chart's defaults take the place of a listed
+            // file, so that adding one cannot hide the chart.
+            let is_listed = |file: &str| config.not_deployed.matches(file, false);
+            target.helm.values.retain(|file| !is_listed(&format!("{}{file}", files.prefix())));
+            if targets.last() != Some(&target) {
+                targets.push(target);
+            }
+        }
         let is_undeclared = |found: &DirectoryTarget| {
-            !is_not_deployed(found, files.prefix(), config)
-                && !config.all_targets().any(|(.., declared)| covers(declared, found))
+            let folder = format!("{}{}", files.prefix(), found.path.prefix());
+            let is_listed = config.not_deployed.matches(folder.trim_end_matches('/'), true);
+            !is_listed && !config.all_targets().any(|(.., declared)| covers(declared, found))
         };
         targets.retain(is_undeclared);
         let mut unbuilt: Vec<_> = survey.unbuilt.into_iter().map(failed_comparison).collect();
@@ -84,16 +93,6 @@ fn target_of(entry: &EntryPoint) -> DirectoryTarget {
     target.render = Some(entry.controller);
     target.helm = entry.helm.clone();
     target
-}
-
-/// Whether `not-deployed` has the directory of an entry point, or the values files of a chart. Many
-/// charts come with examples of those.
-fn is_not_deployed(found: &DirectoryTarget, prefix: &str, config: &Config) -> bool {
-    let folder = format!("{prefix}{}", found.path.prefix());
-    let is_listed = |file: &String| config.not_deployed.matches(&format!("{prefix}{file}"), false);
-    let has_own_values = found.render == Some(Renderer::Helm) && !found.helm.values.is_empty();
-    config.not_deployed.matches(folder.trim_end_matches('/'), true)
-        || (has_own_values && found.helm.values.iter().all(is_listed))
 }
 
 /// Whether a declared target stands for the one that was found.
