@@ -146,10 +146,8 @@ impl Documents {
         let read = self.read_documents(repository, own, records, rules)?;
         // A committed plan stays with its committed change, which has its diffs and may be rejected.
         let groups = read.iter().filter_map(|name| Some(committed.get(name)?.group.clone()));
-        let with_groups = &read | &groups.collect();
-        if with_groups != read {
-            self.read_documents(repository, with_groups, records, rules)?;
-        }
+        let unread = groups.filter(|group| !read.contains(group)).collect();
+        self.read_documents(repository, unread, records, rules)?;
         Ok(std::mem::replace(&mut self.pending, committed))
     }
 
