@@ -115,6 +115,18 @@ scenarios! {
         vec![]
     }
 
+    fn merges_may_be_recorded_out_of_order(history) {
+        history.enrol_applier();
+        let records = sign_late(history);
+        history.record_merge(1, &records);
+        let edit = history.scale(STAGING);
+        let records = sign(history, "staging", &[edit], EVERYBODY);
+        history.commit();
+        history.record_merge(1, &records);
+        history.beside.records.reverse();
+        vec![]
+    }
+
     fn a_stranger_does_not_split_a_merge(history) {
         history.enrol_applier();
         push(history);
