@@ -195,7 +195,7 @@ impl Repository {
         let arguments =
             ["diff-tree", "-r", "--raw", "-z", "--no-renames", "--no-ext-diff", submodules];
         let call = GitCommand::new("git diff-tree", &arguments);
-        self.run(call.argument(a.as_str()).argument(b.as_str()))?.parse(parse_raw_diff)
+        self.run_or_recall(call.argument(a.as_str()).argument(b.as_str()))?.parse(parse_raw_diff)
     }
 
     /// Paths in the work tree that may differ from a commit, optionally only those under `beneath`.

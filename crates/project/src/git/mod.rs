@@ -3,6 +3,7 @@
 //!
 //! Works with git 2.39 and newer.
 
+mod answers;
 mod autocrlf;
 mod branches;
 mod checkout;
@@ -61,6 +62,7 @@ pub struct Repository {
     new_objects: Option<PathBuf>,
     /// The blobs of the last [`Repository::preload`].
     preloaded: Arc<Mutex<HashMap<ObjectId, Vec<u8>>>>,
+    answers: Arc<Mutex<answers::Answers>>,
     default_remote: Arc<OnceLock<Remote>>,
 }
 
@@ -96,6 +98,7 @@ impl Repository {
             environment,
             new_objects: None,
             preloaded: Arc::default(),
+            answers: Arc::default(),
             default_remote: Arc::default(),
         })
     }
@@ -118,7 +121,7 @@ impl Repository {
     /// The same repository, which stores new objects in `folder` and so stays as it is.
     #[must_use]
     pub fn with_new_objects_in(self, folder: &Path) -> Self {
-        Self { new_objects: Some(folder.to_owned()), ..self }
+        Self { new_objects: Some(folder.to_owned()), answers: Arc::default(), ..self }
     }
 
     /// The Git common directory, which all work trees share.

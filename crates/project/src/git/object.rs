@@ -52,7 +52,7 @@ impl Repository {
             super::name::check_path(path)?;
             call = call.argument("--").argument(path);
         }
-        self.run(call)?.parse(|bytes| {
+        self.run_or_recall(call)?.parse(|bytes| {
             let lines = bytes.split(|byte| *byte == 0).filter(|line| !line.is_empty());
             lines.map(parse_tree_entry).collect()
         })
@@ -71,7 +71,8 @@ impl Repository {
         // Allow for each blob's header (id, type and size) and trailing newline.
         let frame = u64::try_from(ids.len()).unwrap_or(u64::MAX).saturating_mul(128);
         let call = GitCommand::new("git cat-file", &["cat-file", "--batch"]);
-        let answer = self.run(call.stdin(lines.into()).max_output(limit.saturating_add(frame)))?;
+        let answer =
+            self.run_or_recall(call.stdin(lines.into()).max_output(limit.saturating_add(frame)))?;
         answer.parse(|mut rest| {
             let read: Option<Vec<_>> =
                 ids.iter().map(|id| parse_batch_entry(&mut rest, id)).collect();

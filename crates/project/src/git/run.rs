@@ -16,7 +16,7 @@ use crate::subprocess::{self, Limits, Output, RunError};
 const MAX_STDOUT_BYTES: u64 = 64 << 20;
 
 /// A git command to run.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct GitCommand {
     /// A short description for messages: `git push to origin`.
     description: String,
@@ -28,7 +28,7 @@ pub(super) struct GitCommand {
 }
 
 /// The output of a finished git command.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct GitOutput {
     description: String,
     /// `None` if a signal ended it.

@@ -123,3 +123,21 @@ fn a_linked_work_tree_a_bare_repository_and_a_folder_inside_are_the_same_reposit
     let outside = tempfile::tempdir().unwrap();
     assert!(Repository::open(outside.path(), server.git_environment()).is_err());
 }
+
+#[test]
+fn what_was_missing_or_too_large_is_asked_for_again() {
+    let server = Server::new();
+    let author = server.open_clone("author");
+    let reader = server.open_clone("reader");
+    let made = author.commit(&new(None, vec![put("file", &[b'x'; 1_000])])).unwrap();
+    assert_eq!(reader.blobs(&made.blobs, 1_000).unwrap(), [None]);
+    assert!(reader.tree(&made.commit, None).is_err());
+
+    git(
+        author.folder(),
+        &["push", "--quiet", "../reader", &format!("{}:refs/heads/new", made.commit)],
+    );
+    assert_eq!(reader.tree(&made.commit, None).unwrap().len(), 1);
+    assert_eq!(reader.blobs(&made.blobs, 1_000).unwrap(), [Some(vec![b'x'; 1_000])]);
+    assert!(matches!(reader.blobs(&made.blobs, 10), Err(GitError::TooLarge { .. })));
+}

@@ -1,0 +1,43 @@
+//! Remembers what Git has said about objects that were named by their ids, which cannot change. The steps
+//! of one command read the same trees and files many times, and each read would start a process.
+
+use std::collections::HashMap;
+use std::sync::PoisonError;
+
+use super::run::{GitCommand, GitOutput};
+use super::{GitError, Repository};
+
+/// Beyond this, reading the answer takes longer than starting Git.
+const MAX_ANSWER_BYTES: usize = 64 << 10;
+/// A walk through a long history asks few things twice, and must not fill the memory.
+const MAX_ANSWERS: usize = 128;
+
+/// The answers so far. A command includes its input and its limit on the output.
+pub(super) type Answers = HashMap<GitCommand, GitOutput>;
+
+impl Repository {
+    /// Runs a command that reads only trees and blobs by id, or repeats its answer. Commits' parents
+    /// do not qualify, because a shallow clone can get more of them.
+    pub(super) fn run_or_recall(&self, call: GitCommand) -> Result<GitOutput, GitError> {
+        if let Some(answer) = self.answers.lock().unwrap_or_else(PoisonError::into_inner).get(&call)
+        {
+            return Ok(answer.clone());
+        }
+        let answer = self.run(call.clone())?;
+        if is_worth_keeping(&answer) {
+            let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+            if answers.len() >= MAX_ANSWERS {
+                answers.clear();
+            }
+            answers.insert(call, answer.clone());
+        }
+        Ok(answer)
+    }
+}
+
+/// A missing object may be fetched later, and `git cat-file --batch` reports one without failing.
+fn is_worth_keeping(answer: &GitOutput) -> bool {
+    answer.code == Some(0)
+        && answer.stdout.len() <= MAX_ANSWER_BYTES
+        && !String::from_utf8_lossy(&answer.stdout).contains(" missing\n")
+}
