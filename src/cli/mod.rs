@@ -126,7 +126,10 @@ pub fn run(
         output::write_best_effort(process.stdout, &help::everything(Cli::command()));
         return Code::Ok;
     }
-    let matches = help::shortened(Cli::command()).try_get_matches_from(&arguments);
+    // Laying out the help takes several times as long as parsing, so it waits until there is text to print.
+    let matches = Cli::command()
+        .try_get_matches_from(&arguments)
+        .or_else(|_| help::shortened(Cli::command()).try_get_matches_from(&arguments));
     let mut line = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(line) => line,
         Err(error) => return usage::show(&error, &arguments, process),

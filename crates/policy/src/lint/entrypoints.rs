@@ -256,7 +256,9 @@ fn check_plan_rule_name(
         folded == "violation" || folded == "violations" || (prefixed && is_partial_rule(rule));
     let near = EntrypointKind::ALL.into_iter().find(|kind| {
         let most = if *kind == EntrypointKind::RequireApproval { 3 } else { 1 };
-        strsim::damerau_levenshtein(&folded, kind.name()) <= most
+        // Every evaluation asks this for every rule, and the lengths alone rule most names out.
+        folded.chars().count().abs_diff(kind.name().len()) <= most
+            && strsim::damerau_levenshtein(&folded, kind.name()) <= most
     });
     let near = near.or(match folded.as_str() {
         "denied" | "denies" | "denial" | "denials" | "denying" => Some(EntrypointKind::Deny),
