@@ -1,11 +1,11 @@
-//! One target of `tests/fuzz`: the one that has the name of this program.
+//! One target of `tests/library/fuzz`: the one that has the name of this program.
 #![no_main]
 
 use std::path::Path;
 
 use libfuzzer_sys::{fuzz_mutator, fuzz_target, fuzzer_mutate};
 
-#[path = "../tests/fuzz/mod.rs"]
+#[path = "../tests/library/fuzz/mod.rs"]
 #[allow(dead_code, reason = "the short runs have mutations of their own")]
 mod fuzz;
 #[path = "../tests/support"]

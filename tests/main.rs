@@ -10,24 +10,33 @@
     reason = "a test stops at the first surprise"
 )]
 
-mod apply;
 mod cli;
-mod docs;
-mod fuzz;
-mod gate;
-mod layering;
-mod writers;
-mod layouts;
-mod module_inputs;
-mod observe;
-mod plan;
-mod plans;
-mod policy;
-mod publish;
-mod releases;
-mod test_targets;
-mod whole_way;
-mod workflow;
+
+mod library {
+    pub(crate) mod apply;
+    pub(crate) mod fuzz;
+    pub(crate) mod gate;
+    pub(crate) mod layouts;
+    pub(crate) mod module_inputs;
+    pub(crate) mod observe;
+    pub(crate) mod plan;
+    pub(crate) mod policy;
+    pub(crate) mod whole_way;
+    pub(crate) mod workflow;
+}
+
+mod repository {
+    pub(crate) mod docs;
+    pub(crate) mod layering;
+    pub(crate) mod plans;
+    pub(crate) mod releases;
+    pub(crate) mod test_targets;
+    pub(crate) mod writers;
+}
+
+mod team {
+    pub(crate) mod publish;
+}
 
 /// The top of the repository, which has the fixtures.
 const REPOSITORY: &str = env!("CARGO_MANIFEST_DIR");
@@ -38,6 +47,7 @@ mod support {
     pub(crate) mod apply;
     pub(crate) mod crash;
     pub(crate) mod git;
+    pub(crate) mod in_process;
     pub(crate) mod keys;
     pub(crate) mod project;
     pub(crate) mod proposal;

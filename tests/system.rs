@@ -10,38 +10,16 @@
     reason = "a test stops at the first surprise"
 )]
 
-mod answers;
-mod applied;
-mod ask;
-mod cluster;
-mod concurrent_changes;
-mod gitops;
-mod ledger;
-mod mcp;
-mod misuse;
-mod opentofu;
-mod packages;
-mod packaging;
-mod pipelines;
-mod readme;
-mod remote;
-mod rendered;
-mod requests;
-mod risk;
-mod secrets;
-mod setup;
-mod stacks;
-#[allow(dead_code, reason = "shared with main.rs")]
+#[allow(dead_code, reason = "shared with the other targets")]
 mod support;
-mod web;
 
 /// The top of the repository, which has the fixtures.
 const REPOSITORY: &str = env!("CARGO_MANIFEST_DIR");
 
-// The other files of the following folders belong to `cargo test`, here or in a crate.
-
-mod apply {
-    mod kubernetes;
+mod agents {
+    pub(crate) mod answers;
+    pub(crate) mod ask;
+    pub(crate) mod mcp;
 }
 
 mod cli {
@@ -62,41 +40,74 @@ mod cli {
     pub(crate) mod shop;
 }
 
-mod intake {
-    mod as_jsonschema;
+mod library {
+    pub(crate) mod ledger;
+    pub(crate) mod remote;
+    pub(crate) mod risk;
+    pub(crate) mod secrets;
+
+    // The other files of the following directories belong to `cargo test`, here or in a crate.
+
+    pub(crate) mod apply {
+        mod kubernetes;
+    }
+
+    pub(crate) mod observe {
+        mod kubernetes;
+
+        use crate::support::trust::label;
+    }
+
+    #[path = "../../crates/plan/tests/plan"]
+    #[allow(dead_code, reason = "shared with the tests of `countersign-plan`")]
+    pub(crate) mod plan {
+        pub(crate) mod stack {
+            pub(crate) mod harness;
+        }
+        pub(crate) mod impact {
+            pub(crate) mod harness;
+        }
+    }
+
+    pub(crate) mod policy {
+        #[allow(dead_code, reason = "shared with main.rs")]
+        mod harness;
+        mod opa;
+        mod refused_limit;
+    }
 }
 
-mod manifest {
+mod oracles {
     #[path = "../../crates/manifest/tests/manifest/any_value.rs"]
     mod any_value;
+    mod as_jsonschema;
     mod as_kubectl;
     mod as_pyyaml;
-}
-
-mod observe {
-    mod kubernetes;
-
-    use crate::support::trust::label;
-}
-
-#[path = "../crates/plan/tests/plan"]
-#[allow(dead_code, reason = "shared with the tests of `countersign-plan`")]
-mod plan {
-    pub(crate) mod stack {
-        pub(crate) mod harness;
-    }
-    pub(crate) mod impact {
-        pub(crate) mod harness;
-    }
-}
-
-mod policy {
-    #[allow(dead_code, reason = "shared with main.rs")]
-    mod harness;
-    mod opa;
-    mod refused_limit;
-}
-
-mod trust {
     mod as_securesystemslib;
+    pub(crate) mod cluster;
+    mod git_http;
+    mod proxy;
+}
+
+mod repository {
+    pub(crate) mod misuse;
+    pub(crate) mod packages;
+    pub(crate) mod packaging;
+    pub(crate) mod readme;
+}
+
+mod targets {
+    pub(crate) mod applied;
+    pub(crate) mod concurrent_changes;
+    pub(crate) mod gitops;
+    pub(crate) mod opentofu;
+    pub(crate) mod rendered;
+    pub(crate) mod stacks;
+}
+
+mod team {
+    pub(crate) mod pipelines;
+    pub(crate) mod requests;
+    pub(crate) mod setup;
+    pub(crate) mod web;
 }

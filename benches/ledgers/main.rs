@@ -8,7 +8,7 @@
 //! and Git. `-- --quick` runs fewer rounds.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
-#[path = "../../tests/ledger/kinds.rs"]
+#[path = "../../tests/library/ledger/kinds.rs"]
 #[allow(dead_code, clippy::unwrap_used, reason = "the tests' own, of which this uses a part")]
 mod kinds;
 mod project;

@@ -7,9 +7,9 @@ use std::process::{Command, Stdio};
 use super::shop::{Shop, wait};
 use crate::support::ssh_agent::SshAgent;
 
-/// Runs `tests/interop/check.py` with the Python of the tests.
+/// Runs `tests/oracles/interop/check.py` with the Python of the tests.
 pub(crate) fn check(arguments: &[&str]) -> Result<String, String> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/check.py");
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/oracles/interop/check.py");
     let mut command = Command::new(crate::support::trust::python());
     command.arg(script).args(arguments).stdin(Stdio::null());
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -186,7 +186,7 @@ fn real_documents_are_what_the_schemas_say() {
 fn a_script_that_was_written_from_the_specification_agrees_on_its_vectors() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut command = Command::new(crate::support::trust::python());
-    command.arg("-B").arg(root.join("tests/interop/verify_history.py"));
+    command.arg("-B").arg(root.join("tests/oracles/interop/verify_history.py"));
     let output = command.arg(root.join("crates/verify/tests/vectors")).output().unwrap();
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     let count = said.trim().strip_suffix(" vectors agree").and_then(|count| count.parse().ok());

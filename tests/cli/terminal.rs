@@ -7,7 +7,7 @@ use super::shop::{Run, Shop, fixtures, wait};
 
 /// Runs the program on a terminal, and types each answer when its question has come.
 pub(crate) fn typed(shop: &Shop, answers: &[(&str, &str)], line: &[&str]) -> Run {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop/typed.py");
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/oracles/interop/typed.py");
     let program = shop.command(line);
     let mut command = Command::new(crate::support::trust::python());
     command.arg(script);

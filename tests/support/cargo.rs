@@ -28,10 +28,10 @@ impl Library {
 pub(crate) fn command() -> Command {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.arg("--frozen").current_dir(env!("CARGO_MANIFEST_DIR"));
-    // Cargo sets these for a test. Build scripts that watch them would run again.
+    // Cargo and `record-times` set these for a test. Build scripts that watch them would run again.
     for (name, _) in std::env::vars() {
         let of_package = name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
-        if of_package || name == "OUT_DIR" {
+        if of_package || name == "OUT_DIR" || name == "RUSTC_BOOTSTRAP" {
             cargo.env_remove(name);
         }
     }

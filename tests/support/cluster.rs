@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -54,13 +54,20 @@ pub(crate) struct ClusterInfo {
 
 static RUNNING: OnceLock<Cluster> = OnceLock::new();
 
-/// The shared cluster. Tests with cluster-wide effects (a global webhook, a restart) must use
+/// The shared cluster. Tests with cluster-wide effects, such as a global webhook, must use
 /// [`Cluster::dedicated`].
 pub(crate) fn cluster() -> &'static Cluster {
     RUNNING.get_or_init(|| match std::env::var_os(FOLDER) {
         Some(folder) => Cluster::from_folder(Path::new(&folder), None),
         None => Cluster::start(&[]),
     })
+}
+
+/// The cluster for tests that restart the API server. It is the caller's alone while the guard lives.
+pub(crate) fn restartable() -> (MutexGuard<'static, ()>, &'static Cluster) {
+    static TURN: Mutex<()> = Mutex::new(());
+    static CLUSTER: OnceLock<Cluster> = OnceLock::new();
+    (TURN.lock().unwrap_or_else(PoisonError::into_inner), CLUSTER.get_or_init(Cluster::dedicated))
 }
 
 /// The environment variable that points a child process to the cluster, if it is running.

@@ -30,7 +30,7 @@ pub(crate) fn git_environment(home: &Path) -> GitEnvironment {
 }
 
 /// The path of git. A full path lets it spawn without forking this large process.
-fn program() -> &'static Path {
+pub(crate) fn program() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
     FOUND.get_or_init(|| {
         let path = std::env::var_os("PATH").unwrap();
@@ -45,6 +45,7 @@ pub(crate) fn output(folder: &Path, arguments: &[&str]) -> Output {
     command.env_clear().envs(environment(folder)).current_dir(folder);
     command.args(["-c", "user.name=Person", "-c", "user.email=person@example.com"]);
     command.args(["-c", "init.defaultBranch=main", "-c", "commit.gpgsign=false"]);
+    command.args(["-c", "maintenance.auto=false"]);
     command.args(arguments).output().unwrap()
 }
 

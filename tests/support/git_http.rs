@@ -14,8 +14,6 @@ use base64::engine::general_purpose::STANDARD;
 use super::http::{Connection, Request, build_response};
 use super::tcp_server::{Listener, Peer, Port};
 
-mod tests;
-
 /// The server's access rules.
 #[derive(Clone, Debug)]
 pub(crate) struct AccessRules {

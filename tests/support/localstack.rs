@@ -56,7 +56,7 @@ fn start() -> LocalStack {
     let python = root.join(".cache/localstack/bin/python");
     assert!(python.exists(), "LocalStack is not installed: run tests/install once");
     let mut server = Command::new(python)
-        .arg(root.join("tests/localstack/serve.py"))
+        .arg(root.join("tests/tools/localstack/serve.py"))
         .args(SERVICES)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

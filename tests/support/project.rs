@@ -22,8 +22,9 @@ use countersign_project::custody::passphrase;
 use countersign_project::files::open_folder;
 use countersign_project::trusted::Trusted;
 
-pub(crate) use self::command::{Clock, CommandEnv, CommandOutput};
+pub(crate) use self::command::{CommandEnv, CommandOutput};
 use super::apply::{label, now, unique_id};
+pub(crate) use super::in_process::Clock;
 use super::trust::secret;
 
 /// The seed of a person's key. Erin owns the machines; alice, bob and carol approve; mallory and
@@ -280,6 +281,8 @@ impl Project {
                 || ["CI_", "GITHUB_", "GITLAB_"].iter().any(|start| name.starts_with(start))
         };
         variables.retain(|(name, _)| !name.to_str().is_some_and(of_pipeline));
+        // Cargo sets this for the test itself. Every Git process would search those directories too.
+        variables.retain(|(name, _)| name != "LD_LIBRARY_PATH");
         if !self.programs.is_empty() {
             let own = self.root.join("git-alone");
             if !own.exists() {
@@ -452,7 +455,8 @@ pub(crate) fn walk(folder: &Path, prefix: &str, all: &mut Snapshot) {
     }
 }
 
-fn copy(from: &Path, to: &Path) {
+/// Copies the contents of a folder, with their permissions.
+pub(crate) fn copy(from: &Path, to: &Path) {
     for entry in std::fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
         let to = to.join(entry.file_name());

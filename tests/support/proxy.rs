@@ -12,7 +12,6 @@ use super::tcp_server::{Listener, Peer, Port};
 use super::tls::TlsProxy;
 
 mod rule;
-mod tests;
 
 pub(crate) use rule::{Fault, RequestPattern, Rule, is_dry_run, writes};
 
@@ -25,6 +24,8 @@ pub(crate) struct RecordedRequest {
     pub(crate) target: String,
     /// Whether it may have changed something in a cluster; see [`writes`].
     pub(crate) writes: bool,
+    /// What was sent.
+    pub(crate) body: Vec<u8>,
     /// The fault that was injected, if any.
     pub(crate) fault: Option<Fault>,
 }
@@ -290,6 +291,7 @@ impl State {
             method: request.method().to_owned(),
             target: request.target().to_owned(),
             writes: writes(request),
+            body: request.body.clone(),
             fault,
         });
         fault

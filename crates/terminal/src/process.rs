@@ -55,16 +55,20 @@ const KNOWN_VARIABLES: [&str; 11] = [
     "AWS_DEFAULT_REGION",
 ];
 
+/// The variables of an environment that Countersign itself reads.
+pub fn known_variables(environment: &[(OsString, OsString)]) -> BTreeMap<String, String> {
+    environment
+        .iter()
+        .filter_map(|(name, value)| Some((name.to_str()?, value.to_str()?)))
+        .filter(|(name, _)| name.starts_with("COUNTERSIGN_") || KNOWN_VARIABLES.contains(name))
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect_map()
+}
+
 impl ProcessContext<'static> {
     /// Captures the current process.
     pub fn from_process() -> Self {
-        let known =
-            |name: &str| name.starts_with("COUNTERSIGN_") || KNOWN_VARIABLES.contains(&name);
-        let text = |(name, value): (OsString, OsString)| {
-            Some((name.into_string().ok()?, value.into_string().ok()?))
-        };
-        let variables =
-            std::env::vars_os().filter_map(text).filter(|(name, _)| known(name)).collect_map();
+        let environment: Vec<_> = std::env::vars_os().collect();
         let stdin = std::io::stdin();
         let answers = stdin.is_terminal() && std::io::stderr().is_terminal();
         Self {
@@ -74,8 +78,8 @@ impl ProcessContext<'static> {
             stdin: Box::leak(Box::new(stdin)),
             stdout: Box::leak(Box::new(std::io::BufWriter::new(std::io::stdout()))),
             stderr: Box::leak(Box::new(std::io::stderr())),
-            variables,
-            environment: std::env::vars_os().collect(),
+            variables: known_variables(&environment),
+            environment,
             directory: std::env::current_dir().unwrap_or_default(),
             program: std::env::current_exe().unwrap_or_default(),
             host: rustix::system::uname().nodename().to_string_lossy().into_owned(),

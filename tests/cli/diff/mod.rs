@@ -1,4 +1,4 @@
-//! `diff` without other programs than Git. `tests/rendered/diff.rs` has overlays, charts and modules.
+//! `diff` without other programs than Git. `tests/targets/rendered/diff.rs` has overlays, charts and modules.
 
 mod conventions;
 mod examples;

@@ -23,6 +23,16 @@ pub(crate) struct Leaf {
 }
 
 impl Authority {
+    /// The digest of its public key, for the key `ca` of a target, by another library than the program's.
+    pub(crate) fn pin(&self) -> String {
+        use rcgen::PublicKeyData as _;
+        let key = KeyPair::from_pem(&self.key_pem()).unwrap();
+        format!(
+            "sha256:{}",
+            countersign_core::document::ids::Digest::of(&key.subject_public_key_info())
+        )
+    }
+
     /// Creates a CA with a new key.
     pub(crate) fn new() -> Self {
         Self::from_key(KeyPair::generate().unwrap())

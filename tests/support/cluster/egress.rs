@@ -1,5 +1,5 @@
 //! Intercepts the API server's outgoing connections to webhooks, APIServices, nodes and pods.
-//! `tests/kubernetes/serve.py` routes them all to a socket in the cluster's folder. Without an
+//! `tests/tools/kubernetes/serve.py` routes them all to a socket in the cluster's folder. Without an
 //! [`Egress`], nothing listens there.
 
 use std::io::{self, BufRead as _, BufReader, Write as _};

@@ -48,7 +48,7 @@ pub(super) fn files(authority: &Authority) -> Value {
 
 impl Supervisor {
     pub(super) fn start(files: &Value, arguments: &[&str]) -> Self {
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kubernetes/serve.py");
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/tools/kubernetes/serve.py");
         let mut process = Command::new("python3")
             .arg(script)
             .args(arguments)

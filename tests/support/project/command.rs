@@ -3,12 +3,12 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use countersign::cli;
 use countersign_core::document::exit_code::Code;
-use countersign_core::instant::Instant;
 use countersign_terminal::process::ProcessContext;
+
+use crate::support::in_process::{Clock, Streams, context};
 
 /// A command's exit code and output.
 #[derive(Debug)]
@@ -33,9 +33,6 @@ impl CommandOutput {
         assert!(self.err.contains(what), "{what:?} is not in\n{}", self.err);
     }
 }
-
-/// A clock that the test controls.
-pub(crate) type Clock = Arc<dyn Fn() -> Instant + Send + Sync>;
 
 /// The environment of an in-process command.
 pub(crate) struct CommandEnv {
@@ -62,20 +59,11 @@ impl CommandEnv {
         let (mut out, mut err) = (Vec::new(), Vec::new());
         let variables = [("HOME", self.home), ("COUNTERSIGN_STATE", self.state)];
         let text = |(name, path): (&str, PathBuf)| (name.to_owned(), path.display().to_string());
+        let streams = Streams { stdin: &mut typed, stdout: &mut out, stderr: &mut err };
         let mut world = ProcessContext {
-            stdin: &mut typed,
-            stdout: &mut out,
-            stderr: &mut err,
-            environment: self.environment,
             variables: variables.map(text).into(),
-            directory: self.directory,
-            program: env!("CARGO_BIN_EXE_countersign").into(),
-            host: "runner".to_owned(),
             interactive: answer.is_some(),
-            terminal: false,
-            real_streams: false,
-            clock: Arc::clone(clock),
-            interrupted: Arc::new(AtomicBool::new(false)),
+            ..context(self.directory, self.environment, Arc::clone(clock), streams)
         };
         let line = ["countersign"].iter().chain(arguments).map(OsString::from);
         let code = cli::run(line, &mut world);

@@ -208,7 +208,7 @@ impl Trial {
 pub(crate) fn shown(plan: &Plan, logical: &str) -> String {
     let effect = &plan.document().effect;
     let at = effect.changes.iter().position(|change| change.id.name == logical).unwrap();
-    let class = crate::plan::impact::harness::shown(&plan.assessments()[at]);
+    let class = super::super::impact::harness::shown(&plan.assessments()[at]);
     let flags = json!(effect.changes[at].flags);
     let flags = flags.as_array().unwrap().iter().map(|flag| flag.as_str().unwrap());
     [class.as_str()].into_iter().chain(flags).collect::<Vec<_>>().join(" ")

@@ -1,0 +1,144 @@
+//! The stated limits of the judges: where they may differ from the check and from the account. Each
+//! quotes the manual, and a test looks the quotation up. So no fault can hide here unless users are told.
+//! `operations.md` names the limits of the verifier that the audit shares.
+
+use super::judges::Judge;
+use super::{Landing, World};
+use crate::account::{Basis, HOUR};
+use crate::settings::Edit;
+use crate::story::{Method, Variant};
+
+struct Limit {
+    judges: &'static [Judge],
+    /// In `docs/reference`.
+    page: &'static str,
+    quotation: &'static str,
+    /// Gets the index of a landing.
+    applies: fn(&World, usize) -> bool,
+}
+
+/// What a judge may refuse although the check was green.
+const REFUSALS: &[Limit] = &[
+    Limit {
+        judges: &[Judge::Verifier],
+        page: "verifier.md",
+        quotation: "What passed under `sign-from`",
+        applies: |world, index| {
+            world.setup.has(Variant::SignFrom) && passed_without_people(&world.landings[index])
+        },
+    },
+    Limit {
+        judges: &[Judge::Verifier, Judge::Audit],
+        page: "verifier.md",
+        quotation: "A merge that was first recorded after its approvals had expired",
+        applies: |world, index| {
+            let landing = &world.landings[index];
+            landing.recorded_at.is_some_and(|time| time > landing.time + HOUR)
+        },
+    },
+    Limit {
+        judges: &[Judge::Verifier],
+        page: "verifier.md",
+        quotation: "An unrecorded merge whose last commit is older than its approvals",
+        applies: |world, index| {
+            is_unrecorded(world, index) && world.landings[index].green == Some(Method::FastForward)
+        },
+    },
+    Limit {
+        judges: &[Judge::Verifier, Judge::Audit],
+        page: "verifier.md",
+        quotation: "one that had its quorum and was then edited in further commits",
+        applies: |world, index| {
+            let landing = &world.landings[index];
+            let request = &world.requests[&landing.change.request.unwrap()];
+            is_unrecorded(world, index)
+                && landing.commits.len() > 1
+                && request.was_replanned_after_signing
+        },
+    },
+    Limit {
+        judges: &[Judge::Verifier],
+        page: "verifier.md",
+        quotation: "An unrecorded rebased pull request whose first commit passes under standing terms",
+        applies: |world, index| {
+            is_unrecorded(world, index)
+                && world.landings[index].commits.len() > 1
+                && !world.account.rule_signers.is_empty()
+        },
+    },
+    Limit {
+        judges: &[Judge::Verifier],
+        page: "verifier.md",
+        quotation: "Nothing is verified after an unsigned change of the rules",
+        applies: |world, index| {
+            // A late approval does not make the verifier go on.
+            let unchecked =
+                world.landings[..index].iter().filter(|landing| landing.green.is_none());
+            unchecked.flat_map(|landing| landing.change.edits()).any(|edit| edit.setting.is_rule())
+        },
+    },
+];
+
+/// What a judge may accept although it is not signed.
+const MISSES: &[Limit] = &[
+    Limit {
+        judges: &[Judge::Verifier],
+        page: "verifier.md",
+        quotation: "A rejection stops a merge under standing terms only if that merge is recorded",
+        applies: |world, index| {
+            let request = world.landings[index].change.request;
+            is_unrecorded(world, index)
+                && !world.account.rule_signers.is_empty()
+                && request.is_some_and(|number| world.requests[&number].was_rejected)
+        },
+    },
+    Limit {
+        judges: &[Judge::Verifier, Judge::Audit],
+        page: "verifier.md",
+        quotation: "An unsigned push can then pose as the first commit of an approved pull request",
+        applies: |world, index| {
+            let Some(next) = world.landings.get(index + 1) else { return false };
+            let is_overwritten = |pushed: &Edit| {
+                next.findings.iter().any(|signed| {
+                    signed.edit.setting == pushed.setting
+                        && matches!(signed.basis, Basis::People(_))
+                })
+            };
+            is_unrecorded(world, index + 1)
+                && world.landings[index].change.edits().iter().all(is_overwritten)
+        },
+    },
+];
+
+fn passed_without_people(landing: &Landing) -> bool {
+    landing.findings.iter().any(|finding| matches!(finding.basis, Basis::SignFrom | Basis::Rule))
+}
+
+/// Committed records never get an entry of the applier.
+fn is_unrecorded(world: &World, index: usize) -> bool {
+    world.setup.commits_records() || world.landings[index].recorded_at.is_none()
+}
+
+impl World {
+    pub(super) fn may_refuse(&self, judge: Judge, index: usize) -> bool {
+        self.is_within(REFUSALS, judge, index)
+    }
+
+    pub(super) fn may_miss(&self, judge: Judge, index: usize) -> bool {
+        self.is_within(MISSES, judge, index)
+    }
+
+    fn is_within(&self, limits: &[Limit], judge: Judge, index: usize) -> bool {
+        limits.iter().any(|limit| limit.judges.contains(&judge) && (limit.applies)(self, index))
+    }
+}
+
+#[test]
+fn the_manual_states_every_limit() {
+    for Limit { page, quotation, .. } in REFUSALS.iter().chain(MISSES) {
+        let text = std::fs::read_to_string(format!("{}/docs/reference/{page}", crate::REPOSITORY))
+            .unwrap();
+        let unwrapped = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(unwrapped.contains(quotation), "{page} does not say {quotation:?}");
+    }
+}

@@ -1,0 +1,216 @@
+//! After a story, the team does what the messages say, until what is deployed equals main. It knows
+//! nothing but those messages.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use super::reviews::digests_in;
+use super::{Stop, World};
+use crate::account::Signer;
+use crate::adopt::key_file;
+use crate::computer::Computer;
+use crate::host::branch;
+use crate::promise::{Promise, Violation};
+use crate::settings::Edit;
+use crate::story::{Method, Number, Person};
+use crate::support::git;
+
+/// How many pieces of advice the team follows before it gives up.
+const PATIENCE: usize = 6;
+
+/// A command in backticks whose result is meant for a pull request.
+static COMMAND: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new("`((countersign plan|countersign drift --plan|git revert)[^`]*)`").unwrap()
+});
+
+/// The advice to run the job of another merge again. The name of a plan has that of its branch.
+static OTHER_JOB: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"work-(\d+)\S* is (merged, and not applied: see|begun, and not finished)").unwrap()
+});
+
+/// The advice for a committed plan that is not applied.
+static NEW_APPROVAL: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(plans/\S+) is merged, and not applied: merge a new approval").unwrap()
+});
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Advice {
+    /// Run the job of this landing again, with new approvals if it asks for them.
+    RepeatJob(usize),
+    /// Run this on a new branch, and have the result approved and merged.
+    Run(String),
+    /// Approve this committed plan on a new branch, and merge that.
+    ApproveAgain(String),
+}
+
+impl World {
+    pub(super) fn recover(&mut self) -> Result<(), Violation> {
+        let mut followed = Vec::new();
+        let mut diary = String::new();
+        while let Some(difference) = self.difference_from_main() {
+            let next = self.read_advice().into_iter().find(|advice| !followed.contains(advice));
+            let Some(advice) = next.filter(|_| followed.len() < PATIENCE) else {
+                let Edit { setting, from, to } = difference;
+                let summary = format!("{setting} stays {to}, and main has {from}");
+                return Err(Promise::AdviceWorks.broken(summary, &diary));
+            };
+            crate::trace(&format!("\n=== the team follows the advice {advice:?}"));
+            self.clock.advance(60);
+            diary += &self.follow(&advice)?;
+            self.publish()?;
+            followed.push(advice);
+        }
+        if followed.is_empty() { Ok(()) } else { self.audit() }
+    }
+
+    fn difference_from_main(&self) -> Option<Edit> {
+        let mut deployed = self.live_values().to_vec();
+        if self.setup.has_publisher() {
+            deployed.push(self.published_values());
+        }
+        let main = self.main_values();
+        deployed.iter().find_map(|values| Edit::between(&main, values).pop())
+    }
+
+    fn read_advice(&self) -> Vec<Advice> {
+        let mut advice = commands(&self.publisher_output.text());
+        for (index, landing) in self.landings.iter().enumerate() {
+            let Some(job) = &landing.job else { continue };
+            let text = unwrapped(&job.text());
+            for warning in OTHER_JOB.captures_iter(&text) {
+                advice.extend(self.landing_of(warning[1].parse().unwrap()).map(Advice::RepeatJob));
+            }
+            for warning in NEW_APPROVAL.captures_iter(&text) {
+                advice.push(Advice::ApproveAgain(warning[1].to_owned()));
+            }
+            if job.code != 0 {
+                if ["job again", "apply again", "applied again"]
+                    .iter()
+                    .any(|words| text.contains(words))
+                {
+                    advice.push(Advice::RepeatJob(index));
+                }
+                advice.extend(commands(&text));
+            }
+        }
+        if self.target.is_some() {
+            advice.extend(commands(&self.alice_on("main").countersign("drift").text()));
+        }
+        // The team would rather keep what is merged.
+        advice.sort_by_key(
+            |advice| matches!(advice, Advice::Run(command) if command.starts_with("git")),
+        );
+        advice
+    }
+
+    /// Returns what was done, and the error if that has failed.
+    fn follow(&mut self, advice: &Advice) -> Result<String, Violation> {
+        match advice {
+            Advice::RepeatJob(index) => {
+                if let Some(number) = self.landings[*index].change.request {
+                    self.collect_approvals(number);
+                }
+                self.run_job(*index)?;
+                let landing = &self.landings[*index];
+                let errors = &landing.job.as_ref().unwrap().stderr;
+                Ok(format!("> the job of {} runs again\n{errors}", landing.name()))
+            }
+            Advice::ApproveAgain(plan) => {
+                Ok(format!("> {plan} is approved again\n{}", self.approve_again(plan)?))
+            }
+            Advice::Run(command) => Ok(format!("> {command}\n{}", self.run_and_merge(command)?)),
+        }
+    }
+
+    /// Returns the messages of the last step that was reached.
+    fn run_and_merge(&mut self, command: &str) -> Result<String, Violation> {
+        let (number, alice) = self.new_branch();
+        let printed = match command.split_once(' ').unwrap() {
+            ("git", arguments) => {
+                match alice.run_program(git::program(), &format!("{arguments} --no-commit")) {
+                    Ok(printed) => printed,
+                    Err(conflict) => return Ok(conflict),
+                }
+            }
+            (_, arguments) => alice.countersign(arguments).text(),
+        };
+        // The check does not show a plan for rules that are merged already, so people sign it in the clone.
+        if command.ends_with("--target rules") {
+            self.request(number).signers = self.approve_in_clone(&alice, "", &printed);
+        }
+        self.merge_branch(&alice, number, printed)
+    }
+
+    fn approve_again(&mut self, plan: &str) -> Result<String, Violation> {
+        let (number, alice) = self.new_branch();
+        let review = alice.countersign(&format!("review {plan}")).text();
+        self.request(number).signers = self.approve_in_clone(&alice, plan, &review);
+        self.merge_branch(&alice, number, review)
+    }
+
+    fn new_branch(&self) -> (Number, Computer) {
+        let number = self.requests.keys().max().map_or(1, |last| last + 1);
+        let alice = self.alice_on("main");
+        alice.git(&format!("checkout -B {}", branch(number)));
+        (number, alice)
+    }
+
+    /// Has what Alice's work tree holds approved and merged. Returns `printed` if that is nothing.
+    fn merge_branch(
+        &mut self,
+        alice: &Computer,
+        number: Number,
+        printed: String,
+    ) -> Result<String, Violation> {
+        if alice.commit().is_none() {
+            return Ok(printed);
+        }
+        self.push_branch(alice, number);
+        // Not every command prints the review of the plans that it makes.
+        let mut review = printed;
+        for plan in alice.git("diff --name-only --diff-filter=A HEAD^ -- plans/*/plan.json").lines()
+        {
+            review += &alice.countersign(&format!("review {plan}")).stdout;
+        }
+        self.request(number).catch_up_review = Some(review);
+        match self.approve_by_quorum(number).and_then(|()| self.merge(number, Method::MergeCommit))
+        {
+            Ok(()) => Ok(self.landings.last().unwrap().job.clone().unwrap().stderr),
+            Err(Stop::Impossible) => {
+                Ok(self.requests[&number].last_check.clone().unwrap().output.stderr)
+            }
+            Err(Stop::Broken(violation)) => Err(violation),
+        }
+    }
+
+    /// Signs a plan, or without a name all that wait. Returns those who could.
+    fn approve_in_clone(&self, clone: &Computer, plan: &str, review: &str) -> Vec<Signer> {
+        let digests = digests_in(review).join(",");
+        let mut signers = Vec::new();
+        for person in [Person::Bob, Person::Carol] {
+            let signer = Signer::under(&self.main_values(), person);
+            let key = key_file(clone, signer);
+            if clone.countersign(&format!("approve {plan} --digest={digests} --key {key}")).code
+                == 0
+            {
+                signers.push(signer);
+            }
+        }
+        signers
+    }
+}
+
+fn unwrapped(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
+/// Those with a placeholder such as `COMMIT` cannot be run as they are.
+fn commands(text: &str) -> Vec<Advice> {
+    COMMAND
+        .captures_iter(&unwrapped(text))
+        .map(|command| command[1].to_owned())
+        .filter(|command| !command.contains(char::is_uppercase))
+        .map(Advice::Run)
+        .collect()
+}

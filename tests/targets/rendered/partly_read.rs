@@ -1,0 +1,270 @@
+//! What can be built is reviewed, also beside a part that cannot. That part never passes `--fail-on`.
+
+use serde_json::{Value, json};
+
+use super::diff::{CLAIM, FLUX, with_programs, without_project};
+use crate::team::requests::team::{Team, config_map};
+
+const CHART: &str = "apiVersion: v2\nname: web\nversion: 1.0.0\n";
+const SIZE: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {size: '{{ .Values.web.size }}'}\n";
+const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\n\
+    metadata: {name: web, namespace: shop}\n\
+    spec: {chart: {spec: {chart: chart, sourceRef: {kind: GitRepository, name: flux-system}}}}\n";
+const KSOPS: &str = "apiVersion: viaduct.ai/v1\nkind: ksops\nfiles: [login.enc.yaml]\n\
+    metadata: {name: secrets, annotations: {config.kubernetes.io/function: 'exec: {path: ksops}'}}\n";
+
+fn encrypted(name: &str, namespace: &str, keys: &[&str]) -> String {
+    let values = keys
+        .iter()
+        .map(|key| format!("  {key}: ENC[AES256_GCM,data:{key},iv:aXY=,tag:dGFn,type:str]\n"));
+    format!(
+        "apiVersion: v1\nkind: Secret\nmetadata: {{name: {name}, namespace: {namespace}}}\n\
+         stringData:\n{}sops: {{mac: '{}'}}\n",
+        values.collect::<String>(),
+        keys.len()
+    )
+}
+
+fn diff(team: &Team, edit: &str) -> Value {
+    team.json(&with_programs(&format!("{edit}; cs diff")))
+}
+
+/// `ACTION Kind/namespace/name` for each change of an object or a record.
+fn changes(diff: &Value) -> Vec<String> {
+    let reviews = diff["reviews"].as_array().unwrap().iter();
+    let all = reviews.flat_map(|review| review["changes"].as_array().unwrap());
+    let line = |change: &Value| {
+        let (group, id) = change["id"].as_str().unwrap().split_once('/').unwrap();
+        let is_file = group == countersign_manifest::document::edited_file::GROUP;
+        (!is_file).then(|| format!("{} {id}", change["action"].as_str().unwrap()))
+    };
+    let mut lines: Vec<String> = all.filter_map(line).collect();
+    lines.sort();
+    lines
+}
+
+fn warnings(diff: &Value) -> String {
+    let reviews = diff["reviews"].as_array().unwrap().iter();
+    reviews.map(|review| review["verdict"]["warn"].to_string()).collect()
+}
+
+#[track_caller]
+fn assert_no_yes(team: &Team) {
+    // The code is 2 if what was read reaches the threshold by itself.
+    let (code, said) = team.run(&with_programs("cs diff --fail-on data-loss"));
+    assert!(matches!(code, 1 | 2), "{said}");
+}
+
+#[test]
+fn an_overlay_is_built_without_its_remote_base() {
+    let overlay = "resources: [a.yaml, claim.yaml, 'https://git.example/base.yaml']\n";
+    let team = without_project(&[
+        ("prod/kustomization.yaml", overlay),
+        ("prod/a.yaml", &config_map("a")),
+        ("prod/claim.yaml", CLAIM),
+    ]);
+    let edited = diff(&team, "sed -i s/one/two/ prod/a.yaml");
+    assert_eq!(changes(&edited), ["update ConfigMap/shop/a"]);
+    assert_no_yes(&team);
+    let dropped = diff(&team, "save; sed -i 's/claim.yaml, //' prod/kustomization.yaml");
+    assert_eq!(changes(&dropped), ["delete PersistentVolumeClaim/shop/uploads"]);
+    assert_eq!(dropped["class"], "data-loss");
+}
+
+#[test]
+fn a_chart_is_built_without_its_remote_dependency() {
+    let dependency =
+        "dependencies: [{name: redis, version: 1.2.0, repository: 'https://charts.example'}]\n";
+    let team = without_project(&[
+        ("clusters/prod/web.yaml", RELEASE),
+        ("chart/Chart.yaml", &format!("{CHART}{dependency}")),
+        ("chart/values.yaml", "web: {size: small}\n"),
+        ("chart/templates/web.yaml", SIZE),
+    ]);
+    let edited = changes(&diff(&team, "sed -i s/small/large/ chart/values.yaml"));
+    assert!(edited.contains(&"update ConfigMap/shop/web".to_owned()), "{edited:?}");
+    assert_no_yes(&team);
+}
+
+#[test]
+fn a_release_that_nothing_follows_says_that_its_chart_was_not_built() {
+    let release = RELEASE.replace("spec: {chart:", "spec: {values: {size: small}, chart:");
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", FLUX),
+        ("app/a.yaml", &config_map("a")),
+        ("apps/web/kustomization.yaml", "resources: [release.yaml]\n"),
+        ("apps/web/release.yaml", &release),
+    ]);
+    let edited = diff(&team, "sed -i s/small/large/ apps/web/release.yaml");
+    assert_eq!(changes(&edited), ["update HelmRelease/shop/web"]);
+    team.says(&with_programs("cs diff"), 0, "Not built: the chart of HelmRelease web");
+}
+
+#[test]
+fn code_that_describes_infrastructure_is_never_called_not_deployed() {
+    for marker in ["cdk8s.yaml", "cdk.json", "Pulumi.yaml"] {
+        let team = without_project(&[
+            (marker, "{}\n"),
+            ("dist/a.yaml", &config_map("a")),
+            ("lib/database.ts", "const size = 'small';\n"),
+        ]);
+        let edit = "sed -i s/small/large/ lib/database.ts; cs diff || true";
+        team.says(&with_programs(edit), 0, "Not understood: lib/database.ts");
+        assert_no_yes(&team);
+    }
+}
+
+#[test]
+fn ksops_hides_only_the_values_of_its_secrets() {
+    let team = without_project(&[
+        ("prod/kustomization.yaml", "resources: [a.yaml]\ngenerators: [ksops.yaml]\n"),
+        ("prod/a.yaml", &config_map("a")),
+        ("prod/ksops.yaml", KSOPS),
+        ("prod/login.enc.yaml", &encrypted("login", "shop", &["user"])),
+    ]);
+    team.ok(&with_programs("sed -i s/one/two/ prod/a.yaml; cs diff --fail-on data-loss; save"));
+    team.write("prod/login.enc.yaml", &encrypted("login", "shop", &["user", "password"]));
+    assert_eq!(changes(&diff(&team, "true")), ["update Secret/shop/login"]);
+
+    // Neither another program nor another kind is taken for a generator of Secrets.
+    for edit in ["s/path: ksops/path: own.sh/", "s/kind: Secret/kind: Job/"] {
+        team.ok(&format!("git checkout -q .; sed -i '{edit}' prod/*"));
+        assert_no_yes(&team);
+    }
+}
+
+#[test]
+fn a_new_sops_value_changes_no_other() {
+    let variables = "prune: true, postBuild: {substituteFrom: [{kind: Secret, name: variables}]}";
+    let secret = |keys: &[&str]| encrypted("variables", "flux-system", keys);
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", &FLUX.replace("prune: true", variables)),
+        ("clusters/prod/variables.yaml", &secret(&["DOMAIN"])),
+        ("app/a.yaml", &config_map("a").replace("one", "'${DOMAIN}'")),
+    ]);
+    team.write("clusters/prod/variables.yaml", &secret(&["DOMAIN", "TOKEN"]));
+    assert_eq!(changes(&diff(&team, "true")), ["update Secret/flux-system/variables"]);
+    let rotated = diff(&team, "sed -i s/data:DOMAIN/data:other/ clusters/prod/variables.yaml");
+    assert!(changes(&rotated).contains(&"update ConfigMap/shop/a".to_owned()));
+}
+
+#[test]
+fn the_namespace_of_a_cluster_scoped_object_is_ignored() {
+    let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n\
+        metadata: {name: regions.shop.example}\n\
+        spec: {group: shop.example, scope: Cluster, names: {kind: Region, plural: regions}, versions: []}\n";
+    let objects = "apiVersion: shop.example/v1\nkind: Region\nmetadata: {name: north, namespace: shop}\n\
+        spec: {weight: 1}\n---\napiVersion: scheduling.k8s.io/v1\nkind: PriorityClass\n\
+        metadata: {name: low, namespace: shop}\nvalue: 5\ndescription: 'weight: 1'\n";
+    let files = [("app/definition.yaml", definition), ("app/objects.yaml", objects)];
+    let plain = without_project(&files);
+    let edited = diff(&plain, "sed -i 's/weight: 1/weight: 2/' app/objects.yaml");
+    assert_eq!(changes(&edited), ["update PriorityClass//low", "update Region//north"]);
+
+    let flux = without_project(&[files[0], files[1], ("clusters/prod/app.yaml", FLUX)]);
+    let deleted = diff(&flux, "rm app/definition.yaml");
+    assert_eq!(changes(&deleted), ["delete CustomResourceDefinition//regions.shop.example"]);
+}
+
+#[test]
+fn a_chart_sees_the_kinds_that_every_cluster_has() {
+    let test = "{{ if .Capabilities.APIVersions.Has \"policy/v1/PodDisruptionBudget\" }}";
+    let team = without_project(&[
+        ("chart/Chart.yaml", CHART),
+        ("chart/values.yaml", "web: {size: small}\n"),
+        ("chart/templates/web.yaml", &format!("{test}\n{SIZE}{{{{ end }}}}\n")),
+    ]);
+    let edited = changes(&diff(&team, "sed -i s/small/large/ chart/values.yaml"));
+    assert!(edited[0].starts_with("update ConfigMap/"), "{edited:?}");
+}
+
+#[test]
+fn the_checked_out_branch_needs_no_download() {
+    let application = "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {name: app, namespace: argocd}\n\
+        spec: {source: {repoURL: 'https://git.example/shop', targetRevision: rendered, path: app}}\n";
+    let team = without_project(&[("root/app.yaml", application), ("app/a.yaml", &config_map("a"))]);
+    team.ok("git remote set-head origin main; git remote set-url origin https://git.example/shop");
+    let edited = diff(&team, "git switch -qc rendered; sed -i s/one/two/ app/a.yaml");
+    assert_eq!(changes(&edited), ["update ConfigMap/shop/a"]);
+    assert_eq!(edited["notDownloaded"], json!([]));
+}
+
+#[test]
+fn a_guessed_entry_point_that_does_not_build_has_only_its_own_files() {
+    let parked = FLUX.replace("./app", "./parked/app").replace("GitRepository", "ExternalArtifact");
+    let (settings, release) = (config_map("a"), RELEASE.replace("chart: chart", "chart: wiki"));
+    let files = [
+        ("clusters/prod/app.yaml", FLUX),
+        ("app/a.yaml", &settings),
+        ("parked/ks.yaml", &parked),
+        ("parked/app/release.yaml", &release),
+    ];
+    let team = without_project(&files);
+    let unrelated = diff(&team, "sed -i s/one/two/ app/a.yaml");
+    assert_eq!(changes(&unrelated), ["update ConfigMap/shop/a"]);
+    let own = diff(&team, "save; sed -i s/wiki/chat/ parked/app/release.yaml");
+    assert_eq!(own["paths"], json!({"parked/app/release.yaml": "not-understood"}));
+    assert_no_yes(&team);
+
+    // The flag takes the highest quorum.
+    let project = Team::new("", &files);
+    let plan = "sed -i s/wiki/chat/ parked/app/release.yaml; cs plan; cs review plans/*other-files";
+    project.says(&with_programs(plan), 0, "effect-unknown");
+}
+
+#[test]
+fn a_cluster_that_an_edit_does_not_touch_is_not_built() {
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", FLUX),
+        ("clusters/test/app.yaml", &FLUX.replace("./app", "./trial")),
+        ("app/a.yaml", &config_map("a")),
+        ("trial/b.yaml", &config_map("only-in-test")),
+    ]);
+    let builds = "grep -rl only-in-test ~ --include '*.objects' | wc -l";
+    assert_eq!(changes(&diff(&team, "sed -i s/one/two/ app/a.yaml")), ["update ConfigMap/shop/a"]);
+    assert_eq!(team.ok(builds).trim(), "0");
+    let edited = diff(&team, "save; sed -i s/one/two/ trial/b.yaml");
+    assert_eq!(changes(&edited), ["update ConfigMap/shop/only-in-test"]);
+    assert_eq!(team.ok(builds).trim(), "2");
+}
+
+#[test]
+fn a_folder_of_releases_is_an_entry_point() {
+    let team = without_project(&[("clusters/prod/web.yaml", RELEASE)]);
+    let edited = diff(&team, "sed -i 's/^spec: {/&interval: 5m, /' clusters/prod/web.yaml");
+    assert_eq!(edited["reviews"][0]["target"]["identity"]["render"], "flux");
+}
+
+#[test]
+fn a_reference_that_nothing_provides_is_a_warning() {
+    let team =
+        without_project(&[("clusters/prod/app.yaml", FLUX), ("app/a.yaml", &config_map("a"))]);
+    let depending_on = |name: &str| {
+        let spec = format!("./more, dependsOn: [{{name: {name}}}]");
+        team.write(
+            "clusters/prod/more.yaml",
+            &FLUX.replace("name: app", "name: more").replace("./app", &spec),
+        );
+        team.write("more/b.yaml", &config_map("b"));
+        warnings(&diff(&team, "true"))
+    };
+    assert_eq!(depending_on("app"), "[]");
+    assert!(
+        depending_on("ap").contains("depends on Kustomization flux-system/ap, which was not found")
+    );
+}
+
+#[test]
+fn a_new_key_that_the_chart_does_not_use_is_a_warning() {
+    let chart = [
+        ("chart/Chart.yaml", CHART),
+        ("chart/values.yaml", "old: unused\nweb:\n  size: small\n"),
+        ("chart/templates/web.yaml", SIZE),
+    ];
+    for files in [chart.to_vec(), [&chart[..], &[("clusters/prod/web.yaml", RELEASE)]].concat()] {
+        let team = without_project(&files);
+        assert_eq!(warnings(&diff(&team, "sed -i s/small/large/ chart/values.yaml")), "[]");
+        let said = warnings(&diff(&team, "save; echo '  sise: huge' >> chart/values.yaml"));
+        assert!(said.contains("web.sise") && !said.contains("old"), "{said}");
+    }
+}

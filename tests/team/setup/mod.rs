@@ -1,0 +1,160 @@
+//! A team sets a pipeline up and works with it. Each test is a function of the same name in a shell
+//! script, because that is how people and runners use these commands.
+
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use crate::support::in_process::{Invocation, Streams};
+use crate::support::programs::installed;
+
+/// Runs a function as an ordinary user, with a network that has only loopback. Its servers end with it.
+fn run(file: &str, function: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    let (root, program) = (folder.path(), env!("CARGO_BIN_EXE_countersign"));
+    std::fs::create_dir(root.join("bin")).unwrap();
+    symlink(program, root.join("bin/countersign")).unwrap();
+    std::fs::write(root.join("program"), format!("#!/bin/sh\nexec '{program}' \"$@\"\n")).unwrap();
+    crate::support::git::make_executable(root.join("program"));
+    let inherited = std::env::var_os("PATH").unwrap();
+    let path = [root.join("bin"), installed("env/bin")];
+    let path = path.into_iter().chain(std::env::split_paths(&inherited));
+    let output = Command::new(installed("env/bin/bwrap"))
+        .args(["--unshare-user", "--uid", "65534", "--gid", "65534", "--unshare-net"])
+        .args(["--unshare-pid", "--die-with-parent", "--dev-bind", "/", "/", "--proc", "/proc"])
+        .args(["bash", "-c", r#". "$TESTS/functions.sh"; . "$TESTS/$0.sh"; "$1""#, file, function])
+        .current_dir(root)
+        .env_clear()
+        .env("PATH", std::env::join_paths(path).unwrap())
+        .envs([("ROOT", root), ("HOME", root), ("TMPDIR", root)])
+        .env("TESTS", Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/team/setup"))
+        .env("TEST_PROGRAM", std::env::current_exe().unwrap())
+        .env("RUST_TOOLS", Path::new(env!("CARGO")).parent().unwrap())
+        .env("RENOVATE", std::env::var_os("RENOVATE").unwrap_or_default())
+        .env("PYTHON", installed("venv/bin").join("python"))
+        .env("GITLAB_CI_LOCAL", installed("gitlab/node_modules/.bin/gitlab-ci-local"))
+        .stdin(Stdio::null())
+        .output()
+        .unwrap();
+    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(output.status.success(), "{out}\n{err}");
+}
+
+#[test]
+#[ignore = "`tests/run trials` starts it"]
+fn trial_of_a_month_on_a_strict_gitea() {
+    run("month", "a_month_takes_one_signature_for_each_approver_and_pull_request");
+}
+
+#[test]
+#[ignore = "`in_the_past` of functions.sh starts it"]
+fn child_runs_in_the_past() {
+    let invocation = Invocation {
+        directory: std::env::current_dir().unwrap(),
+        environment: std::env::vars_os().collect(),
+        arguments: std::env::var("ARGUMENTS").unwrap().lines().map(Into::into).collect(),
+        seconds_ahead: -61,
+    };
+    let streams =
+        Streams { stdin: &mut io::empty(), stdout: &mut io::stderr(), stderr: &mut io::stderr() };
+    std::process::exit(invocation.run(streams).number().into());
+}
+
+macro_rules! scripts {
+    ($($file:ident: [$($function:ident,)+])+) => {$(
+        mod $file {$(
+            #[test]
+            fn $function() {
+                super::run(stringify!($file), stringify!($function));
+            }
+        )+}
+    )+};
+}
+
+scripts! {
+    approvals: [
+        one_command_approves_a_request_and_leaves_the_clone_as_it_is,
+        a_request_is_signed_under_the_rules_of_the_protected_branch,
+        what_is_not_the_change_of_the_request_is_not_signed,
+        the_owner_of_the_planner_approves_only_what_the_forge_says_others_wrote,
+        a_signature_goes_on_top_of_other_signatures_only,
+        an_emergency_is_signed_with_one_command_in_a_project_below_the_top,
+        a_bot_keeps_its_branch_and_anybody_approves_it,
+        an_expired_approval_takes_the_passed_check_away,
+        people_learn_what_expires_and_which_keys_do_not_sign,
+        status_skips_only_the_bytes_that_were_applied,
+    ]
+    credentials: [
+        each_environment_is_applied_with_its_own_credentials,
+        only_credentials_are_asked_for_as_secrets,
+        the_jobs_of_gitlab_sign_in_and_have_the_pinned_versions,
+        clusters_and_stacks_get_the_credentials_of_their_environment,
+        a_step_with_guarded_credentials_runs_only_rules,
+    ]
+    files: [
+        setting_up_again_changes_nothing_and_bad_input_changes_nothing,
+        every_generated_file_passes_its_linters,
+        git_trusts_the_checkout_in_a_container,
+        runners_install_only_the_pinned_program,
+        runners_build_a_pinned_commit_once,
+        other_names_than_origin_and_main_work,
+        a_base_in_a_submodule_is_built,
+        an_old_git_is_named_as_the_cause,
+        the_doctor_names_each_fix,
+    ]
+    forges: [
+        a_team_works_on_a_real_gitea,
+        gitea_plans_a_root_module_with_a_key_that_only_reads,
+        the_workflows_of_github_run,
+        github_applies_waiting_merges_one_by_one,
+        a_comment_needs_no_project_and_no_secret,
+        the_workflows_plan_and_check_a_root_module,
+        the_jobs_of_gitlab_run,
+        gitlab_applies_merges_whose_jobs_never_ran,
+        a_queue_sees_the_unapproved_request_ahead,
+    ]
+    gitlab: [
+        our_job_is_added_only_if_the_pipelines_of_the_team_stay_the_same,
+        the_full_set_up_stops_before_it_makes_a_project,
+    ]
+    protection: [
+        github_is_checked_first_and_locked_last,
+        gitlab_community_is_checked_first_and_locked_last,
+        approvers_are_enrolled_only_with_confirmed_keys,
+        a_mistyped_login_keeps_the_check_from_being_required,
+        only_what_can_change_a_job_is_a_rule,
+        the_audit_accepts_templates_in_a_plan_of_the_rules,
+    ]
+    publish: [
+        argo_cd_deploys_only_what_was_approved,
+        github_applies_from_the_published_repository,
+        gitlab_applies_from_the_published_repository,
+        merges_are_published_and_audited_before_and_after_they_are_recorded,
+        a_rejection_holds_what_an_auto_approval_rule_would_publish,
+        rules_stay_approved_wherever_their_records_are,
+    ]
+    refs: [
+        a_ref_adds_no_plan_to_a_merge_and_its_damage_can_be_mended,
+        an_approval_outlasts_a_rebase_and_its_ref,
+        a_rejection_holds_until_its_signer_withdraws_it,
+        two_people_who_sign_at_once_both_count,
+        a_queue_finds_its_pull_requests_by_their_diffs,
+        a_job_that_runs_again_has_the_newest_rules,
+        one_command_approves_from_any_directory,
+        whoever_retries_a_job_of_gitlab_is_no_author,
+        an_expired_approval_ends_the_check_without_a_commit,
+        an_emergency_is_reviewed_in_its_pull_request,
+        a_project_switches_with_pull_requests_open,
+        a_ref_cannot_hide_what_the_branch_has,
+        a_later_entry_hides_no_recorded_push_from_the_audit,
+        a_reused_work_tree_makes_no_open_pull_request_merged,
+        an_encrypted_manifest_is_signed_by_its_digest,
+        only_what_is_dangerous_or_unknown_needs_a_signature,
+        github_must_review_what_nobody_signs,
+        gitlab_must_review_what_nobody_signs,
+    ]
+    saved_plans: [
+        the_workflow_of_the_manual_plans_in_the_request_and_applies_after_the_merge,
+    ]
+}
