@@ -143,8 +143,6 @@ class Cluster:
                 "PATH": os.environ.get("PATH", ""), "HOME": self.folder, "TMPDIR": self.folder,
                 # Less time for garbage collection.
                 "GOGC": "400",
-                # With this etcd the API server cannot stream lists, and kwok would miss events.
-                **({"KUBE_FEATURE_WatchListClient": "false"} if name == "kwok" else {}),
             },
             stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
         )
@@ -204,7 +202,9 @@ class Cluster:
             "--service-account-signing-key-file=" + self.path("service-account.key"),
             "--service-cluster-ip-range=10.0.0.0/16",
             "--authorization-mode=RBAC",
-            "--feature-gates=MutatingAdmissionPolicy=true",
+            # This etcd is too old for streamed lists. With that feature on, every watch of kwok
+            # fails, and a pod waits up to a minute for the next attempt.
+            "--feature-gates=MutatingAdmissionPolicy=true,WatchList=false",
             "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
             "--egress-selector-config-file=" + self.path("egress.json"),
             # Pods would wait for a token that nobody mounts.
