@@ -235,7 +235,10 @@ class Cluster:
         )
         self.run(
             "kwok",
-            "--kubeconfig=" + self.kubeconfig("kwok"), "--manage-all-nodes=true",
+            "--kubeconfig=" + self.kubeconfig("kwok"),
+            # A node that a test adds keeps the state that the test gives it.
+            "--manage-all-nodes=false",
+            "--manage-nodes-with-annotation-selector=kwok.x-k8s.io/node=fake",
             "--config=" + self.binaries["stages.yaml"],
         )
         self.ask("/api/v1/nodes", NODE)
