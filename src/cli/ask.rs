@@ -89,6 +89,7 @@ pub(super) fn run(args: &AskArgs, session: &mut Session<'_, '_>) -> Result<Code,
         session.print_json(&json!({
             "model": asked.model, "answer": asked.answer, "requests": asked.requests,
             "tokens": {"read": read, "written": written}, "plans": plans,
+            "explanation": asked.explanation, "unread": asked.unread,
         }));
         return Ok(Code::Ok);
     }
@@ -98,11 +99,31 @@ pub(super) fn run(args: &AskArgs, session: &mut Session<'_, '_>) -> Result<Code,
     if let Some(edits) = planned.map(|planned| &planned.sources).filter(|edits| !edits.is_empty()) {
         session.print(&format!("\nBuilt from these edits:\n\n{}", session.render_diffs(edits)));
     }
-    if args.plan && planned.is_none() {
-        session.note("It proposes no change, so nothing was planned.");
+    warn_of_unread(&asked.unread, session);
+    if args.plan && planned.is_none_or(|planned| planned.plans.is_empty()) {
+        session.warn(match planned {
+Some(_) => "The model's change leaves every target as it is, so nothing was planned.",
+None if asked.explanation.is_empty() => "The model gives no change and no reason, so nothing was planned. Name the object or the file with `--about`.",
+None => "The model proposes no change, for the reason above, so nothing was planned.",
+});
     }
     let requests =
         if asked.requests == 1 { "1 request" } else { &format!("{} requests", asked.requests) };
     session.note(&format!("{requests}, {read} tokens read and {written} written."));
     Ok(Code::Ok)
+}
+
+/// The model was told the same, but its answer may not mention it.
+#[cfg(feature = "model")]
+fn warn_of_unread(unread: &[String], session: &mut Session<'_, '_>) {
+    const MAX_NAMED: usize = 5;
+    for failure in unread.iter().take(MAX_NAMED) {
+        session.note(&format!("Not read: {failure}"));
+    }
+    if unread.len() > MAX_NAMED {
+        session.note(&format!(
+            "Not read: {} more, which `countersign evidence` names.",
+            unread.len() - MAX_NAMED
+        ));
+    }
 }

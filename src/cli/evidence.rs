@@ -43,7 +43,7 @@ pub(super) struct ScopeArgs {
     /// Target; by default all targets of the environment
     #[arg(long)]
     target: Option<Label>,
-    /// Include cost data; AWS charges 0.01 USD for the query
+    /// Include costs, from your prices and from AWS, which charges 0.01 USD for the query
     #[arg(long)]
     cost: bool,
 }
@@ -53,7 +53,7 @@ impl ScopeArgs {
         let Self { about, env, target, cost } = self.clone();
         let question =
             Question { text: question.to_owned(), about, with_cost: cost, ignored: Vec::new() };
-        EvidenceRequest { question, env, target, is_for_edits: false }
+        EvidenceRequest { question, env, target }
     }
 }
 
@@ -62,8 +62,7 @@ pub(super) fn run(
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
     let request = args.place.request(&args.question);
-    let found = countersign_commands::evidence(&request, &mut session.workflow())?
-        .within_budget(args.tokens);
+    let found = countersign_commands::evidence(&request, args.tokens, &mut session.workflow())?;
     if let Some(typed) = &args.save {
         save(typed, &found, session)?;
     }

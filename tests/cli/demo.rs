@@ -6,17 +6,24 @@ use std::process::Stdio;
 use super::shop::{Shop, wait};
 
 #[test]
-fn the_demo_is_refused_five_times_and_applied_once() {
+fn the_demo_is_refused_four_times_and_applied_once() {
     let shop = Shop::bare();
     let keep = shop.path("demo");
     let run = shop.run(&["demo", "--keep", keep.to_str().unwrap()]).exits(0);
     assert_eq!(run.warnings(), "");
-    let count = |code: &str| run.stdout.matches(&format!("\n   exit {code}\n")).count();
-    for code in ["10", "11", "12", "13", "14"] {
-        assert_eq!(count(code), 1, "exit {code} in {}", run.stdout);
+    let codes: Vec<&str> =
+        run.stdout.lines().filter_map(|line| line.strip_prefix("   exit ")).collect();
+    assert_eq!(codes, ["10", "11", "14", "12"], "{}", run.stdout);
+    // The first screen of the README quotes it.
+    let readme = include_str!("../../README.md");
+    let story = readme.split("```").nth(1).unwrap().lines().skip(1);
+    for part in
+        story.filter(|line| !line.starts_with(['$', '#'])).flat_map(|line| line.split("..."))
+    {
+        assert!(run.stdout.contains(part.trim()), "{part:?} is not in {}", run.stdout);
     }
-    assert!(run.stdout.contains("\n5 refused, 1 applied, "), "{}", run.stdout);
-    assert!(run.stdout.lines().count() <= 60, "it is read in a minute: {}", run.stdout);
+    assert!(run.stdout.contains("\n4 refused, 1 applied, "), "{}", run.stdout);
+    assert!(run.stdout.lines().count() <= 110, "it is read in two minutes: {}", run.stdout);
     // What it tells the user to type at its end works as it stands.
     let (_, closing) = run.stdout.split_once("know nothing of Countersign:\n").unwrap();
     let lines = closing.lines().take_while(|line| line.starts_with("  "));

@@ -14,6 +14,9 @@ use super::tls::TlsProxy;
 /// Name of its node.
 pub(crate) const NODE: &str = "one";
 
+/// What every running container has printed.
+const CURRENT_LOG: &str = "2026-12-18T15:06:00Z relay rejected plum-otter-gale\n";
+
 /// Registers a node and serves `log` as every container's previous log.
 pub(crate) fn kubelet(cluster: &Cluster, log: String) -> Listener {
     let authority = Authority::new();
@@ -23,7 +26,8 @@ pub(crate) fn kubelet(cluster: &Cluster, log: String) -> Listener {
         let mut connection = Connection::from_stream(stream);
         while let Ok(Some(request)) = connection.request() {
             assert!(request.target().starts_with("/containerLogs/"), "{}", request.target());
-            let text = if request.target().contains("previous=true") { log.as_str() } else { "" };
+            let text =
+                if request.target().contains("previous=true") { log.as_str() } else { CURRENT_LOG };
             let fields = "Content-Type: text/plain\r\n";
             drop(connection.send(&build_response("200 OK", fields, text.as_bytes())));
         }

@@ -3,28 +3,30 @@
 
 mod conversation;
 mod key;
+mod look_ups;
 mod reply;
 mod user;
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use countersign_change::proposal::{self, Input};
-use countersign_commands::evidence::{CollectedEvidence, EvidenceRequest, evidence};
+use countersign_commands::Session;
+use countersign_commands::evidence::{DEFAULT_TOKENS, EvidenceRequest, Inspector};
 use countersign_commands::plan::{AgentRequest, PlanOutcome, PlanRequest};
 use countersign_commands::session::{external_access, masker};
-use countersign_commands::{Event, Session};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_manifest::document::proposal::Intent;
 use countersign_project::config::{EvidenceKind, ModelEntry};
-use countersign_project::custody::masked::Masked;
+use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::files::{self, Mode};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
-use countersign_target::evidence::{Evidence, FactIds, estimate_tokens};
+use countersign_target::evidence::{ReadFailure, estimate_tokens};
 
 use self::conversation::{Conversation, change_prompt, question_prompt, task};
 use self::reply::{ChangeForms, Reply};
@@ -32,16 +34,15 @@ use self::user::UserWithModel;
 use crate::model::{AnswerFormat, Client, Completion, ModelError};
 use crate::{answer, plan};
 
-/// The maximum number of answers per question.
-const MAX_REQUESTS: usize = 4;
+/// How many times the model may look something up.
+const MAX_LOOK_UPS: usize = 12;
+
 /// How many times the model may correct a change that does not fit, build or apply.
 const MAX_CORRECTIONS: usize = 2;
 /// The token limit after an answer was cut off, unless the configuration has one.
 const RAISED_ANSWER_TOKENS: usize = 16_000;
 /// The share of the model's input budget that is used for evidence.
 const EVIDENCE_PERCENT: usize = 70;
-/// The evidence limit in tokens. More makes answers slower without improving them.
-const MAX_EVIDENCE_TOKENS: usize = 40_000;
 
 /// A question for a model, with its options.
 #[derive(Clone, Debug, Default)]
@@ -87,6 +88,8 @@ pub struct AskOutcome {
     pub requests: usize,
     /// Name of the model.
     pub model: String,
+    /// What the model could not read, masked. Its answer may depend on that.
+    pub unread: Vec<String>,
 }
 
 /// Asks a model.
@@ -102,17 +105,23 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<AskOutcome, W
     let advice =
         args.advice.as_ref().map(|path| read_advice(path, &trusted, session)).transpose()?;
     let is_files_allowed = entry.send.contains(&EvidenceKind::Files);
-    let is_for_edits = args.plans && (is_files_allowed || session.can_prompt());
-    let mut found = evidence(&EvidenceRequest { is_for_edits, ..args.evidence.clone() }, session)?;
+    let can_see_files = is_files_allowed || session.can_prompt();
+    let project = session.project()?;
+    let masker = masker::for_model(session)?;
+    let mut inspector = Inspector::new(&args.evidence, &project, &trusted, &masker, session)?;
+    inspector.gather(session)?;
+    if args.plans && is_files_allowed {
+        inspector.add_files_in_question(session)?;
+    }
     let headers =
         if args.dry_run { Vec::new() } else { key::read_headers(&name, &entry, session)? };
     let client = Client::new(&entry, &headers).map_err(|error| model_error(&error))?;
 
-    let forms =
-        ChangeForms { edits: found.has_files(), proposal: !found.proposal_guides.is_empty() };
-    let system =
-        if args.plans { change_prompt(forms, &found.proposal_guides) } else { question_prompt() };
-    let task = task(args, advice.as_deref(), &found.masker);
+    let guides = inspector.proposal_guides(can_see_files, session);
+    let edits = !inspector.sources().is_empty() && can_see_files;
+    let forms = ChangeForms { edits: edits || guides.is_empty(), proposal: !guides.is_empty() };
+    let system = if args.plans { change_prompt(forms, &guides) } else { question_prompt() };
+    let task = task(args, advice.as_deref(), &masker);
     let room = entry
         .context_tokens
         .saturating_sub(entry.answer_limit() + estimate_tokens(system.as_str()));
@@ -124,18 +133,16 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<AskOutcome, W
         )
         .hint("shorten it, or raise `context-tokens` of the model in countersign.toml"));
     }
-    let budget =
-        (room.saturating_sub(task_tokens) * EVIDENCE_PERCENT / 100).min(MAX_EVIDENCE_TOKENS);
-    if args.plans && is_files_allowed {
-        found.show_files(&format!("{} {task}", args.evidence.question.text), budget / 2);
-    }
-    let first = found.within_budget(budget);
-
+    let budget = (room.saturating_sub(task_tokens) * EVIDENCE_PERCENT / 100).min(DEFAULT_TOKENS);
+    let first = inspector.overview(budget, session);
     let mut asking = ModelExchange {
         args,
         entry: &entry,
         client: &client,
-        found: &found,
+        inspector,
+        masker: &masker,
+        seen_files: BTreeSet::new(),
+        withheld: BTreeSet::new(),
         system: &system,
         format: AnswerFormat {
             max_tokens: entry.answer_limit(),
@@ -152,10 +159,9 @@ pub fn ask(args: &AskRequest, session: &mut Session<'_>) -> Result<AskOutcome, W
         return Ok(asking.done);
     }
     asking.check_save_folder(session)?;
-    asking.confirm_send(&first, session)?;
-    asking.save_file("evidence-1.txt", first.text().as_str().as_bytes(), session)?;
-    asking.evidence.push(first.digest());
+    asking.release(&first, session)?;
     asking.run(&mut conversation, session)?;
+    asking.done.unread = asking.unread();
     Ok(asking.done)
 }
 
@@ -184,7 +190,12 @@ struct ModelExchange<'a> {
     args: &'a AskRequest,
     entry: &'a ModelEntry,
     client: &'a Client,
-    found: &'a CollectedEvidence,
+    inspector: Inspector<'a>,
+    masker: &'a Masker,
+    /// The files that the model was shown whole.
+    seen_files: BTreeSet<String>,
+    /// What the model asked for and did not get.
+    withheld: BTreeSet<ReadFailure>,
     system: &'a Masked,
     format: AnswerFormat,
     /// The tokens that system prompt and answer leave for the messages.
@@ -202,22 +213,28 @@ impl ModelExchange<'_> {
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let mut corrections = 0;
+        let mut look_ups = 0;
         loop {
             let (answer, request) = self.send(conversation, session)?;
             let text =
                 proposal::strip_reasoning(&answer).ok().filter(|text| !text.trim().is_empty());
             let text = text.ok_or_else(|| model_error(&ModelError::Empty))?;
-            let masked = self.found.masker.mask_text(&text);
-            let can_correct = corrections < MAX_CORRECTIONS && self.done.requests < MAX_REQUESTS;
+            let masked = self.masker.mask_text(&text);
+            let can_correct = corrections < MAX_CORRECTIONS;
             let reply = if self.args.plans {
                 Reply::to_change_request(&text)
             } else {
                 Ok(Reply::to_question(&text))
             };
             let error = match reply {
+                Ok(Reply::Need(_)) if look_ups == MAX_LOOK_UPS => {
+                    return Err(WorkflowError::new(Code::Error, "the model keeps asking for evidence")
+.hint("ask about fewer objects with `--about`, or give the model a larger `context-tokens`"));
+                }
                 Ok(Reply::Need(ids)) => {
-                    let more = self.select_more(&ids, conversation, session)?;
-                    conversation.add_evidence(masked, &more);
+                    look_ups += 1;
+                    let more = self.look_up(&ids, conversation, session)?;
+                    conversation.add_evidence(masked, &more, look_ups == MAX_LOOK_UPS);
                     continue;
                 }
                 Ok(Reply::Words(words)) => {
@@ -310,26 +327,6 @@ impl ModelExchange<'_> {
         Err(self.masked_error(error))
     }
 
-    /// The evidence that the model asks for, once the user allows sending it.
-    fn select_more(
-        &mut self,
-        ids: &FactIds,
-        conversation: &Conversation,
-        session: &mut Session<'_>,
-    ) -> Result<Evidence, WorkflowError> {
-        if self.done.requests == MAX_REQUESTS {
-            return Err(WorkflowError::new(Code::Error, "the model keeps asking for evidence")
-                .hint("ask about fewer objects with `--about`, or give the model a larger `context-tokens`"));
-        }
-        let room = self.input_tokens.saturating_sub(conversation.tokens());
-        let more = self.found.select_by_id(ids, room * 8 / 10);
-        self.confirm_send(&more, session)?;
-        let name = format!("evidence-{}.txt", self.done.requests + 1);
-        self.save_file(&name, more.text().as_str().as_bytes(), session)?;
-        self.evidence.push(more.digest());
-        Ok(more)
-    }
-
     /// An error without the values of the target that the user has not agreed to send.
     fn problems_for_model(&self, error: &WorkflowError, conversation: &Conversation) -> Masked {
         if answer::is_question(error) {
@@ -338,7 +335,7 @@ impl ModelExchange<'_> {
             );
         }
         let text = countersign_review::error_text(error, None);
-        self.found.masker.mask_text(&masker::redact_quoted(&text, &conversation.text()))
+        self.masker.mask_text(&masker::redact_quoted(&text, &conversation.text()))
     }
 
     /// Plans the answer like any input file.
@@ -355,12 +352,16 @@ impl ModelExchange<'_> {
             [only] => *only,
             _ => Digest::of(all.as_bytes()),
         };
+        let targets = self.inspector.targets();
         let args = PlanRequest {
             source: countersign_commands::PlanSource::files_or_edits(vec![PathBuf::from("-")]),
             name: self.args.name.clone(),
             // With several targets, the proposal's objects determine the target.
-            env: Some(self.found.environment.clone()),
-            target: self.found.target.clone(),
+            env: targets.first().map(|(environment, ..)| (*environment).clone()),
+            target: targets
+                .first()
+                .filter(|_| targets.len() == 1)
+                .map(|(_, name, _)| (*name).clone()),
             requested_by: self.args.requested_by.clone(),
             model: Some(format!("{host}/{}", self.entry.model)),
             model_digests: Some((request, evidence)),
@@ -379,50 +380,17 @@ impl ModelExchange<'_> {
             ..PlanRequest::default()
         };
         let context = session.shared_context();
-        let mut user = UserWithModel { person: session.user(), masker: &self.found.masker };
-        plan(&args, &mut Session::new(&context, &mut user).with_input(answer))
-    }
-
-    /// Asks before sending evidence, unless the configuration allows all of its kinds.
-    fn confirm_send(
-        &mut self,
-        evidence: &Evidence,
-        session: &mut Session<'_>,
-    ) -> Result<(), WorkflowError> {
-        let new: Vec<EvidenceKind> = evidence
-            .sources()
-            .iter()
-            .filter(|kind| !self.entry.send.contains(kind))
-            .copied()
-            .collect();
-        let address = self.client.address();
-        if new.is_empty() {
-            session
-                .note(&format!("Sending {} tokens of evidence to {address}.", evidence.tokens()));
-            return Ok(());
-        }
-        let kinds: Vec<&str> = new.iter().map(|kind| kind.name()).collect();
-        let kinds = kinds.join(", ");
-        let refused = |message: &str| {
-            WorkflowError::new(Code::Error, message)
-                .hint(format!("`countersign evidence` shows what would be sent; to allow it, add to the model's `send` in countersign.toml: {kinds}"))
+        let mut user = UserWithModel {
+            person: session.user(),
+            masker: self.masker,
+            seen_files: &self.seen_files,
         };
-        if !session.can_prompt() {
-            return Err(refused(
-                "sending evidence needs confirmation, but prompting is not possible",
-            ));
-        }
-        session.notify(Event::Sending { text: evidence.text(), address });
-        let question = format!("Type yes to send this ({kinds}) to {address}:");
-        if session.ask(&question, "`send` in countersign.toml")? != "yes" {
-            return Err(refused("nothing was sent"));
-        }
-        Ok(())
+        plan(&args, &mut Session::new(&context, &mut user).with_input(answer))
     }
 
     /// Masks a provider error, which may echo the API key.
     fn masked_error(&self, error: &ModelError) -> WorkflowError {
-        let said = self.found.masker.mask_text(&error.to_string());
+        let said = self.masker.mask_text(&error.to_string());
         WorkflowError::new(model_error(error).code(), said.as_str()).hint(error.hint())
     }
 

@@ -16,8 +16,7 @@ pub mod hook;
 pub mod model;
 #[cfg(feature = "model")]
 mod ask;
-#[cfg(feature = "mcp")]
-mod inspect;
+
 #[cfg(feature = "mcp")]
 pub mod mcp;
 

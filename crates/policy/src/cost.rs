@@ -1,13 +1,17 @@
 //! A plan's monthly cost, computed by the built-in rules from the plan and the configured prices.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::document::operation::ResourceRef;
 use regorus::Value;
 use serde::{Deserialize, Serialize};
-use serde_json::Number;
+use serde_json::{Number, json};
 
-use super::engine;
+use super::bundle::Bundle;
+use super::input::PolicyInput;
+use super::{builtin, data, engine};
 
 /// File of the built-in bundle that computes it.
 pub(super) const FILE: &str = "builtin/cost.rego";
@@ -71,6 +75,33 @@ pub struct UnknownCost {
     pub kind: String,
     /// Why the cost is unknown.
     pub because: String,
+}
+
+/// What existing objects cost at the bundle's prices, as the `after` of a plan that creates them.
+/// Only built-in code runs, so this needs no worker.
+///
+/// # Errors
+/// The settings are invalid.
+pub fn of_objects(
+    bundle: &Bundle,
+    objects: &[(ResourceRef, serde_json::Value)],
+) -> Result<Cost, Vec<Problem>> {
+    let mut engine =
+        engine::new_engine(Duration::from_secs(60)).map_err(|problem| vec![problem])?;
+    for (file, text) in builtin::FILES {
+        if file.starts_with("cost") && !file.ends_with("_test.rego") {
+            engine::add_module(&mut engine, file, text).map_err(|problem| vec![problem])?;
+        }
+    }
+    engine::add_data(&mut engine, &data::merge(bundle.data(PolicyInput::Plan))?)?;
+    let changes = objects.iter().map(|(resource, object)| {
+        json!({"id": resource.id(), "resource": resource, "before": null, "after": object})
+    });
+    let plan = json!({"effect": {"changes": changes.collect::<Vec<_>>(), "facts": {}}});
+    let report =
+        engine.set_input_json(&plan.to_string()).and_then(|()| engine.eval_rule(RULE.to_owned()));
+    let report = report.map_err(|error| vec![engine::to_diagnostic(error)])?;
+    parse_report(&report).map_err(|problem| vec![problem])
 }
 
 /// Parses the result of the cost rule.

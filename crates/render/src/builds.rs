@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Renderer;
+use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::tracking::Release;
 use countersign_project::config::{Config, DirectoryTarget, Edition, Gitops, Limits};
 use countersign_project::files::Scratch;
@@ -173,6 +174,33 @@ impl Builds {
         // A file that appears there may be read, too.
         reads.extend(sources.nearby().cloned());
         Ok(Some(reads))
+    }
+
+    /// The files of the project that an object is rendered from, its definition first. A command does
+    /// not tell them.
+    ///
+    /// # Errors
+    /// [`RenderError`].
+    pub fn files_of(
+        &self,
+        config: &Config,
+        environment: &Label,
+        target: &Label,
+        tree: &ObjectId,
+        object: &ResourceRef,
+    ) -> Result<Vec<String>, RenderError> {
+        let engine = self.engine(config)?;
+        let paths = match self.recipe(config, environment, target)? {
+            Recipe::Folder(folder) => engine.files_in_folder(&folder.job, tree, object)?,
+            Recipe::Applications(entry, destinations) => engine.files_in_deployment(
+                &*engine.discover(&entry, tree)?,
+                &destinations,
+                object,
+            )?,
+            Recipe::Command(_) => Vec::new(),
+        };
+        let in_project = paths.iter().filter_map(|path| path.strip_prefix(&self.setup.prefix));
+        Ok(in_project.map(str::to_owned).collect())
     }
 
     /// Finds the entry points of Flux and Argo CD in a commit or tree.

@@ -77,7 +77,7 @@ impl FolderTarget {
         let mut files = objects::split(printed.text.as_bytes())?;
         files.retain(|_, text| !(self.job.helm.skip_tests && objects::is_helm_test(text)));
         files.extend(printed.records);
-        Ok(Manifests { files, hidden_values: printed.hidden_values })
+        Ok(Manifests { files, hidden_values: printed.hidden_values, ..Manifests::default() })
     }
 
     /// The objects of a release, with the hooks of every action that a plan can take.

@@ -80,7 +80,7 @@ pub(super) fn format_money(hundredths: i64) -> String {
 }
 
 /// `13.47`, or `8.08 to 13.47`
-pub(super) fn format_range([least, most]: [i64; 2]) -> String {
+pub fn format_range([least, most]: [i64; 2]) -> String {
     match least == most {
         true => format_money(least),
         false => format!("{} to {}", format_money(least), format_money(most)),

@@ -41,6 +41,7 @@ mod wrap;
 
 pub use approvals::{ApprovalsView, IgnoredApproval};
 pub use change_review::{ChangeContext, ChangeReview, Gap, Lead};
+pub use cost::format_range as format_cost_range;
 pub use json::json;
 pub use log::receipts;
 pub use masking::mask_file;

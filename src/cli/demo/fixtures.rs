@@ -35,8 +35,26 @@ pub(super) const MANIFESTS: [(&str, &str); 19] = [
     ("shop/worker.yaml", include_str!("../../../fixtures/shop/shop/worker.yaml")),
 ];
 
-/// `shop/db.yaml` without its StatefulSet.
-pub(super) fn without_database() -> String {
-    let documents = include_str!("../../../fixtures/shop/shop/db.yaml").split_inclusive("\n---");
-    documents.filter(|document| !document.contains("kind: StatefulSet")).collect()
+/// What a model might answer to "the archive is full, and the database is short of memory".
+pub(super) const FIRST_ANSWER: &str = r#"{"summary": "Move the archive to a larger claim, and give db more memory.", "edits": [
+  {"path": "manifests/shop/report.yaml", "old": " name: report-archive", "new": " name: archive"},
+  {"path": "manifests/shop/report.yaml", "old": "claimName: report-archive", "new": "claimName: archive"},
+  {"path": "manifests/shop/report.yaml", "old": "storage: 20Gi", "new": "storage: 50Gi"},
+  {"path": "manifests/shop/db.yaml", "old": "memory: 512Mi", "new": "memory: 1Gi"}]}
+"#;
+
+/// Its answer after it is told to keep the data.
+pub(super) const SECOND_ANSWER: &str = r#"{"summary": "Grow the existing claim, and give db more memory.", "edits": [
+  {"path": "manifests/shop/report.yaml", "old": "storage: 20Gi", "new": "storage: 50Gi"},
+  {"path": "manifests/shop/db.yaml", "old": "memory: 512Mi", "new": "memory: 1Gi"}]}
+"#;
+
+/// Invented prices, for the cost in a review.
+pub(super) const PRICES: &str =
+    "settings: {prices: {currency: USD, cpu_core: 24, memory_gib: 3, storage_gib: {fast: 0.17}}}\n";
+
+/// A manifest of the demo. Its database has a size, so that a change of that has a price.
+pub(super) fn with_sizes(manifest: &str) -> String {
+    let sized = "postgres:17.2\n          resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 2Gi}}\n";
+    manifest.replace("postgres:17.2\n", sized)
 }

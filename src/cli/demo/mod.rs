@@ -76,7 +76,7 @@ fn set_up(root: &Folder) -> Result<(), WorkflowError> {
     for (path, text) in fixtures::MANIFESTS {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
         let folder = root.ensure_folder(&format!("shop/manifests/{folder}"))?;
-        folder.create(name, text.as_bytes(), Mode::Open)?;
+        folder.create(name, fixtures::with_sizes(text).as_bytes(), Mode::Open)?;
     }
     let keys = root.ensure_private_folder("keys")?;
     for person in ["carol", "alice", "bob"] {
@@ -93,7 +93,7 @@ fn closing_message(root: &Path, ssh_keygen: bool) -> String {
     let signature = match ssh_keygen {
         false => "",
         true => {
-            "\x20 for f in plans/scale-web/approvals/bob-*.json; do\n\
+            "\x20 for f in plans/grow-archive/approvals/bob-*.json; do\n\
              \x20   printf 'bob namespaces=\"approval.v1@countersign\" %s\\n' \"$(cat ../keys/bob.pub)\" > ../allowed\n\
              \x20   ssh-keygen -Y verify -f ../allowed -I bob -n approval.v1@countersign -s \"$f.sig\" < \"$f\"\n\
              \x20 done\n"
@@ -102,7 +102,7 @@ fn closing_message(root: &Path, ssh_keygen: bool) -> String {
     format!(
         "\nCheck it with tools that know nothing of Countersign:\n\
          \x20 cd {root}/shop\n\
-         \x20 sha256sum plans/scale-web/plan.json\n\
+         \x20 sha256sum plans/grow-archive/plan.json\n\
          {signature}\
          Then remove that directory, and run `countersign diff HEAD` in a repository of your own.\n"
     )

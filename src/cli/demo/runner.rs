@@ -60,7 +60,7 @@ impl<'a, 's, 'w> DemoRunner<'a, 's, 'w> {
         self.narrate(&format!("   $ countersign {}", arguments.join(" ")));
         let output = self.execute(&self.program, arguments)?;
         let text =
-            String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned();
+            String::from_utf8_lossy(&[&output.stderr[..], &output.stdout].concat()).into_owned();
         let mut is_shown = false;
         for line in text.lines() {
             // A sentence that is too long for one line goes on after two spaces.
@@ -102,9 +102,9 @@ impl<'a, 's, 'w> DemoRunner<'a, 's, 'w> {
         Ok(())
     }
 
-    fn quote(&mut self, line: &str) {
+    pub(super) fn quote(&mut self, line: &str) {
         let line = sanitize::sanitize(line, sanitize::TextKind::Source, usize::MAX);
-        self.narrate(&format!("   | {line}"));
+        self.narrate(format!("   | {line}").trim_end());
     }
 
     fn check_exit_code(&mut self, arguments: &[&str], output: &Output, step: Expectation) {

@@ -1,81 +1,94 @@
-//! The story of the demo: the first steps of the README, and five attempts to get past them.
+//! The story of the demo: a model's answer is denied, corrected, signed and applied.
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_project::files::{Folder, Mode};
 use countersign_project::workflow_error::WorkflowError;
 
+use super::fixtures::{FIRST_ANSWER, PRICES, SECOND_ANSWER};
 use super::runner::{DemoRunner, Expectation};
 
-const PLAN: &str = "plans/scale-web";
-/// The check of a pull request, under the rules of a checkout of `main`.
-const CHECK: &[&str] = &["verify", "--pr", "--trusted", "../main"];
+const PLAN: &str = "plans/grow-archive";
+
+const APPLY: &[&str] = &["apply", PLAN, "--trusted", "."];
+
+/// Every line starts with this.
+const ALL_LINES: &[&str] = &[""];
+
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
 pub(super) fn run(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(), WorkflowError> {
-    let manifests = root.folder("shop/manifests/shop")?;
     let place = root.path().display();
     stage.narrate(&format!("A sample shop in {place}. Nothing of yours is touched."));
-    stage.git(&["init", "-b", "main"])?;
-    commit(stage, "Our manifests")?;
+    stage.narrate("The model's answers are stored, so this needs no API key and no network.");
+    stage.narrate(
+        "With a model of your own, `countersign ask --plan` gets the answer and plans it.",
+    );
+    create_project(stage, root)?;
 
-    stage.narrate("\n1. Look at an edit. This one drops the database, and a policy denies it.");
-    manifests.replace("db.yaml", super::fixtures::without_database().as_bytes(), Mode::Open)?;
+    stage.narrate(
+        "\n1. Carol asks a model for a larger archive, and more memory for db. Its answer would destroy data.",
+    );
+    plan_answer(stage, root, FIRST_ANSWER, "new-archive")?;
     let denied = Expectation::Refused(Code::PolicyDenied);
-    stage.run(&["diff", "--fail-on", "deny"], denied, &["OUTAGE"])?;
-    stage.git(&["restore", "."])?;
+    stage.run(&["apply", "plans/new-archive", "--trusted", "."], denied, &["Error"])?;
 
     stage
-        .narrate("\n2. After `countersign init`, Carol edits a manifest on a branch and plans it.");
-    create_project(stage)?;
-    stage.git(&["switch", "-c", "scale-web"])?;
-    edit(&manifests, "web.yaml", "replicas: 3", "replicas: 5")?;
-    stage.run(&["plan"], Expectation::Succeeds, &["Scales", "PLAN", "sha256"])?;
-    commit(stage, "More web")?;
+        .narrate("\n2. She tells it to keep the data. This plan passes, but nobody has signed it.");
+    plan_answer(stage, root, SECOND_ANSWER, "grow-archive")?;
+    stage.run(APPLY, Expectation::Refused(Code::ApprovalRequired), &["Error"])?;
 
-    stage.narrate("\n3. The check of her pull request fails until Alice and Bob have approved.");
-    stage.run(CHECK, Expectation::Refused(Code::ApprovalRequired), &["Error"])?;
-
-    stage.narrate("\n4. Both run `countersign approve`. Then Carol changes 5 replicas to 9.");
+    stage.narrate("\n3. Alice and Bob read that review, and sign its digest with their SSH keys.");
     let plan = root.folder(&format!("shop/{PLAN}"))?;
-    approve(stage, &Digest::of(&plan.read("plan.json", MAX_FILE_BYTES)?))?;
-    commit(stage, "Approvals")?;
-    edit(&manifests, "web.yaml", "replicas: 5", "replicas: 9")?;
-    commit(stage, "Even more web")?;
-    stage.run(CHECK, Expectation::Refused(Code::PlanStale), &["Error"])?;
+    let signed = plan.read("plan.json", MAX_FILE_BYTES)?;
+    approve(stage, &Digest::of(&signed))?;
 
-    stage.narrate("\n5. She edits the plan to match. That does not help either.");
-    edit(&plan, "plan.json", "replicas: 5", "replicas: 9")?;
-    let altered = Expectation::Refused(Code::PlanIntegrity);
-    stage.run(&["verify", PLAN, "--trusted", "../main"], altered, &["Error"])?;
-    stage.git(&["reset", "--hard", "HEAD^"])?;
+    stage.narrate("\n4. Somebody changes 50Gi to 500Gi in the signed plan.");
+    let tampered = String::from_utf8_lossy(&signed).replace("50Gi", "500Gi");
+    plan.replace("plan.json", tampered.as_bytes(), Mode::Open)?;
+    stage.run(APPLY, Expectation::Refused(Code::PlanIntegrity), &["Error"])?;
+    plan.replace("plan.json", &signed, Mode::Open)?;
 
-    stage.narrate("\n6. With that undone, the check passes. The merge uses the approvals up.");
-    stage.run(CHECK, Expectation::Succeeds, &["The "])?;
-    stage.git(&["switch", "main"])?;
-    stage.git(&["merge", "--no-ff", "-m", "Merge scale-web", "scale-web"])?;
-    stage.run(&["ci", "merged", "--base", "HEAD^"], Expectation::Applies, &["Applied"])?;
-    let used = Expectation::Refused(Code::ApprovalInvalid);
-    stage.run(&["apply", PLAN, "--trusted", "."], used, &["Hint"])
+    stage.narrate(
+        "\n5. The signed bytes are applied. That leaves a receipt, and uses the approvals up.",
+    );
+    stage.run(APPLY, Expectation::Applies, ALL_LINES)?;
+    stage.run(&["log", PLAN], Expectation::Succeeds, ALL_LINES)?;
+    stage.run(APPLY, Expectation::Refused(Code::ApprovalInvalid), &["Error"])
+}
+
+/// Shows a model's answer, and the review of its plan.
+fn plan_answer(
+    stage: &mut DemoRunner<'_, '_, '_>,
+    root: &Folder,
+    answer: &str,
+    name: &str,
+) -> Result<(), WorkflowError> {
+    root.replace("answer.json", answer.as_bytes(), Mode::Open)?;
+    stage.narrate("   $ cat ../answer.json");
+    answer.lines().for_each(|line| stage.quote(line));
+    stage.run(&["plan", "-f", "../answer.json", "--name", name], Expectation::Succeeds, ALL_LINES)
 }
 
 /// Makes the project of Carol, in which Alice and Bob approve.
-fn create_project(stage: &mut DemoRunner<'_, '_, '_>) -> Result<(), WorkflowError> {
+fn create_project(stage: &mut DemoRunner<'_, '_, '_>, root: &Folder) -> Result<(), WorkflowError> {
+    stage.git(&["init", "-b", "main"])?;
+    commit(stage, "Our manifests")?;
     stage.run_unseen(&["init", "--person", "carol", "--key", "../keys/carol.pub"])?;
     for person in ["alice", "bob"] {
         let key = format!("../keys/{person}.pub");
         stage.run_unseen(&["trust", "add", person, "--key", &key, "--role", "approver"])?;
     }
     stage.run_unseen(&["trust", "quorum", "prod", "--require", "approver=2"])?;
-    commit(stage, "Countersign")?;
-    stage.git(&["worktree", "add", "--detach", "../main", "main"])
+    root.ensure_folder("shop/policies")?.replace("prices.yaml", PRICES.as_bytes(), Mode::Open)?;
+    commit(stage, "Countersign")
 }
 
 /// Alice signs through Countersign. Bob signs with plain `ssh-keygen`, if it is installed.
 fn approve(stage: &mut DemoRunner<'_, '_, '_>, digest: &Digest) -> Result<(), WorkflowError> {
     let digest = digest.to_string();
     let sign = |key| ["approve", PLAN, "--key", key, "--digest", &digest];
-    stage.run_unseen(&sign("../keys/alice"))?;
+    stage.run(&sign("../keys/alice"), Expectation::Succeeds, &["Approved", "Signed"])?;
     if !stage.is_installed("ssh-keygen") {
         return stage.run_unseen(&sign("../keys/bob"));
     }
@@ -86,10 +99,4 @@ fn approve(stage: &mut DemoRunner<'_, '_, '_>, digest: &Digest) -> Result<(), Wo
 fn commit(stage: &mut DemoRunner<'_, '_, '_>, subject: &str) -> Result<(), WorkflowError> {
     stage.git(&["add", "-A"])?;
     stage.git(&["commit", "-m", subject])
-}
-
-fn edit(folder: &Folder, name: &str, old: &str, new: &str) -> Result<(), WorkflowError> {
-    let bytes = folder.read(name, MAX_FILE_BYTES)?;
-    let edited = String::from_utf8_lossy(&bytes).replace(old, new);
-    Ok(folder.replace(name, edited.as_bytes(), Mode::Open)?)
 }

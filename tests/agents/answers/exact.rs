@@ -11,21 +11,21 @@ use crate::cli::shop::Shop;
 const WEB: &str = "manifests/web.yaml";
 const PROD: &str = "overlays/prod/kustomization.yaml";
 
-fn edits(list: &[(&str, &str, &str)]) -> Value {
+pub(super) fn edits(list: &[(&str, &str, &str)]) -> Value {
     let edit =
         |(path, old, new): &(&str, &str, &str)| json!({"path": path, "old": old, "new": new});
     json!({"edits": list.iter().map(edit).collect::<Vec<_>>()})
 }
 
 /// A project whose model may see files, and answers with these texts.
-fn with_model(name: &str, answers: &[String]) -> (Shop, Server) {
+pub(super) fn with_model(name: &str, answers: &[String]) -> (Shop, Server) {
     let (shop, server) = (project(name), Server::without_usage_of(answers));
     configure(&shop, &server.url(), "chat", r#"send = ["objects", "changes", "files"]"#);
     run_git(&shop, "commit -q -a -m model");
     (shop, server)
 }
 
-fn last_message(request: &Value) -> &str {
+pub(super) fn last_message(request: &Value) -> &str {
     request["messages"].as_array().unwrap().last().unwrap()["content"].as_str().unwrap()
 }
 
@@ -140,7 +140,7 @@ fn a_chart_value_that_becomes_a_secret_is_hidden_and_survives_an_edit() {
     // Without a build, nothing tells which values are secret.
     shop.write("shop/chart/templates/secret.yaml", "{{ fail \"broken\" }}");
     run_git(&shop, "commit -q -a -m broken");
-    client.refuses("file_read", &json!({"path": "values-prod.yaml"}), "only while it builds");
+    client.refuses("file_read", &json!({"path": "values-prod.yaml"}), "until its chart builds");
     client.leaves();
 }
 

@@ -6,6 +6,8 @@ mod exact;
 mod hook;
 mod kubectl;
 mod limits;
+mod look_ups;
+mod losses;
 mod questions;
 mod tools;
 

@@ -2,6 +2,9 @@
 
 use serde_json::json;
 
+use super::configure;
+use super::server::Server;
+use crate::agents::mcp::Client;
 use crate::cli::kube_project::KubeProject;
 use crate::support::cluster::egress::Egress;
 use crate::support::cluster::{Cluster, rights};
@@ -60,6 +63,8 @@ fn a_cluster_says_what_is_broken_without_its_secrets() {
         assert!(!event.is_write(), "{event:?}");
         assert!(!format!("{event:?}").contains("secrets"), "{event:?}");
     }
+    the_secrets_of_a_healthy_pod_are_masked_or_named(&cluster, &project);
+
     // Without a right, the rest is told all the same.
     project.ungranted_evidence();
     let run = project.shop.run(&["evidence", "why does web crash?"]).exits(0);
@@ -67,4 +72,44 @@ fn a_cluster_says_what_is_broken_without_its_secrets() {
         run.stdout.contains("events in") && run.stdout.contains("Could not be read"),
         "{run:#?}"
     );
+}
+
+fn the_secrets_of_a_healthy_pod_are_masked_or_named(cluster: &Cluster, project: &KubeProject) {
+    let name = project.name();
+    let mut mail = pod(name, "mail", 1, true);
+    mail["spec"]["containers"][0]["envFrom"] = json!([{"secretRef": {"name": "smtp"}}]);
+    mail["status"]["message"] = "it said plum-otter-gale".into();
+    cluster.write_to_etcd(&format!("pods/{name}"), &mail);
+    let metadata = json!({"name": "smtp", "namespace": name});
+    project.admin().apply(&json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata,
+        "stringData": {"login": "plum-otter-gale"}}));
+    let rbac = "rbac.authorization.k8s.io/v1";
+    let secret = format!("{}/smtp", project.namespace.path("secrets"));
+    let role = project.namespace.path_of(rbac, "roles/countersign-target");
+    assert_eq!(project.admin().delete(&role, &json!(null)).0, 200);
+    project.user.client().wait_for(&secret, "no right", |answer| answer["code"] == 403);
+    let wanted = format!("kind: Wanted\nids: [log/{name}/mail]");
+    let server = Server::answering([wanted.as_str(), "Mail.", &wanted, "Mail."]);
+    configure(
+        &project.shop,
+        &server.url(),
+        "chat",
+        r#"send = ["objects", "events", "logs", "changes"]"#,
+    );
+    project.shop.run(&["ask", "what is slow?"]).exits(0).says(&["are not masked", "/smtp"]);
+
+    project.admin().apply(&json!({"apiVersion": rbac, "kind": "Role", "metadata": metadata,
+        "rules": [{"apiGroups": [""], "resources": ["secrets", "pods"], "verbs": ["get"]}]}));
+    project.admin().apply(&json!({"apiVersion": rbac, "kind": "RoleBinding", "metadata": metadata,
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "smtp"},
+        "subjects": [{"kind": "User", "name": project.user.name()}]}));
+
+    project.user.client().wait_for(&secret, "a right", |answer| answer["data"].is_object());
+    let run = project.shop.run(&["ask", "what is slow?"]).exits(0);
+    assert!(!run.stderr.contains("not masked"), "{run:#?}");
+    let sent = server.requests()[3].to_string();
+    assert!(sent.contains("relay rejected <hidden>") && !sent.contains("otter"), "{sent}");
+    let mut agent = Client::start(project.shop.command(&["mcp"]));
+    let read = agent.data("object_read", &json!({"kind": "Pod", "name": "mail-7c9-1"}));
+    assert_eq!(read["object"]["status"]["message"], "it said <hidden>");
 }

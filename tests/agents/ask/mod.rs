@@ -151,7 +151,7 @@ fn errors_tell_a_model_nothing_of_the_target() {
 }
 
 #[test]
-fn a_model_may_see_more_of_what_it_was_told_about_and_nothing_else() {
+fn a_model_may_look_things_up_twelve_times() {
     let wanted = "```yaml\nkind: Wanted\nids: [deployment/shop/web, secret/shop/db]\n```";
     let server = Server::answering([wanted, "That is all."]);
     let asked = shop(&server);
@@ -160,16 +160,16 @@ fn a_model_may_see_more_of_what_it_was_told_about_and_nothing_else() {
     let more = requests[1]["messages"][3]["content"].as_str().unwrap();
     assert!(
         more.contains("container web: image ")
-            && more.contains("secret/shop/db: there is no such id"),
+            && more.contains("secret/shop/db: there is no such object"),
         "{more}"
     );
 
-    let server = Server::answering([wanted; 9]);
+    let server = Server::without_usage_of(&vec![wanted.to_owned(); 20]);
     shop(&server)
         .run(&["ask", "what is web made of?"])
         .exits(1)
         .says(&["keeps asking for evidence"]);
-    assert_eq!(server.requests().len(), 4);
+    assert_eq!(server.requests().len(), 13);
 }
 
 #[test]

@@ -78,7 +78,7 @@ fn without_the_appliers_key_it_is_not_offered() {
     std::fs::remove_file(&key).unwrap_or_else(|error| panic!("{}: {error}", key.display()));
     let mut client = Client::with(&project, &APPLY);
     let listed = client.ask("tools/list", &json!({}));
-    assert_eq!(listed["result"]["tools"].as_array().unwrap().len(), 11);
+    assert_eq!(listed["result"]["tools"].as_array().unwrap().len(), 12);
     client.leaves();
     let said = project.run(&["mcp", "--apply"]);
     said.assert_message(Code::Usage, "`--trusted DIR` is required");

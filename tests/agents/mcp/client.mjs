@@ -20,7 +20,7 @@ for (const mode of ["legacy", "auto"]) {
   // The client checks structured content against the schema of the tool.
   const listed = await client.callTool({ name: "object_list", arguments: {} });
   if (!listed.structuredContent.objects.length) throw new Error(JSON.stringify(listed));
-  if (tools.length !== 11 || !wrong.isError || status.isError) throw new Error(JSON.stringify([tools, wrong, status]));
+  if (tools.length !== 12 || !wrong.isError || status.isError) throw new Error(JSON.stringify([tools, wrong, status]));
   console.log(client.getNegotiatedProtocolVersion(), status.content[0].text.split(" ")[1]);
   await client.close();
 }

@@ -20,7 +20,7 @@ def server():
 
 async def ask(mode):
     async with Client(server(), mode=mode) as client:
-        assert len((await client.list_tools()).tools) == 11
+        assert len((await client.list_tools()).tools) == 12
         # The client checks structured content against the schema of the tool.
         assert (await client.call_tool("object_list", {})).structured_content["objects"]
         wrong = await client.call_tool("plan_status", {"approved": True})

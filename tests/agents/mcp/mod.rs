@@ -205,6 +205,7 @@ fn the_tools_are_these_and_none_of_them_approves() {
         ("object_dependents", true),
         ("file_list", true),
         ("file_read", true),
+        ("file_search", true),
         ("proposal_schema", true),
         ("plan_propose", false),
         ("plan_review", true),

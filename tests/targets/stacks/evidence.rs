@@ -59,12 +59,11 @@ fn a_model_sees_a_template_only_with_permission_and_can_change_the_stack() {
         "operations": [{"stack": {"name": "shop-edge", "template": queue(9)}}],
     });
     let wanted = "```yaml\nkind: Wanted\nids: [template/shop-edge]\n```";
-    let server = Server::answering([wanted, wanted, &proposal.to_string()]);
+    let server = Server::answering([wanted, r#"{"edits": []}"#, wanted, &proposal.to_string()]);
     configure(&project.shop, &server.url(), "chat", r#"send = ["objects", "events", "changes"]"#);
     let ask = || project.shop.run(&["ask", "--plan", "delay orders more", "--trusted", "."]);
-    ask().exits(1).says(&["needs confirmation", "templates"]);
-    let [first] = server.requests().try_into().unwrap();
-    let first = first.to_string();
+    ask().exits(0).says(&["does not list templates", "nothing was planned"]);
+    let first = server.requests()[1].to_string();
     assert!(
         first.contains("For a CloudFormation stack") && first.contains("template/shop-edge"),
         "{first}"
@@ -73,7 +72,7 @@ fn a_model_sees_a_template_only_with_permission_and_can_change_the_stack() {
 
     project.configure("send = [", "send = [\"templates\", ");
     ask().exits(0);
-    assert!(server.requests()[2].to_string().contains("|       DelaySeconds: 5"));
+    assert!(server.requests()[3].to_string().contains("|       DelaySeconds: 5"));
     assert_eq!(project.change("later", "Orders")["actions"], json!(["update"]));
 }
 

@@ -74,6 +74,11 @@ impl Resolver<'_, '_, '_> {
         })?;
         ensure_complete(&edit.new, 0, current.as_deref().unwrap_or_default())
             .map_err(|problem| format!("{}; {}", problem.message, problem.hint))?;
+        if edit.old.is_empty() {
+            self.ensure_seen(&path).map_err(|error| self.reason_of(&error))?;
+        } else {
+            self.record_quoted(&shown, &edited);
+        }
         self.edit_file(&path, Some(edited)).map_err(|error| self.reason_of(&error))
     }
 

@@ -37,6 +37,9 @@ impl Resolver<'_, '_, '_> {
         path: &str,
         text: Option<String>,
     ) -> Result<(), WorkflowError> {
+        if text.is_none() {
+            self.ensure_seen(path)?;
+        }
         let text = text.map(|text| self.restore_hidden_values(path, text)).transpose()?;
         let current = self.files.read(path);
         if current == text {
@@ -155,6 +158,9 @@ impl Resolver<'_, '_, '_> {
                 self.edit_file(&path, None)?;
                 return self.add_file(typed, &text, false);
             }
+            if !diff.deletes {
+                self.record_quoted(&current, &text);
+            }
             return self.edit_file(&path, Some(text).filter(|_| !diff.deletes));
         }
         let message = reason.unwrap_or_else(|| "the diff fits no file of a target".to_owned());
@@ -254,6 +260,9 @@ impl Resolver<'_, '_, '_> {
         };
         let current = self.files.read(&path).unwrap_or_default();
         ensure_complete(text, self.line + 1, &current).map_err(|problem| self.problem(problem))?;
+        if !appends {
+            self.ensure_seen(&path)?;
+        }
         self.edit_file(&path, Some(if appends { current + text } else { text.to_owned() }))
     }
 

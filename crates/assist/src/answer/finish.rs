@@ -90,6 +90,11 @@ pub(super) fn plan(
             if chosen.is_some() {
                 args.name.clone_from(&free);
             }
+            if plans_work_tree && objects.is_empty() {
+                // The edits must build in every target that they reach.
+                args.env = None;
+                args.target = None;
+            }
             let planning = PlanningContext { args: &args, ..planning };
             let module = module.map(|((env, target), options)| {
                 let args = PlanRequest {
@@ -150,6 +155,14 @@ pub(super) fn plan(
         }
     };
     plans.iter().try_for_each(|(plan, _)| planning.ensure_will_apply(plan))?;
+    if outer.edits_work_tree && has_files {
+        let checked =
+            plans.iter().try_for_each(|(plan, _)| PlanningContext::refuse_apply_errors(plan));
+        checked.map_err(|error| {
+            error
+                .hint("no file was edited; without `--edit`, the change is planned with its errors")
+        })?;
+    }
     if plans_work_tree {
         return work_tree::write_and_plan(&[edits, other_edits].concat(), planning, session);
     }

@@ -11,6 +11,7 @@ mod file_commands;
 mod file_steps;
 mod finish;
 mod hidden_values;
+mod losses;
 mod objects;
 mod obstacles;
 mod omissions;

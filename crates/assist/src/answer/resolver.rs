@@ -88,6 +88,8 @@ pub(super) struct Resolver<'a, 's, 'u> {
     pub(super) questions: Vec<Question>,
     /// What the readings that were taken have changed.
     pub(super) inferences: Vec<Inference>,
+    /// The lines that exact edits and diffs have named for removal.
+    pub(super) quoted_lines: BTreeSet<String>,
     /// What the user is told if these are the right readings.
     pub(super) notes: Vec<String>,
     pub(super) warnings: Vec<String>,
@@ -136,6 +138,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
             choices: Choices::new(),
             questions: Vec::new(),
             inferences: Vec::new(),
+            quoted_lines: BTreeSet::new(),
             notes: Vec::new(),
             warnings: Vec::new(),
         })
@@ -145,6 +148,7 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
     pub(super) fn start_over(&mut self, choices: Choices) {
         self.files.discard_edits();
         self.inputs.clear();
+        self.quoted_lines.clear();
         self.loose.clear();
         self.consumed.clear();
         self.old_versions.clear();
@@ -272,6 +276,9 @@ impl<'a, 's, 'u> Resolver<'a, 's, 'u> {
                 "it changes nothing".to_owned(),
                 "the project may have this change already; to delete something, give a diff",
             ));
+        }
+        if self.args.edits_work_tree {
+            self.ensure_work_is_kept()?;
         }
         let built_from = &self.built_from | &exact_sources(&self.targets, &self.files);
         Ok(Resolved {

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::exact_edits::EditDocument;
 
 /// Maximum number of ids read from one reply.
-const MAX_IDS: usize = 20;
+const MAX_IDS: usize = 200;
 /// A reply without a fence is a change if it has one of these.
 const MARKS_OF_CHANGE: [&str; 3] = ["apiVersion", "\n+++ ", "<<<<<<< SEARCH"];
 

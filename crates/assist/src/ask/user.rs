@@ -1,5 +1,7 @@
 //! The caller of `plan` during `ask`: the person, with the files as their model was shown them.
 
+use std::collections::BTreeSet;
+
 use countersign_commands::session::ProgressCallback;
 use countersign_commands::{Event, User};
 use countersign_project::custody::masked::Masker;
@@ -9,6 +11,8 @@ use countersign_project::workflow_error::WorkflowError;
 pub(super) struct UserWithModel<'u> {
     pub(super) person: &'u mut dyn User,
     pub(super) masker: &'u Masker,
+    /// The files that the model was shown whole.
+    pub(super) seen_files: &'u BTreeSet<String>,
 }
 
 impl User for UserWithModel<'_> {
@@ -30,6 +34,10 @@ impl User for UserWithModel<'_> {
 
     fn masker(&self) -> Option<&Masker> {
         Some(self.masker)
+    }
+
+    fn has_not_seen(&self, path: &str) -> bool {
+        !self.seen_files.contains(path)
     }
 
     fn progress_callback(&self) -> ProgressCallback {

@@ -5,6 +5,8 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use countersign_change::request::protected_tip;
+use countersign_commands::session::checkout;
 use countersign_commands::{
     AgentRequest, PlanOutcome, PlanRequest, PlanSource, Session, StackRequest,
 };
@@ -222,10 +224,23 @@ fn path_in_project(typed: &str, project: &Path) -> Result<PathBuf, WorkflowError
 /// Creates the plans and returns their review text and the next step.
 pub(super) fn propose(proposed: Proposed, with: &ToolContext) -> Result<Reply, WorkflowError> {
     let ToolContext { context, masker, .. } = with;
-    let (request, content) = proposed.into_request(with)?;
+    let (mut request, content) = proposed.into_request(with)?;
     let mut agent = Agent { masker, output: Vec::new() };
     let done = crate::plan(&request, &mut Session::new(context, &mut agent).with_input(&content));
-    let done = count_questions(done, &with.questions)?;
+    let mut done = count_questions(done, &with.questions)?;
+    let plans_uncommitted = matches!(request.source, PlanSource::Edits) && request.base.is_none();
+    if plans_uncommitted && done.plans.is_empty() {
+        // The agent may have committed its edits.
+        request.base = protected_branch(&mut Session::silent(context));
+        if request.base.is_some() {
+            agent.output.clear();
+            done = crate::plan(&request, &mut Session::new(context, &mut agent))?;
+        } else {
+            agent.output.push(Masked::from_static(
+                "To plan committed edits, give the branch that they go into as `base`.\n",
+            ));
+        }
+    }
     let mut text = agent.output;
     if done.from_edits && done.plans.is_empty() && done.unchanged.is_empty() {
         text.push(
@@ -249,6 +264,12 @@ pub(super) fn propose(proposed: Proposed, with: &ToolContext) -> Result<Reply, W
     }
     let places: Vec<PathBuf> = done.plans.iter().map(|one| PathBuf::from(&one.place)).collect();
     Ok(Reply::new(text, &summarize(&places, with), masker))
+}
+
+/// The tip of the protected branch, if that is known.
+fn protected_branch(session: &mut Session<'_>) -> Option<String> {
+    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session).ok()?;
+    Some(protected_tip(&tree).ok()??.to_string())
 }
 
 /// Tells an agent how to reply to a question, and stops asking one that gets nowhere.

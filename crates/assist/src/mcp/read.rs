@@ -1,6 +1,8 @@
 //! The tools that read objects and source files.
 
-use countersign_commands::Session;
+use countersign_commands::evidence::source_files::TextMatch;
+use countersign_commands::evidence::{Inspector, ObjectName};
+use countersign_commands::{EvidenceRequest, Session};
 use countersign_core::document::ids::Label;
 use countersign_manifest::emit;
 use countersign_project::workflow_error::WorkflowError;
@@ -13,13 +15,12 @@ use serde_json::Value;
 use super::pagination::page;
 use super::reply::{Reply, first_page};
 use super::tools::ToolContext;
-use crate::inspect::{Dependent, Inspector, Lookup, ObjectName, inspect};
 
 /// Entries of a list per page.
 const PAGE_ENTRIES: usize = 150;
 /// A longer source file is only named.
 const MAX_SOURCE_BYTES: usize = 12_000;
-const MAX_UNREAD: usize = 20;
+const MAX_REASONS: usize = 20;
 
 /// Which objects.
 #[derive(Deserialize, JsonSchema)]
@@ -78,23 +79,6 @@ pub(super) struct Objects {
 }
 
 #[derive(Serialize, JsonSchema)]
-pub(super) struct Object {
-    name: ObjectName,
-    /// The masked object; null if it takes several pages
-    object: Value,
-    /// The files that define or change it
-    files: Vec<String>,
-}
-
-#[derive(Serialize, JsonSchema)]
-pub(super) struct Dependents {
-    name: ObjectName,
-    dependents: Vec<Dependent>,
-    /// Whether everything was read and is listed
-    complete: bool,
-}
-
-#[derive(Serialize, JsonSchema)]
 pub(super) struct Files {
     files: Vec<File>,
     #[schemars(with = "i32")]
@@ -108,23 +92,56 @@ pub(super) struct File {
     targets: Vec<String>,
 }
 
+/// What to search for.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct WhichText {
+    /// Literal text, in any case
+    text: String,
+    /// Only in paths that begin with this
+    #[serde(default)]
+    under: String,
+    /// Page number of a long result, starting at 1
+    #[serde(default = "first_page")]
+    page: usize,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(super) struct Matches {
+    matches: Vec<TextMatch>,
+    #[schemars(with = "i32")]
+    total: usize,
+    /// The files whose secrets cannot be masked
+    unsearched: Vec<String>,
+}
+
 impl Which {
-    fn lookup(&self) -> Lookup {
-        let query = ObjectQuery {
+    fn query(&self) -> ObjectQuery {
+        ObjectQuery {
             kind: self.kind.clone(),
             namespace: self.namespace.clone(),
             name: self.name.clone(),
-        };
-        Lookup { env: self.environment.clone(), target: self.target.clone(), query }
+        }
+    }
+
+    fn scope(&self) -> EvidenceRequest {
+        EvidenceRequest {
+            env: self.environment.clone(),
+            target: self.target.clone(),
+            ..EvidenceRequest::default()
+        }
     }
 }
 
-fn with_inspector<T>(
-    lookup: &Lookup,
+pub(super) fn with_inspector<T>(
+    scope: &EvidenceRequest,
     with: &ToolContext,
     work: impl FnOnce(&mut Inspector<'_>, &mut Session<'_>) -> Result<T, WorkflowError>,
 ) -> Result<T, WorkflowError> {
-    inspect(lookup, &with.masker, &mut Session::silent(&with.context), work)
+    let session = &mut Session::silent(&with.context);
+    let project = session.project()?;
+    let trusted = session.trusted(false)?;
+    work(&mut Inspector::new(scope, &project, &trusted, &with.masker, session)?, session)
 }
 
 /// A reply from text whose values are masked already.
@@ -141,19 +158,13 @@ fn reply(
     Ok(Reply::new(page(&with.masker.mask_rendered(&text), number)?, data, &with.masker))
 }
 
-fn describe(ObjectName { target, api_version, kind, namespace, name }: &ObjectName) -> String {
-    let slash = if namespace.is_empty() { "" } else { "/" };
-    let version = if api_version.is_empty() { String::new() } else { format!(" ({api_version})") };
-    format!("{kind} {namespace}{slash}{name}{version} in {target}")
-}
-
+/// Names all that was not read, the first ones with their reasons.
 fn unread_lines(inspector: &Inspector<'_>, with: &ToolContext) -> Vec<String> {
-    inspector
-        .unread
-        .iter()
-        .take(MAX_UNREAD)
-        .map(|line| format!("Not read: {}", with.masker.mask_message(line)))
-        .collect()
+    let lines = inspector.unread().iter().enumerate().map(|(position, failure)| match position {
+        ..MAX_REASONS => format!("Not read: {}: {}", failure.what, failure.because),
+        _ => format!("Not read: {}", failure.what),
+    });
+    lines.map(|line| with.masker.mask_message(&line).to_string()).collect()
 }
 
 /// One page of a list, and the line that says how it goes on.
@@ -168,59 +179,66 @@ fn entries<T>(all: Vec<T>, number: usize) -> (Vec<T>, String) {
 }
 
 pub(super) fn list_objects(asked: &Which, with: &ToolContext) -> Result<Reply, WorkflowError> {
-    with_inspector(&asked.lookup(), with, |inspector, session| {
-        let all = inspector.list(session)?;
+    with_inspector(&asked.scope(), with, |inspector, session| {
+        let all = inspector.list(&asked.query(), session)?;
         let (total, (objects, footer), unread) =
             (all.len(), entries(all, asked.page), unread_lines(inspector, with));
         let lines: Vec<String> =
-            objects.iter().map(describe).chain([footer]).chain(unread.clone()).collect();
+            objects.iter().map(ToString::to_string).chain([footer]).chain(unread.clone()).collect();
         reply(&lines.join("\n"), 1, &Objects { objects, total, unread }, with)
     })
 }
 
 pub(super) fn read_object(asked: &Which, with: &ToolContext) -> Result<Reply, WorkflowError> {
-    with_inspector(&asked.lookup(), with, |inspector, session| {
-        let (name, object, files) = inspector.read(session)?;
-        let mut text = format!("{}:\n\n{}", describe(&name), emit::document(&object));
-        let object = if text.len() > MAX_SOURCE_BYTES { Value::Null } else { object };
-        if let Some(first) = files.first() {
-            text += &format!("\nIt comes from {}.\n", files.join(", "));
-            let source = inspector
-                .file(first, session)
-                .ok()
-                .filter(|source| source.len() <= MAX_SOURCE_BYTES);
+    with_inspector(&asked.scope(), with, |inspector, session| {
+        let mut found = inspector.read(&asked.query(), session)?;
+        let mut text = format!("{}:\n\n{}", found.name, emit::document(&found.object));
+        if text.len() > MAX_SOURCE_BYTES {
+            found.object = Value::Null;
+        }
+        if let Some(first) = found.files.first() {
+            text += &format!("\nIt comes from {}.\n", found.files.join(", "));
+            let source =
+                inspector.file(first).ok().filter(|source| source.len() <= MAX_SOURCE_BYTES);
             text.extend(source.map(|source| format!("\nThe file {first}:\n\n{source}")));
         }
-        reply(&text, asked.page, &Object { name, object, files }, with)
+        // The object was found, so only a few of these can matter: its files, or the Secrets of a pod.
+        if inspector.unread().len() <= MAX_REASONS {
+            text += &unread_lines(inspector, with).join("\n");
+        }
+        reply(&text, asked.page, &found, with)
     })
 }
 
 pub(super) fn read_dependents(asked: &Which, with: &ToolContext) -> Result<Reply, WorkflowError> {
-    with_inspector(&asked.lookup(), with, |inspector, session| {
-        let (name, dependents, is_all) = inspector.dependents(session)?;
-        let heading = format!(
-            "{}{} objects of the target depend on {}.",
-            if is_all { "" } else { "More than " },
-            dependents.len(),
-            describe(&name)
-        );
-        let (unread, lines) = (
-            unread_lines(inspector, with),
-            dependents
-                .iter()
-                .map(|one| format!("- {} depends on {} ({})", one.object, one.on, one.by)),
-        );
-        let (complete, lines): (_, Vec<String>) = (
-            is_all && unread.is_empty(),
-            [heading].into_iter().chain(lines).chain(unread).collect(),
-        );
-        reply(&lines.join("\n"), asked.page, &Dependents { name, dependents, complete }, with)
+    with_inspector(&asked.scope(), with, |inspector, session| {
+        let found = inspector.dependents(&asked.query(), session)?;
+        let mut lines = vec![found.heading()];
+        lines.extend(found.dependents.iter().map(ToString::to_string));
+        lines.extend(unread_lines(inspector, with));
+        reply(&lines.join("\n"), asked.page, &found, with)
     })
 }
 
+pub(super) fn search_files(asked: &WhichText, with: &ToolContext) -> Result<Reply, WorkflowError> {
+    let search = with_inspector(&EvidenceRequest::default(), with, |inspector, _| {
+        inspector.search(&asked.text, &asked.under)
+    })?;
+    let total = search.matches.len();
+    let (matches, footer) = entries(search.matches, asked.page);
+    let mut lines: Vec<String> = matches.iter().map(ToString::to_string).collect();
+    lines.push(footer);
+    lines.extend(search.unsearched.iter().map(|path| format!("Not searched: {path}")));
+    reply(&lines.join("\n"), 1, &Matches { matches, total, unsearched: search.unsearched }, with)
+}
+
 pub(super) fn list_files(asked: WhichFiles, with: &ToolContext) -> Result<Reply, WorkflowError> {
-    let lookup = Lookup { env: asked.environment, target: asked.target, ..Lookup::default() };
-    let all = with_inspector(&lookup, with, |inspector, session| inspector.files(session))?;
+    let scope = EvidenceRequest {
+        env: asked.environment,
+        target: asked.target,
+        ..EvidenceRequest::default()
+    };
+    let all = with_inspector(&scope, with, |inspector, _| Ok(inspector.sources().clone()))?;
     let all: Vec<File> = all
         .into_iter()
         .filter(|(path, _)| path.starts_with(&asked.under))
@@ -236,8 +254,10 @@ pub(super) fn list_files(asked: WhichFiles, with: &ToolContext) -> Result<Reply,
 }
 
 pub(super) fn read_file(asked: &WhichFile, with: &ToolContext) -> Result<Reply, WorkflowError> {
-    let text = with_inspector(&Lookup::default(), with, |inspector, session| {
-        inspector.file(asked.path.trim_start_matches("./"), session)
+    let text = with_inspector(&EvidenceRequest::default(), with, |inspector, _| {
+        inspector
+            .file(asked.path.trim_start_matches("./"))
+            .map_err(|error| error.hint("file_list has the paths"))
     })?;
     reply(&text, asked.page, &super::reply::Nothing {}, with)
 }

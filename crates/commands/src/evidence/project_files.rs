@@ -107,6 +107,38 @@ impl<'c> ProjectFiles<'c> {
         Ok(files)
     }
 
+    /// The values that `secretGenerator` reads from files and literals.
+    pub(crate) fn generator_values(&self) -> Vec<String> {
+        let mut texts: Vec<String> =
+            self.secret.iter().filter_map(|path| self.read_from_disk(path)).collect();
+        for path in self.paths.iter().filter(|path| is_kustomization_name(split(path).1)) {
+            for generator in list(&self.read_yaml(path), "/secretGenerator") {
+                texts.extend(
+                    list(generator, "/literals")
+                        .iter()
+                        .filter_map(Value::as_str)
+                        .map(str::to_owned),
+                );
+            }
+        }
+        let lines = texts.iter().flat_map(|text| text.lines()).filter(|line| !line.contains(' '));
+        lines.map(|line| line.split_once('=').map_or(line, |(_, value)| value).to_owned()).collect()
+    }
+
+    /// The text of a file in the last commit, and empty if it is new. `None` if nothing is committed.
+    pub fn committed(&self, path: &str) -> Result<Option<String>, WorkflowError> {
+        let Some(repository) = self.tree.as_ref().map(WorkTree::repository) else {
+            return Ok(None);
+        };
+        let Some(head) = repository.head()? else { return Ok(None) };
+        let bytes = repository.file(
+            &head,
+            &format!("{}{path}", self.prefix),
+            self.config.limits.max_read_bytes(),
+        )?;
+        Ok(Some(String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()))
+    }
+
     /// Why a path is not for models, whether or not it exists.
     fn obstacle(&self, path: &str) -> Option<&'static str> {
         let Ok(checked) = TargetPath::try_from(path.to_owned()) else {
@@ -167,7 +199,12 @@ impl<'c> ProjectFiles<'c> {
 
     /// The text on disk.
     pub fn original(&self, path: &str) -> Option<String> {
-        let (folder, name) = split(self.paths.get(path)?);
+        self.read_from_disk(self.paths.get(path)?)
+    }
+
+    /// Follows no link.
+    fn read_from_disk(&self, path: &str) -> Option<String> {
+        let (folder, name) = split(path);
         let most = u64::try_from(self.config.limits.max_bytes).unwrap_or(u64::MAX);
         String::from_utf8(
             files::open_folder(&self.project).ok()?.folder(folder).ok()?.read(name, most).ok()?,

@@ -76,9 +76,17 @@ impl PlanningContext<'_> {
     /// # Errors
     /// [`WorkflowError`], with each reason as a cause.
     pub fn ensure_will_apply(&self, plan: &Plan) -> Result<(), WorkflowError> {
-        if !self.args.agent.is_some_and(|agent| agent.can_correct) {
-            return Ok(());
+        if self.args.agent.is_some_and(|agent| agent.can_correct) {
+            Self::refuse_apply_errors(plan)?;
         }
+        Ok(())
+    }
+
+    /// Refuses a plan that will not apply.
+    ///
+    /// # Errors
+    /// [`WorkflowError`], with each reason as a cause.
+    pub fn refuse_apply_errors(plan: &Plan) -> Result<(), WorkflowError> {
         let effect = &plan.document().effect;
         let mut reasons = Vec::new();
         for error in &effect.will_not_apply {

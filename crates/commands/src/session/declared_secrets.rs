@@ -6,12 +6,14 @@ use std::path::Path;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::split;
 use countersign_manifest::object::is_kustomization_name;
+use countersign_manifest::{Limits, read};
 use countersign_project::config::{Config, Target};
 use countersign_project::custody::masked::Masker;
 use countersign_project::files;
 use countersign_project::secrets::declared::{DeclaredSecrets, is_hcl_file};
-use countersign_project::secrets::values;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::gitops::secret_values;
+use countersign_target::evidence::is_unlike_a_name;
 
 use super::{builds, checkout, masker};
 use crate::evidence::project_files::{ProjectFiles, unignored_files};
@@ -48,17 +50,10 @@ pub fn masker_for_model(session: &mut Session<'_>) -> Result<Masker, WorkflowErr
     let trusted = session.trusted(false)?;
     let config = &trusted.config;
     let masker = masker::build(&trusted, session)?;
-    let mut targets: Vec<NamedTarget<'_>> = config.all_targets().collect();
-    targets
-        .retain(|(.., target)| target.render_settings().is_some() || target.as_module().is_some());
-    if targets.is_empty() {
-        return Ok(masker);
-    }
-
     let files = ProjectFiles::list(config, session)?;
     let mut declared = masker.declared().clone();
     let mut sources = BTreeSet::new();
-    for named @ (.., target) in targets {
+    for named @ (.., target) in config.all_targets() {
         let paths = files.sources(target);
         if may_render_chart(target, &paths, &files) {
             match built_secret_values(config, named, session) {
@@ -69,14 +64,24 @@ pub fn masker_for_model(session: &mut Session<'_>) -> Result<Masker, WorkflowErr
         sources.extend(paths);
     }
 
-    // Objects and errors can repeat a value, so it is hidden in every text too.
-    let mut copies = Vec::new();
+    // Objects, errors and commits can repeat a value, so it is hidden in every text too.
+    let mut copies = files.generator_values();
     for path in &sources {
         let source = files.read(path).unwrap_or_default();
         let secrets = declared.ranges_in(path, &source).into_iter();
         let secrets = secrets.filter_map(|range| source.get(range));
-        copies.extend(secrets.filter(|secret| is_unlike_a_name(secret)).map(str::to_owned));
+        copies.extend(secrets.map(str::to_owned));
+        if source.contains("Secret") {
+            let documents = read::documents(&source, &Limits::default()).unwrap_or_default();
+            copies.extend(
+                documents
+                    .iter()
+                    .flat_map(|document| secret_values(&document.value))
+                    .filter(|value| !is_reference(value)),
+            );
+        }
     }
+    copies.retain(|secret| is_unlike_a_name(secret));
     Ok(masker.with_declared(declared).with_more(&copies))
 }
 
@@ -116,8 +121,7 @@ fn values_files(target: &Target, sources: &BTreeSet<String>) -> Vec<String> {
     sources.iter().filter(|_| is_chart).filter(is_values).cloned().collect()
 }
 
-/// A Secret also has host and user names. Hiding those everywhere would hide the objects so named.
-fn is_unlike_a_name(secret: &str) -> bool {
-    let is_words = secret.bytes().all(|c| c.is_ascii_lowercase() || b"-./_".contains(&c));
-    values::is_distinctive(secret) && !is_words
+/// A variable or a template stands for a secret, and other files have it too.
+fn is_reference(value: &str) -> bool {
+    value.contains("${") || value.contains("{{")
 }

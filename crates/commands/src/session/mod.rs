@@ -89,6 +89,11 @@ pub trait User {
         None
     }
 
+    /// Whether the author of the input is known not to have seen all of a file.
+    fn has_not_seen(&self, _path: &str) -> bool {
+        false
+    }
+
     /// Returns a callback for reporting progress from other threads.
     fn progress_callback(&self) -> ProgressCallback {
         Arc::new(|_| {})

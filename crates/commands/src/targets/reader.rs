@@ -112,6 +112,7 @@ impl<'a> TargetReader<'a> {
         let name: Label = "evidence".parse().map_err(WorkflowError::general)?;
         // Connecting requires a proposal, so use an empty one.
         let nothing = metadata(&self.trusted.config, named, name).proposal(Vec::new());
+        let nothing = self.trusted.bundle.with_risk_rules(nothing);
         let connection = connect::open_target(
             &nothing,
             ConnectOptions::default(),

@@ -17,7 +17,7 @@ pub fn prefix(environment: &Label) -> String {
 }
 
 /// The variables that are set for one environment only, by their plain names.
-pub(super) fn of(environment: &Label, all: &[(OsString, OsString)]) -> BTreeMap<String, String> {
+pub(crate) fn of(environment: &Label, all: &[(OsString, OsString)]) -> BTreeMap<String, String> {
     let prefix = prefix(environment);
     let mut own = BTreeMap::new();
     for (name, value) in all {
@@ -36,7 +36,7 @@ pub(super) fn of(environment: &Label, all: &[(OsString, OsString)]) -> BTreeMap<
 }
 
 /// `all`, with an environment's `own` variables in place of the shared ones.
-pub(super) fn overlay(
+pub(crate) fn overlay(
     all: &[(OsString, OsString)],
     own: &BTreeMap<String, String>,
 ) -> Vec<(OsString, OsString)> {

@@ -39,7 +39,11 @@ pub(super) fn to_manifests(
         }
         stream.push_str(&format!("---\n{}", emit::document(&object)));
     }
-    Ok(Manifests { files: objects::split(stream.as_bytes())?, hidden_values })
+    Ok(Manifests {
+        files: objects::split(stream.as_bytes())?,
+        hidden_values,
+        ..Manifests::default()
+    })
 }
 
 /// The objects of a YAML or JSON stream, each once. Several releases may print the same object.

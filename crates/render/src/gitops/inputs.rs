@@ -1,10 +1,12 @@
 //! Records what a build reads, so that a plan can bind it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::failure::{Built, Failure};
+use super::kustomize::Overlay;
 use super::tree::{Blob, Tree};
 
 /// What one application is built from.
@@ -46,6 +48,8 @@ pub(super) struct Inputs {
     pub(super) unavailable: BTreeSet<String>,
     /// Those of them that may mean this repository, because it has the path that was asked for.
     pub(super) aliases: BTreeSet<String>,
+    /// The local kustomizations that Kustomize was run on.
+    pub(super) overlays: Vec<Arc<Overlay>>,
 }
 
 /// A remote chart, base or file.
@@ -77,6 +81,7 @@ impl Inputs {
             has_undecrypted_secrets,
             unavailable,
             aliases,
+            overlays,
         } = other.clone();
         self.paths.extend(paths);
         self.nearby.extend(nearby);
@@ -96,6 +101,7 @@ impl Inputs {
         self.has_undecrypted_secrets |= has_undecrypted_secrets;
         self.unavailable.extend(unavailable);
         self.aliases.extend(aliases);
+        self.overlays.extend(overlays);
     }
 
     /// Whether all that was left out is a download or a plugin.

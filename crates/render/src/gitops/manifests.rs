@@ -28,6 +28,8 @@ pub struct Manifests {
     pub files: BTreeMap<String, String>,
     /// The values that were taken out of its Secrets, which the diff of a source must not show either.
     pub hidden_values: BTreeSet<String>,
+    /// The applications of which some or all objects are missing, each with the reason.
+    pub unrendered: BTreeMap<String, String>,
 }
 
 /// The clusters of an entry point that belong to a target, by name or server.
@@ -65,7 +67,7 @@ impl Destinations {
 }
 
 impl Deployment {
-    fn select(&self, wanted: &Destinations) -> Vec<&Node> {
+    pub(super) fn select(&self, wanted: &Destinations) -> Vec<&Node> {
         let selected = self.nodes.iter().filter(|node| {
             let is_it =
                 |one| *self.cluster_names.get(one).unwrap_or(one) == node.application.destination;
@@ -253,7 +255,9 @@ impl Engine {
     ) -> Result<Manifests, RenderError> {
         let nodes = deployment.select(wanted);
         let layout = self.conclude(self.lay_out(&nodes, &scopes(&nodes)))?;
-        Ok(Manifests { files: texts(layout), hidden_values: secret_values_of(&nodes) })
+        let with_gaps = nodes.iter().filter(|node| !node.inputs.gaps.is_empty());
+        let unrendered = with_gaps.map(|node| (node.application.id(), node.reason())).collect_map();
+        Ok(Manifests { files: texts(layout), hidden_values: secret_values_of(&nodes), unrendered })
     }
 
     /// Compares what a target deploys at two commits.

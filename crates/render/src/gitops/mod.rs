@@ -26,6 +26,7 @@ mod kustomize;
 mod last_sync;
 mod manifests;
 mod marking;
+mod origins;
 mod outline;
 mod output;
 mod ownership;

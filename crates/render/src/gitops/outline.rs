@@ -154,7 +154,11 @@ impl Context<'_> {
         {
             return self.skip(inputs);
         }
-        self.engine.build_overlay(&overlay).inspect_err(|_| inputs.widen())
+        let output = self.engine.build_overlay(&overlay).inspect_err(|_| inputs.widen())?;
+        if place.tree.is_local {
+            inputs.overlays.push(Arc::new(overlay));
+        }
+        Ok(output)
     }
 
     /// Renders the release of an application, unless an outline can skip it.

@@ -31,6 +31,10 @@ pub(super) struct Object {
     pub(super) text: Option<String>,
     /// Whether it is from the `crds` folder of a chart.
     pub(super) is_chart_crd: bool,
+    /// The file that it was parsed from, or a description of the output that had it.
+    pub(super) file: String,
+    /// The template that Helm names for it, from the root of the chart; or else empty.
+    pub(super) template: String,
 }
 
 /// What discovery needs to know about built objects.
@@ -174,6 +178,7 @@ pub(super) fn parse_documents(name: &str, bytes: &[u8]) -> Built<Vec<Object>> {
     let documents = read::documents(text, &limits)
         .map_err(|problems| problems.first().into_iter().fold(invalid(), Failure::because))?;
     let (mut found, mut is_chart_crd) = (Vec::new(), false);
+    let mut template = "";
     let mut end = 0;
     for document in documents {
         // Helm names a file of `crds` once, before its first document, which may be empty.
@@ -181,15 +186,25 @@ pub(super) fn parse_documents(name: &str, bytes: &[u8]) -> Built<Vec<Object>> {
         let header = lines.take_while(|line| line.is_empty() || line.starts_with(['#', '-']));
         if let Some(source) = header.filter_map(|line| line.strip_prefix("# Source: ")).last() {
             is_chart_crd = source.contains("/crds/") && !source.contains("/templates/");
+            template = source.split_once('/').map_or("", |(_chart, path)| path);
         }
         end = document.span.end;
         let written = text.get(document.span).filter(|text| text.contains('$'));
+        let origin =
+            Object { file: name.to_owned(), template: template.to_owned(), ..Object::default() };
         match object::into_list_items(document.value) {
-            Ok(items) => found.extend(items.into_iter().map(Object::from)),
+            Ok(items) => {
+                found.extend(items.into_iter().map(|value| Object { value, ..origin.clone() }))
+            }
             Err(Value::Null) => {}
             Err(value) => {
                 let is_chart_crd = is_chart_crd && value.text("kind") == "CustomResourceDefinition";
-                found.push(Object { value, text: written.map(str::to_owned), is_chart_crd });
+                found.push(Object {
+                    value,
+                    text: written.map(str::to_owned),
+                    is_chart_crd,
+                    ..origin
+                });
             }
         }
     }

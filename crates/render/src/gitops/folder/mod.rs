@@ -59,13 +59,13 @@ pub(crate) struct FolderSources {
     content: Result<Content, String>,
     /// What can still be built, if only downloads or plugins are missing.
     available: Option<Content>,
-    inputs: Inputs,
+    pub(super) inputs: Inputs,
     /// What the job reads, or could read if it did not fail.
     pub(crate) reads: Reads,
 }
 
 #[derive(Clone)]
-enum Content {
+pub(super) enum Content {
     Absent,
     Kustomization(Overlay),
     Chart(Arc<Chart>, Release),
@@ -123,7 +123,7 @@ impl FolderSources {
         }
     }
 
-    fn content(&self) -> Result<&Content, RenderError> {
+    pub(super) fn content(&self) -> Result<&Content, RenderError> {
         self.content.as_ref().map_err(|reason| RenderError::Sources(reason.clone()))
     }
 }

@@ -8,6 +8,7 @@
 mod charts;
 mod ksops;
 mod names;
+mod origins;
 mod references;
 
 use std::collections::{BTreeMap, BTreeSet};

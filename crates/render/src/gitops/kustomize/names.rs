@@ -61,7 +61,7 @@ impl Overlay {
     }
 
     /// This overlay and all below it, each with the relative path that leads to it.
-    fn with_bases(&self) -> Vec<(&Self, String)> {
+    pub(super) fn with_bases(&self) -> Vec<(&Self, String)> {
         let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
         let mut open = vec![(self, String::new())];
         while let Some((overlay, path)) = open.pop() {
@@ -77,7 +77,7 @@ impl Overlay {
 }
 
 /// Joins two relative paths as Go's `filepath.Join` does. The result may start with `..`.
-fn follow(folder: &str, entry: &str) -> String {
+pub(super) fn follow(folder: &str, entry: &str) -> String {
     let mut parts = Vec::new();
     for part in folder.split('/').chain(entry.split('/')) {
         match part {

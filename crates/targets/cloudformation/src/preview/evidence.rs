@@ -158,7 +158,8 @@ fn gather_events(stack: &LiveStack, client: &AwsClient, gathered: &mut FactSet) 
     gathered.facts.push(fact);
 }
 
-fn gather_cost(client: &AwsClient, gathered: &mut FactSet) {
+/// Adds what Cost Explorer reports for the account.
+pub fn gather_cost(client: &AwsClient, gathered: &mut FactSet) {
     let mut spent = match client.cost_by_service(countersign_project::clock::now()) {
         Ok(spent) => spent,
         Err(failure) => return gathered.record_failure("cost", failure.to_string()),

@@ -43,6 +43,7 @@ pub use connection::{AccountConnection, AwsConnector};
 pub use desired::{STUCK_STATUSES, is_busy};
 pub use drift::drift_notes;
 pub use error::{AccountMismatch, ObserveError};
+pub use evidence::gather_cost;
 pub use target::StackTarget;
 pub use templates::{ComparedTemplates, TemplatePair, observe_templates};
 

@@ -11,6 +11,7 @@ use countersign_plan::check::Observed;
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::files;
 use countersign_target::Inspect;
+use countersign_target::evidence::findings::Coverage;
 use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question};
 
 use super::evidence::{gather, inventory};
@@ -75,8 +76,7 @@ impl Preview for Directory<'_> {
 
 impl Inspect for Directory<'_> {
     fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError> {
-        let tree = Tree::read(self.project, &self.target, self.limits)?;
-        Ok(gather(question, tree, &self.target))
+        Ok(gather(question, self.objects(&ObjectQuery::default())?, &Coverage::Declared))
     }
 
     fn objects(&self, query: &ObjectQuery) -> Result<Inventory, ObserveError> {

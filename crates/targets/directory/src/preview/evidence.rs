@@ -2,6 +2,7 @@
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::IdParts;
+use countersign_plan::built::records::Record;
 use countersign_project::config::DirectoryTarget;
 use countersign_target::evidence::object::{describe_containers, safe_fields, summarize, text};
 use countersign_target::evidence::{
@@ -35,7 +36,7 @@ pub(super) fn inventory(
     );
     for (file, object) in tree.objects().filter(|(file, _)| file.patch_of.is_none()) {
         let resource = tree.with_default_namespace(&object.named);
-        if query.matches(&resource) {
+        if query.matches(&resource) && Record::of(&resource.id()).is_none() {
             let file =
                 target.render.is_none().then(|| format!("{}{}", target.path.prefix(), file.path));
             found.objects.push(FoundObject::new(resource, object.value.clone(), file));
@@ -46,10 +47,13 @@ pub(super) fn inventory(
 }
 
 /// Returns one fact per object, and what follows from the objects together.
-pub(super) fn gather(question: &Question, tree: Tree, target: &DirectoryTarget) -> FactSet {
-    let Inventory { objects, unread } =
-        inventory(&ObjectQuery::default(), tree, target).without(&question.ignored);
-    let mut gathered = FactSet { facts: Vec::new(), missing: unread.into_iter().collect() };
+pub(super) fn gather(
+    question: &Question,
+    all: Inventory,
+    coverage: &findings::Coverage,
+) -> FactSet {
+    let Inventory { objects, unread } = all.without(&question.ignored);
+    let mut gathered = FactSet { missing: unread.into_iter().collect(), ..FactSet::default() };
     for FoundObject { resource, value, file } in &objects {
         let IdParts { group, kind, namespace, name } = &*resource.id();
         let place = file.as_ref().map(|file| format!(" in {file}")).unwrap_or_default();
@@ -69,9 +73,12 @@ pub(super) fn gather(question: &Question, tree: Tree, target: &DirectoryTarget) 
             fact.details = safe_fields(value);
         }
         gathered.facts.push(fact);
+        if question.with_cost {
+            gathered.billable.push((resource.clone(), value.clone()));
+        }
     }
     let objects = objects.into_iter().map(|one| (one.resource.id(), one.value)).collect_map();
-    findings::add_facts(objects, &findings::Coverage::Declared, question, &mut gathered);
+    findings::add_facts(objects, coverage, question, &mut gathered);
     gathered
 }
 

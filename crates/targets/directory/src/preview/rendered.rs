@@ -13,7 +13,8 @@ use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::secrets::manifest_files;
 use countersign_render::{BUILD_INPUTS_FILE, Manifests};
 use countersign_target::Inspect;
-use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question};
+use countersign_target::evidence::findings::Coverage;
+use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question, ReadFailure};
 use thiserror::Error;
 
 use super::evidence::{gather, inventory};
@@ -138,10 +139,22 @@ impl Preview for RenderedDirectory<'_> {
 
 impl Inspect for RenderedDirectory<'_> {
     fn evidence(&self, question: &Question) -> Result<FactSet, ObserveError> {
-        Ok(gather(question, self.tree_without(&[])?, self.target))
+        let coverage = if self.built.unrendered.is_empty() {
+            Coverage::Declared
+        } else {
+            Coverage::PartlyRendered
+        };
+        Ok(gather(question, self.objects(&ObjectQuery::default())?, &coverage))
     }
 
     fn objects(&self, query: &ObjectQuery) -> Result<Inventory, ObserveError> {
-        Ok(inventory(query, self.tree_without(&[])?, self.target))
+        let mut found = inventory(query, self.tree_without(&[])?, self.target);
+        found.unread.extend(self.built.unrendered.iter().map(|(application, reason)| {
+            ReadFailure {
+                what: application.clone(),
+                because: format!("not all of its objects were rendered: {reason}"),
+            }
+        }));
+        Ok(found)
     }
 }

@@ -1,5 +1,6 @@
 //! Looks up objects in the namespaces of a target.
 
+use countersign_manifest::document::json::text;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{ApiError, Cluster, Kind, ObjectRef};
@@ -10,6 +11,7 @@ use serde_json::json;
 use super::connection::ClusterConnection;
 use super::error::ObserveError;
 use super::observer::{MAX_CONCURRENCY, Observer};
+use super::pod_secrets::{self, PodSecrets};
 
 /// Kinds that are read only when they are named: secret, or records of controllers.
 const ONLY_BY_NAME: [&str; 11] = [
@@ -92,9 +94,45 @@ pub(super) fn find(
                     .push(ReadFailure { what: plural, because: failure.to_string() }),
             }
         }
+        // Of a list, only the names are shown.
+        if query.name.is_some() {
+            hide_secrets_of_pods(&mut inventory, &observer).await?;
+        }
         inventory.objects.sort_by(|a, b| a.resource.cmp(&b.resource));
         Ok(inventory)
     })
+}
+
+/// The messages in the status and the events of a pod can quote its Secrets.
+async fn hide_secrets_of_pods(
+    inventory: &mut Inventory,
+    observer: &Observer,
+) -> Result<(), ObserveError> {
+    let kinds = observer.kinds().await?;
+    for FoundObject { resource, value, .. } in &mut inventory.objects {
+        let subject = value.get("involvedObject").or(value.get("regarding"));
+        let names = match (resource.kind.as_str(), subject, kinds.preferred("", "Pod")) {
+            ("Pod", ..) => pod_secrets::used_by(value),
+            ("Event", Some(subject), Some(kind)) if text(subject, "/kind") == "Pod" => {
+                let pods = observer.cluster().list(kind, &resource.namespace).await;
+                let pods = pods.map_err(|failure| observer.redact_error(failure))?;
+                // The pod may be gone, and have a successor with the same Secrets.
+                let name = text(subject, "/name");
+                let stem = name.rsplit_once('-').map_or(name, |(stem, _)| stem);
+                let related =
+                    pods.iter().filter(|pod| text(pod, "/metadata/name").starts_with(stem));
+                related.flat_map(pod_secrets::used_by).collect()
+            }
+            _ => continue,
+        };
+        let secrets = PodSecrets::read(names, observer).await?;
+        secrets.hide_in_messages(value);
+        inventory.unread.extend(secrets.unread.iter().map(|name| ReadFailure {
+            what: format!("Secret {name}"),
+            because: PodSecrets::NOT_MASKED.to_owned(),
+        }));
+    }
+    Ok(())
 }
 
 async fn read(

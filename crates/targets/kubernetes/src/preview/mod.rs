@@ -20,6 +20,7 @@ mod observer;
 mod patch_conflicts;
 mod gitops_owner;
 mod field_path;
+mod pod_secrets;
 mod quota;
 mod connection;
 mod dry_run;

@@ -1,7 +1,10 @@
 //! Gathers evidence about a root module from its files and its state. It does not plan, because
 //! planning runs the module's data sources.
 
+use countersign_manifest::document::root_module;
 use countersign_project::config::OpentofuTarget;
+use countersign_risk::rules::cloud::{self, NetEffect};
+use countersign_risk::rules::{RuleSet, Subject};
 use countersign_target::evidence::object::{list, text};
 use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use countersign_target::values::entries;
@@ -29,6 +32,9 @@ pub(super) fn gather(
         return Err(ObserveError::OtherState { found: lineage.to_owned(), pinned: pinned.clone() });
     }
     let mut gathered = FactSet::default();
+    // The files were validated when the policies were loaded.
+    let rules = RuleSet::with_files(&module.proposal.risk_rules).unwrap_or_default();
+    let mut risks = Vec::new();
     for resource in list(&state, "/resources").iter().filter(|one| text(one, "/mode") == "managed")
     {
         for instance in list(resource, "/instances") {
@@ -39,9 +45,25 @@ pub(super) fn gather(
                     (_, "") => (Topic::Slow, 0, "as of the last apply"),
                     _ => (Topic::Broken, 5, "left over from a replacement"),
                 };
+            let is_asked_for = question.about.iter().any(|about| is_within(&address, about));
+            let type_name = text(resource, "/type");
+            let attributes = without_secrets(instance, module.target);
+            let flagged = flagged_by(&rules, type_name, &attributes);
+            if !flagged.is_empty() {
+                let fact = Fact::new(
+                    Topic::Exposed,
+                    Source::Objects,
+                    format!("risk/{address}"),
+                    "a plan that created it would be flagged:",
+                );
+                risks.push(Fact { weight: 5, is_asked_for, details: flagged, ..fact });
+            }
+            if question.with_cost {
+                gathered.billable.push((root_module::resource(type_name, &address), attributes));
+            }
             gathered.facts.push(Fact {
                 weight,
-                is_asked_for: question.about.iter().any(|about| is_within(&address, about)),
+                is_asked_for,
                 details: safe_attributes(instance, module.target),
                 ..Fact::new(topic, Source::Objects, format!("resource/{address}"), line)
             });
@@ -52,6 +74,7 @@ pub(super) fn gather(
         module.target.path,
         gathered.facts.len()
     );
+    gathered.facts.extend(risks);
     let describe = |name: String| match module.target.variables.contains_key(&name) {
         true => format!("variable {name} (fixed by the configuration)"),
         false => format!("variable {name}"),
@@ -79,25 +102,37 @@ fn is_within(address: &str, outer: &str) -> bool {
     address.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
-/// The top-level numbers, booleans and allowed strings that are neither marked nor named as secret.
-fn safe_attributes(instance: &Value, target: &OpentofuTarget) -> Vec<String> {
+/// What the risk rules say about creating a resource as it is.
+fn flagged_by(rules: &RuleSet, type_name: &str, attributes: &Value) -> Vec<String> {
+    let account = text(attributes, "/arn").split(':').nth(4).unwrap_or_default();
+    let creation = Subject::new(type_name, &Value::Null, attributes);
+    let matches = cloud::evaluate(rules, &creation, account, &NetEffect::default()).matches;
+    let flagged = matches.into_iter().filter(|rule| !rule.flags.is_empty());
+    flagged.map(|rule| rule.says.into_owned()).collect()
+}
+
+/// The attributes that are neither marked nor named as secret.
+fn without_secrets(instance: &Value, target: &OpentofuTarget) -> Value {
     let sensitive: Vec<&str> =
         list(instance, "/sensitive_attributes").iter().map(|path| text(path, "/0/value")).collect();
-    let is_safe = |(name, value): &(&String, &Value)| {
-        let is_allowed = match value {
-            Value::Bool(_) | Value::Number(_) => true,
-            Value::String(text) => {
-                !text.is_empty()
-                    && name.rsplit('_').next().is_some_and(|word| SAFE_WORDS.contains(&word))
-            }
-            Value::Null | Value::Array(_) | Value::Object(_) => false,
-        };
-        is_allowed
-            && !sensitive.contains(&name.as_str())
-            && !is_secret(name, value, &target.not_secret)
-    };
-    let attributes = entries(instance, "attributes");
-    attributes.filter(is_safe).map(|(name, value)| format!("{name} = {value}")).collect()
+    let plain = entries(instance, "attributes").filter(|(name, value)| {
+        !sensitive.contains(&name.as_str()) && !is_secret(name, value, &target.not_secret)
+    });
+    plain.map(|(name, value)| (name.clone(), value.clone())).collect()
+}
+
+/// Of those, the top-level numbers, booleans and allowed strings.
+fn safe_attributes(instance: &Value, target: &OpentofuTarget) -> Vec<String> {
+    let attributes = without_secrets(instance, target);
+    let safe = attributes.as_object().into_iter().flatten().filter(|(name, value)| match value {
+        Value::Bool(_) | Value::Number(_) => true,
+        Value::String(text) => {
+            !text.is_empty()
+                && name.rsplit('_').next().is_some_and(|word| SAFE_WORDS.contains(&word))
+        }
+        Value::Null | Value::Array(_) | Value::Object(_) => false,
+    });
+    safe.map(|(name, value)| format!("{name} = {value}")).collect()
 }
 
 #[cfg(test)]

@@ -11,9 +11,19 @@ mod rank;
 
 use std::collections::BTreeSet;
 
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_project::secrets::values;
+use serde_json::Value;
+
 pub use countersign_project::config::EvidenceKind as Source;
 pub use inventory::{FoundObject, Inventory, ObjectQuery};
 pub use report::{Evidence, EvidenceHeader, FactIds, estimate_tokens, has_placeholder};
+
+/// A Secret also has host and user names. Hiding those everywhere would hide the objects so named.
+pub fn is_unlike_a_name(secret: &str) -> bool {
+    let is_words = secret.bytes().all(|c| c.is_ascii_lowercase() || b"-./_".contains(&c));
+    values::is_distinctive(secret) && !is_words
+}
 
 /// What the user wants to know.
 #[derive(Clone, Debug, Default)]
@@ -68,6 +78,8 @@ pub enum Topic {
     Unused,
     /// What money is spent on.
     Cost,
+    /// Which objects and files there are.
+    Index,
 }
 
 impl Topic {
@@ -81,6 +93,7 @@ impl Topic {
             Self::Connected => "What uses each object",
             Self::Unused => "What seems unused",
             Self::Cost => "Cost",
+            Self::Index => "What there is",
         }
     }
 }
@@ -143,6 +156,10 @@ pub struct FactSet {
     pub facts: Vec<Fact>,
     /// What could not be read, and so is unknown rather than absent.
     pub missing: BTreeSet<ReadFailure>,
+    /// The Secrets that could not be read, so that their values may be in logs, events and status.
+    pub unmasked_secrets: BTreeSet<String>,
+    /// For a question about cost, all that may have a price. These values are never shown.
+    pub billable: Vec<(ResourceRef, Value)>,
 }
 
 impl FactSet {
@@ -155,5 +172,7 @@ impl FactSet {
     pub fn append(&mut self, other: Self) {
         self.facts.extend(other.facts);
         self.missing.extend(other.missing);
+        self.unmasked_secrets.extend(other.unmasked_secrets);
+        self.billable.extend(other.billable);
     }
 }

@@ -62,14 +62,11 @@ pub(super) fn topics(question: &Question) -> Vec<Topic> {
 pub(super) fn sort(facts: &mut Vec<Fact>, question: &Question) {
     let topics = topics(question);
     let text = question.text.to_lowercase();
-    let is_named = |fact: &Fact| {
-        let name = fact.id.rsplit('/').next().unwrap_or_default();
-        fact.is_asked_for || (name.len() > 2 && has_word(&text, &name.to_lowercase()))
-    };
     facts.sort_by_cached_key(|fact| {
         let of_topic = topics.contains(&fact.topic);
         (
-            !is_named(fact),
+            fact.topic != Topic::Index,
+            !is_named(fact, &text),
             !of_topic && fact.weight < 5,
             9 - fact.weight.min(9),
             fact.topic,
@@ -79,6 +76,19 @@ pub(super) fn sort(facts: &mut Vec<Fact>, question: &Question) {
         )
     });
     facts.dedup_by(|a, b| a.id == b.id);
+}
+
+/// Whether a fact is a finding, or has to do with the question. Most objects have the topic `Slow`.
+pub(super) fn is_relevant(fact: &Fact, question: &Question) -> bool {
+    fact.weight > 1
+        || fact.topic == Topic::Index
+        || is_named(fact, &question.text.to_lowercase())
+        || (fact.topic != Topic::Slow && topics(question).contains(&fact.topic))
+}
+
+fn is_named(fact: &Fact, lowercase_question: &str) -> bool {
+    let name = fact.id.rsplit('/').next().unwrap_or_default();
+    fact.is_asked_for || (name.len() > 2 && has_word(lowercase_question, &name.to_lowercase()))
 }
 
 pub(super) fn has_word(text: &str, word: &str) -> bool {

@@ -12,8 +12,14 @@ use super::{Fact, FactSet, Question, ReadFailure, Source, Topic, rank};
 const BYTES_PER_TOKEN: f64 = 2.5;
 /// Room for the headings of all sections and the counts of what they omit.
 const HEADING_BYTES: usize = 250;
-/// Maximum length of a detail line.
+/// Each look-up repeats what could not be read.
+const MAX_FAILURE_BYTES: usize = 6_000;
+
+/// Maximum length of a detail line, except in files.
 const MAX_LINE_CHARS: usize = 400;
+
+/// Of more facts than this, only the findings and those about the question are shown unasked.
+const FEW_FACTS: usize = 150;
 /// Replaces the rest of a longer line.
 const CUT_MARKER: &str = "<cut>";
 
@@ -37,6 +43,7 @@ pub struct Evidence {
     /// Ids of facts that were omitted or reduced to their summary.
     shortened: Vec<String>,
     sources: BTreeSet<Source>,
+    unmasked_secrets: BTreeSet<String>,
 }
 
 impl Evidence {
@@ -48,7 +55,7 @@ impl Evidence {
         tokens: usize,
         masker: &Masker,
     ) -> Self {
-        let FactSet { mut facts, missing } = gathered;
+        let FactSet { mut facts, missing, unmasked_secrets, billable: _ } = gathered;
         rank::sort(&mut facts, question);
         let budget = tokens_to_bytes(tokens);
         let mut text = String::new();
@@ -57,17 +64,20 @@ impl Evidence {
             let _written = writeln!(text, "Question: {}", one_line(asked.as_str()));
         }
         let _written = writeln!(text, "Target {}, read at {}.", heading.target, heading.at);
-        // Templates and files are long and reveal the most, so they are only listed unless asked for.
-        let (listed, facts): (Vec<Fact>, Vec<Fact>) = facts.into_iter().partition(|fact| {
-            matches!(fact.source, Source::Templates | Source::Files) && !fact.is_asked_for
-        });
-        let failures = missing.iter().map(|ReadFailure { what, because }| {
-            format!("- {}: {}", one_line(what), one_line(masker.mask_text(because).as_str()))
-        });
-        let failures = list_section("Could not be read", failures, "\n", budget / 5);
+        let are_few = facts.len() <= FEW_FACTS;
+        let (facts, listed): (Vec<Fact>, Vec<Fact>) =
+            facts.into_iter().partition(|fact| match fact.source {
+                // Templates are long and reveal the most, so they are only listed unless asked for.
+                Source::Templates => fact.is_asked_for,
+                _ => are_few || rank::is_relevant(fact, question),
+            });
+        let failures = failure_section(&missing, budget / 4, masker);
         let room = budget.saturating_sub(text.len() + failures.len());
         let mut taken = FactSelection::within_budget(&facts, room, masker);
-        taken.shortened.splice(..0, listed.into_iter().map(|fact| fact.id));
+        let (templates, others): (Vec<Fact>, Vec<Fact>) =
+            listed.into_iter().partition(|fact| fact.source == Source::Templates);
+        taken.shortened.splice(..0, templates.into_iter().map(|fact| fact.id));
+        taken.shortened.extend(others.into_iter().map(|fact| fact.id));
         // Order topics by their highest-ranked fact.
         let mut topics: Vec<Topic> = Vec::new();
         for (topic, _) in &taken.texts {
@@ -75,6 +85,8 @@ impl Evidence {
                 topics.push(*topic);
             }
         }
+        // The index gets its room first, and is read last.
+        topics.sort_by_key(|topic| *topic == Topic::Index);
         for topic in topics {
             let of_topic = taken.texts.iter().filter(|(one, _)| *one == topic);
             let lines: String = of_topic.map(|(_, text)| text.as_str()).collect();
@@ -82,31 +94,46 @@ impl Evidence {
                 let _written = write!(text, "\n## {}\n{lines}", topic.title());
             }
         }
-        if taken.texts.is_empty() && taken.shortened.is_empty() {
+        if taken.texts.is_empty() && taken.shortened.is_empty() && missing.is_empty() {
             text.push_str("\nNothing was found.\n");
         }
-        append_omitted_ids(&mut text, &taken.shortened, budget.saturating_sub(failures.len()));
+        let end = budget.saturating_sub(failures.len()).min(text.len() + budget / 10);
+        append_omitted_ids(&mut text, &taken.shortened, end, masker);
         text.push_str(&failures);
-        Self::from_selection(&text, taken, masker)
+        Self::from_selection(&text, taken, unmasked_secrets, masker)
     }
 
-    /// Renders the requested facts, and reports unknown ids.
-    pub fn for_ids(wanted: &FactIds, facts: &[Fact], tokens: usize, masker: &Masker) -> Self {
-        let found: Vec<Fact> =
-            facts.iter().filter(|fact| wanted.contains(&fact.id)).cloned().collect();
-        let taken = FactSelection::within_budget(&found, tokens_to_bytes(tokens), masker);
+    /// Renders the facts that were looked up, in their order.
+    pub fn of_look_ups(found: FactSet, tokens: usize, masker: &Masker) -> Self {
+        let budget = tokens_to_bytes(tokens);
+        let failures = failure_section(&found.missing, (budget / 4).min(MAX_FAILURE_BYTES), masker);
+        let room = budget.saturating_sub(failures.len());
+        let taken = FactSelection::within_budget(&found.facts, room, masker);
         let mut text: String = taken.texts.iter().map(|(_, text)| text.as_str()).collect();
-        for id in wanted.iter().filter(|id| !found.iter().any(|fact| fact.id == **id)) {
-            let _written =
-                writeln!(text, "{}: there is no such id", masker.mask_text(&one_line(id)));
-        }
-        append_omitted_ids(&mut text, &taken.shortened, tokens_to_bytes(tokens));
-        Self::from_selection(&text, taken, masker)
+        append_omitted_ids(&mut text, &taken.shortened, room, masker);
+        text.push_str(&failures);
+        Self::from_selection(&text, taken, found.unmasked_secrets, masker)
     }
 
-    fn from_selection(text: &str, taken: FactSelection, masker: &Masker) -> Self {
+    fn from_selection(
+        text: &str,
+        taken: FactSelection,
+        unmasked_secrets: BTreeSet<String>,
+        masker: &Masker,
+    ) -> Self {
         let FactSelection { shown, shortened, sources, .. } = taken;
-        Self { text: masker.mask_facts(text), shown, shortened, sources }
+        Self { text: masker.mask_rendered(text), shown, shortened, sources, unmasked_secrets }
+    }
+
+    /// The Secrets that could not be read, so that their values may be in the text.
+    pub fn unmasked_secrets(&self) -> &BTreeSet<String> {
+        &self.unmasked_secrets
+    }
+
+    /// The paths of the files that are in it from their first line to their last.
+    pub fn whole_files(&self) -> impl Iterator<Item = &str> {
+        let complete = self.shown.iter().filter(|id| !self.shortened.contains(id));
+        complete.filter_map(|id| id.strip_prefix("file/"))
     }
 
     /// The text, exactly as it is displayed and sent.
@@ -147,7 +174,6 @@ impl Evidence {
     clippy::cast_sign_loss,
     reason = "an estimate"
 )]
-/// Estimates how many tokens a model needs for a text.
 pub fn estimate_tokens(text: &str) -> usize {
     (text.len() as f64 / BYTES_PER_TOKEN).ceil() as usize
 }
@@ -202,22 +228,14 @@ impl FactSelection {
 /// Renders the lines of a fact that fit in `max_bytes`, and returns whether these are all.
 /// Untrusted lines are prefixed with `|`, so they cannot imitate our own.
 fn render_fact(fact: &Fact, max_bytes: usize, masker: &Masker) -> (String, bool) {
-    let mask = |text: &str| match fact.is_quoted {
-        true => masker.mask_text(text),
-        false => masker.mask_facts(text),
-    };
-    let mut text =
-        format!("- {}: {}\n", one_line(&fact.id), one_line(masker.mask_facts(&fact.line).as_str()));
+    let heading = masker.mask_facts(&one_line(&fact.line));
+    let mut text = format!("- {}: {heading}\n", masker.mask_facts(&one_line(&fact.id)));
     if text.len() > max_bytes {
         return (String::new(), false);
     }
     let bar = if fact.is_quoted { "  | " } else { "  " };
     for (index, detail) in fact.details.iter().enumerate() {
-        let mut line = one_line(mask(detail).as_str());
-        if let Some((end, _)) = line.char_indices().nth(MAX_LINE_CHARS) {
-            line.replace_range(end.., CUT_MARKER);
-        }
-        let line = format!("{bar}{line}\n");
+        let line = format!("{bar}{}\n", render_detail(fact, detail, masker));
         if text.len() + line.len() > max_bytes {
             let _written = writeln!(text, "  ({} more lines)", fact.details.len() - index);
             return (text, false);
@@ -225,6 +243,33 @@ fn render_fact(fact: &Fact, max_bytes: usize, masker: &Masker) -> (String, bool)
         text.push_str(&line);
     }
     (text, true)
+}
+
+fn render_detail(fact: &Fact, detail: &str, masker: &Masker) -> String {
+    // Files were masked as a whole. An edit has to quote them exactly as they are now.
+    if fact.source == Source::Files {
+        return detail.replace(|letter: char| letter.is_control() && letter != '\t', " ");
+    }
+    let masked = if fact.is_quoted { masker.mask_text(detail) } else { masker.mask_facts(detail) };
+    let mut line = masker.mask_facts(&one_line(masked.as_str())).to_string();
+    if let Some((end, _)) = line.char_indices().nth(MAX_LINE_CHARS) {
+        line.replace_range(end.., CUT_MARKER);
+    }
+    line
+}
+
+/// Names what could not be read. If there is no room for the reasons, the names go first.
+fn failure_section(missing: &BTreeSet<ReadFailure>, max_bytes: usize, masker: &Masker) -> String {
+    let names =
+        missing.iter().map(|failure| masker.mask_facts(&one_line(&failure.what)).to_string());
+    let lines = names.clone().zip(missing).map(|(name, failure)| {
+        format!("- {name}: {}", one_line(masker.mask_text(&failure.because).as_str()))
+    });
+    let whole = list_section("Could not be read", lines, "\n", usize::MAX);
+    if whole.len() <= max_bytes {
+        return whole;
+    }
+    list_section("Could not be read (the id `unread` has the reasons)", names, ", ", max_bytes)
 }
 
 /// Whether a text has a marker that evidence shows in place of a secret or the end of a long line.
@@ -250,8 +295,9 @@ fn one_line(text: &str) -> String {
 }
 
 /// Lists omitted facts in what is left of `budget`.
-fn append_omitted_ids(text: &mut String, ids: &[String], budget: usize) {
-    let (ids, room) = (ids.iter().map(|id| one_line(id)), budget.saturating_sub(text.len()));
+fn append_omitted_ids(text: &mut String, ids: &[String], budget: usize, masker: &Masker) {
+    let ids = ids.iter().map(|id| masker.mask_facts(&one_line(id)).to_string());
+    let room = budget.saturating_sub(text.len());
     text.push_str(&list_section("Shortened or left out", ids, ", ", room));
 }
 
@@ -295,7 +341,7 @@ mod tests {
         let question =
             Question { text: "what is wrong with web?".to_owned(), ..Question::default() };
         let heading = EvidenceHeader { target: "prod/main".to_owned(), at: "now".to_owned() };
-        let gathered = FactSet { facts, missing: BTreeSet::new() };
+        let gathered = FactSet { facts, ..FactSet::default() };
         Evidence::new(&question, &heading, gathered, tokens, &Masker::with_secrets([]))
     }
 

@@ -1,21 +1,20 @@
-//! Evidence from warning events, with duplicates merged.
+//! Evidence from events, with duplicates merged: all warnings, and the other events of the objects
+//! that a question is about.
 
 use std::collections::BTreeMap;
 
-use countersign_target::evidence::object::{number, strip_annotations, text};
+use countersign_target::evidence::object::{number, text};
 use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use serde_json::Value;
 
 use super::ClusterSnapshot;
 
-/// Drops events of type `Normal`.
-pub(super) fn keep_warning(event: Value) -> Option<Value> {
-    if text(&event, "/type") == "Normal" { None } else { strip_annotations(event) }
-}
-
 pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathered: &mut FactSet) {
     let mut groups: BTreeMap<[&str; 4], (u64, &str, &Value)> = BTreeMap::new();
     for event in snapshot.of_kind("Event") {
+        if question.about.is_empty() && text(event, "/type") == "Normal" {
+            continue;
+        }
         let key = [
             text(event, "/involvedObject/namespace"),
             text(event, "/involvedObject/kind"),
@@ -35,13 +34,17 @@ pub(super) fn add_facts(snapshot: &ClusterSnapshot, question: &Question, gathere
     for ([namespace, kind, name, reason], (count, at, event)) in groups {
         let id = format!("event/{namespace}/{name}/{reason}");
         let line = format!("{kind} {name}: {reason}, {count} times, last {at}");
-        let mut fact = Fact::new(Topic::Broken, Source::Events, id, line);
+        let is_warning = text(event, "/type") != "Normal";
+        let topic = if is_warning { Topic::Broken } else { Topic::Changed };
+        let mut fact = Fact::new(topic, Source::Events, id, line);
         fact.details.push(text(event, "/message").to_owned());
-        fact.weight = 5;
+        fact.weight = if is_warning { 5 } else { 0 };
         fact.is_quoted = true;
         let owner = snapshot.pods.iter().find(|pod| pod.namespace == namespace && pod.name == name);
         fact.is_asked_for = question.is_about(kind, namespace, name)
             || (kind == "Pod" && owner.is_some_and(|pod| pod.is_asked_for(question)));
-        gathered.facts.push(fact);
+        if is_warning || fact.is_asked_for {
+            gathered.facts.push(fact);
+        }
     }
 }

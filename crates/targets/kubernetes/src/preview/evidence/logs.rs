@@ -49,7 +49,7 @@ pub(super) async fn add_facts(
         let previous = if of.previous { "/previous" } else { "" };
         let id = format!("log/{}/{}/{}{previous}", of.namespace, of.pod, of.container);
         match read {
-            Ok(((groups, lines), is_complete)) if lines > 0 => {
+            Ok(((groups, lines), is_complete)) if lines > 0 || is_asked_for => {
                 if !is_complete {
                     gathered.record_failure(format!("the end of {id}"), "the log is too large");
                 }
@@ -97,7 +97,8 @@ fn select_logs(
             let key = (pod.namespace.as_str(), &pod.owner, format!("{} {fault:?}", container.name));
             let known = each.entry(key).or_default();
             *known += 1;
-            if *known > MAX_PODS_PER_PROBLEM {
+            if *known > MAX_PODS_PER_PROBLEM && !question.is_about("Pod", &pod.namespace, &pod.name)
+            {
                 continue;
             }
             let of = LogRequest {
@@ -107,6 +108,9 @@ fn select_logs(
                 previous: container.has_previous && !pod.is_ready,
                 lines: TAIL_LINES,
             };
+            if asked && container.has_previous {
+                chosen.push((LogRequest { previous: !of.previous, ..of.clone() }, 1, asked));
+            }
             chosen.push((of, weight, asked));
         }
     }

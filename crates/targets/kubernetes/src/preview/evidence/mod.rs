@@ -1,5 +1,5 @@
 //! Gathers evidence from a target's namespaces: objects, events, metrics and the logs of failing
-//! containers. Of Secrets only the names are read, and of ConfigMaps only the keys are kept.
+//! containers. Secrets are read only to hide their values, and of ConfigMaps only the keys are kept.
 
 mod events;
 mod logs;
@@ -24,6 +24,7 @@ use self::pods::PodSummary;
 use super::connection::ClusterConnection;
 use super::error::ObserveError;
 use super::observer::{MAX_CONCURRENCY, Observer};
+use super::pod_secrets::{PodSecrets, SecretName};
 
 /// Reduces an object to the fields needed; `None` drops it.
 type TrimFn = fn(Value) -> Option<Value>;
@@ -36,7 +37,7 @@ const LISTED_KINDS: [(&str, &str, TrimFn); 23] = [
     ("apps", "ReplicaSet", workloads::trim_workload),
     ("batch", "Job", workloads::trim_workload),
     ("autoscaling", "HorizontalPodAutoscaler", object::strip_annotations),
-    ("", "Event", events::keep_warning),
+    ("", "Event", object::strip_annotations),
     ("", "Service", object::strip_annotations),
     ("networking.k8s.io", "Ingress", object::strip_annotations),
     ("networking.k8s.io", "NetworkPolicy", object::strip_annotations),
@@ -99,9 +100,36 @@ pub(super) fn gather(
         network::add_facts(&lists, &question, &mut gathered);
         storage::add_facts(&lists, &question, &mut gathered);
         logs::add_facts(&lists, &question, cluster, &mut gathered).await;
+        let secrets =
+            PodSecrets::read(secrets_of_quoted_pods(&lists, &gathered), &observer).await?;
         objects::add_facts(lists, &question, &mut gathered);
+        let quoted = gathered.facts.iter_mut().filter(|fact| fact.is_quoted);
+        quoted.flat_map(|fact| &mut fact.details).for_each(|line| secrets.hide(line));
+        for name in &secrets.unread {
+            gathered.record_failure(format!("Secret {name}"), PodSecrets::NOT_MASKED);
+        }
+        gathered.unmasked_secrets = secrets.unread;
         Ok(gathered)
     })
+}
+
+/// The Secrets of the pods that a fact quotes. An event can outlive its pod, so the other pods of
+/// that workload count too.
+fn secrets_of_quoted_pods(snapshot: &ClusterSnapshot, gathered: &FactSet) -> BTreeSet<SecretName> {
+    let quoted = gathered.facts.iter().filter(|fact| fact.is_quoted && !fact.details.is_empty());
+    // Ids continue with the namespace and the name.
+    let subjects: BTreeSet<&str> =
+        quoted.filter_map(|fact| Some(fact.id.split_once('/')?.1)).collect();
+    let pods = snapshot.pods.iter().filter(|pod| {
+        [&pod.name, &pod.owner.1].into_iter().any(|name| {
+            let start = format!("{}/{name}", pod.namespace);
+            subjects
+                .range(start.as_str()..)
+                .next()
+                .is_some_and(|subject| subject.starts_with(&start))
+        })
+    });
+    pods.flat_map(|pod| pod.secrets.iter().cloned()).collect()
 }
 
 fn is_namespaced_custom(kind: &Kind) -> bool {

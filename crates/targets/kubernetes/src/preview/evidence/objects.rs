@@ -7,7 +7,7 @@ use countersign_manifest::document::operation::ResourceRef;
 use countersign_target::evidence::findings::{self, Coverage, fact_id};
 use countersign_target::evidence::object::{describe_containers, list, safe_fields, summarize};
 use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::ClusterSnapshot;
 
@@ -48,10 +48,20 @@ pub(super) fn add_facts(snapshot: ClusterSnapshot, question: &Question, gathered
             });
         }
     }
+    if question.with_cost {
+        gathered.billable = all.values().filter_map(billable).collect();
+    }
     let labels: BTreeSet<_> = pods.iter().map(|pod| (&pod.namespace, &pod.labels)).collect();
     let pods = labels
         .into_iter()
         .map(|(namespace, labels)| json!({"metadata": {"namespace": namespace, "labels": labels}}))
         .collect();
     findings::add_facts(all, &Coverage::Listed { lists: listed, names, pods }, question, gathered);
+}
+
+fn billable(object: &Value) -> Option<(ResourceRef, Value)> {
+    let mut object = object.clone();
+    // The claims of a StatefulSet exist here, and would count twice.
+    object.get_mut("spec")?.as_object_mut()?.remove("volumeClaimTemplates");
+    Some((ResourceRef::from_object(&object)?, object))
 }

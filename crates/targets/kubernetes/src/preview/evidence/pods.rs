@@ -8,6 +8,7 @@ use countersign_target::evidence::{Fact, FactSet, Question, Source, Topic};
 use serde_json::Value;
 
 use super::ClusterSnapshot;
+use crate::preview::pod_secrets::{self, SecretName};
 
 /// How many pod or node names a fact lists.
 const MAX_LISTED: usize = 5;
@@ -22,6 +23,7 @@ pub(super) struct PodSummary {
     pub(super) labels: BTreeMap<String, String>,
     /// Claims that it mounts.
     pub(super) claims: Vec<String>,
+    pub(super) secrets: BTreeSet<SecretName>,
     pub(super) containers: Vec<ContainerSummary>,
     pub(super) is_ready: bool,
     pub(super) is_finished: bool,
@@ -89,6 +91,7 @@ pub(super) fn summarize_pod(pod: Value) -> Option<PodSummary> {
     let message = message.to_owned();
     Some(PodSummary {
         owner: owner(&pod),
+        secrets: pod_secrets::used_by(&pod),
         labels: labels(&pod, "/metadata/labels"),
         claims: list(&pod, "/spec/volumes")
             .iter()

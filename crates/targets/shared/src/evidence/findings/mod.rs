@@ -25,6 +25,8 @@ const MAX_DEPENDENTS: usize = 12;
 pub enum Coverage {
     /// The objects are declared in files. Others may exist elsewhere.
     Declared,
+    /// The same, but some applications were not rendered. They may declare anything.
+    PartlyRendered,
     /// The objects are live.
     Listed {
         /// The kinds that were listed, each with the namespace.
@@ -77,6 +79,7 @@ impl<'o> Objects<'o> {
         self.selected(namespace, selector).is_empty()
             && match self.coverage {
                 Coverage::Declared => true,
+                Coverage::PartlyRendered => false,
                 Coverage::Listed { lists, pods, .. } => {
                     lists.contains(&("Pod".to_owned(), namespace.to_owned()))
                         && !pods.iter().any(|pod| {
@@ -151,7 +154,8 @@ pub fn add_facts(
         found.dedup_by(|a, b| a.text == b.text);
         if let Some(weight) = found.first().map(|worst| worst.weight) {
             // What files suggest must not outrank the topic of the question, as an outage does.
-            let weight = if matches!(coverage, Coverage::Declared) { weight / 2 } else { weight };
+            let weight =
+                if matches!(coverage, Coverage::Listed { .. }) { weight } else { weight / 2 };
             let line = found.iter().map(|one| one.text.as_str()).collect::<Vec<_>>().join("; ");
             let details = found.into_iter().flat_map(|one| one.quotes).collect();
             gathered.facts.push(Fact {

@@ -35,6 +35,7 @@ pub(super) fn check(id: &ResourceId, object: &Value, objects: &Objects<'_>) -> V
         found.extend(match (objects.all.get(to), objects.coverage) {
             (Some(other), _) => (to.kind == "ConfigMap" && !part.is_empty() && !has_key(other))
                 .then(|| Finding::new(7, format!("needs the key {part}, which {name} lacks"))),
+            (None, Coverage::PartlyRendered) => None,
             (None, Coverage::Declared) => DECLARED_KINDS.contains(&to.kind.as_str()).then(|| {
                 Finding::new(4, format!("needs {name}, which this target does not declare"))
             }),

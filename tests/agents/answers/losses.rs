@@ -1,0 +1,81 @@
+//! No answer destroys what its author has not seen, or what is not committed.
+
+use serde_json::json;
+
+use super::exact::{edits, last_message, with_model};
+use super::look_ups::need;
+use super::{plan, project, run_git};
+use crate::agents::mcp::Client;
+
+const FLAGS: &str = "manifests/flags.yaml";
+const BANNER: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: banner, namespace: shop}\ndata:\n  text: sale\n";
+
+#[test]
+fn a_model_replaces_or_deletes_only_a_file_that_it_has_seen_whole() {
+    for answer in [
+        edits(&[(FLAGS, "", BANNER)]).to_string(),
+        json!({"delete_files": [FLAGS]}).to_string(),
+        format!("```sh\ncat > {FLAGS} <<END\n{BANNER}END\n```"),
+    ] {
+        let [part, whole] = ["#3", ""].map(|line| need(&[&format!("file/{FLAGS}{line}")]));
+        let (shop, server) = with_model("folder", &[part, answer.clone(), whole, answer]);
+        shop.run(&["ask", "--plan", "tidy up"]).exits(0);
+        let requests = server.requests();
+        assert!(last_message(&requests[2]).contains("was not shown whole"), "{}", requests[2]);
+        assert_eq!((requests.len(), shop.names("shop/plans").len()), (4, 1));
+    }
+}
+
+#[test]
+fn uncommitted_lines_change_only_if_the_edit_quotes_them() {
+    let shop = project("folder");
+    let mine = shop.text(&format!("shop/{FLAGS}")).replace("west", "north");
+    shop.write(&format!("shop/{FLAGS}"), &mine);
+    for answer in [edits(&[(FLAGS, "", BANNER)]), json!({"delete_files": [FLAGS]})] {
+        plan(&shop, &answer.to_string(), &["--edit"])
+            .exits(1)
+            .says(&["would destroy uncommitted lines"]);
+        assert_eq!(shop.text(&format!("shop/{FLAGS}")), mine);
+    }
+    plan(&shop, &edits(&[(FLAGS, "north", "south")]).to_string(), &["--edit"]).exits(0);
+    assert_eq!(shop.text(&format!("shop/{FLAGS}")), mine.replace("north", "south"));
+}
+
+#[test]
+fn an_agent_can_replace_its_own_file_and_plan_it_after_a_commit() {
+    let shop = project("folder");
+    run_git(&shop, "switch -qc banner");
+    let mut agent = Client::start(shop.command(&["mcp", "--edit"]));
+    for text in [BANNER, &BANNER.replace("sale", "closed")] {
+        agent.data("plan_propose", &edits(&[("manifests/banner.yaml", "", text)]));
+    }
+    run_git(&shop, "add manifests");
+    run_git(&shop, "commit -qm banner");
+    run_git(&shop, "clean -qfd");
+    let planned = agent.data("plan_propose", &json!({}));
+    assert_eq!(planned["plans"][0]["changes"][0]["object"], "ConfigMap shop/banner");
+}
+
+#[test]
+fn an_edit_that_breaks_the_build_is_not_written() {
+    let shop = project("overlays");
+    let mut agent = Client::start(shop.command(&["mcp", "--edit"]));
+    let (text, is_error) =
+        agent.call("plan_propose", &json!({"delete_files": ["base/kustomization.yaml"]}));
+    assert!(is_error, "{text}");
+    assert_eq!(run_git(&shop, "status --porcelain"), "");
+}
+
+#[test]
+fn a_block_that_looks_like_the_whole_file_is_confirmed_if_it_removes_something() {
+    let shop = project("folder");
+    let code = "resource \"terraform_data\" \"app\" {\n  input = \"first\"\n\n  provisioner \"local-exec\" {\n    command = \"echo first\"\n  }\n}\n";
+    shop.write("shop/infra/main.tf", code);
+    super::look_ups::add_target(&shop, "kind = 'opentofu'\npath = 'infra'");
+    let answer = format!(
+        "Add a provisioner to `infra/main.tf`:\n\n```hcl\n{}```\n",
+        code.replace("first", "second")
+    );
+    shop.fed(&["plan", "-f", "-", "--edit"], answer.as_bytes()).exits(1).says(&["=confirm"]);
+    assert_eq!(shop.text("shop/infra/main.tf"), code);
+}
