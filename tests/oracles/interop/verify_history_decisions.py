@@ -1,5 +1,8 @@
-"""The section "Decisions": which ones are authentic, and whether they let a document pass."""
+"""Section "Decisions": which are authentic and valid, and what they decide."""
 
+import json
+import posixpath
+from base64 import b64decode
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -12,152 +15,136 @@ from verify_history_formats import (
     parse_time,
     read_record,
     require,
+    require_members,
 )
 from verify_history_rules import Rules
-from verify_history_signatures import fingerprint, open_envelope, ssh_signer
+from verify_history_signatures import open_envelope, ssh_signer
+from verify_history_trust import Trust
 
 ORDINARY = "urn:countersign:approval:v1"
 EMERGENCY = "urn:countersign:emergency-approval:v1"
 STANDING = "urn:countersign:standing-approval:v1"
-CLOCK_TOLERANCE = 300
+PREDICATE = (
+    "decision approvalId principal approvedAt expiresAt trustVersion reason policyDigest renderer"
+)
+SUBJECTS = {
+    ORDINARY: ("plan.json", "change.json"),
+    EMERGENCY: ("plan.json", "change.json"),
+    STANDING: ("standing.json",),
+}
 
 
-@dataclass(frozen=True)
 class Decision:
-    subject: str
-    subject_name: str
-    purpose: str
-    approves: bool
-    id: str
-    signer: str
-    given_at: int
-    expires_at: int
-    trust_version: int
-    reason: str
-    withdrawn_ids: tuple[str, ...]
-    has_accepts: bool
-
-    def is_current(self, time: int) -> bool:
-        return self.given_at <= time + CLOCK_TOLERANCE and time < self.expires_at
+    def __init__(self, text: str) -> None:
+        statement = parse_canonical(text, ending="")
+        [subject] = statement["subject"]
+        predicate = statement["predicate"]
+        require(statement["_type"] == "https://in-toto.io/Statement/v1")
+        require(subject["name"] in SUBJECTS[statement["predicateType"]])
+        require_members(predicate, PREDICATE, optional="withdraws accepts projectId")
+        require(predicate["trustVersion"].isdecimal())
+        self.subject: str = subject["digest"]["sha256"]
+        self.purpose: str = statement["predicateType"]
+        self.approves = {"approve": True, "reject": False}[predicate["decision"]]
+        self.id: str = predicate["approvalId"]
+        self.person: str = predicate["principal"]
+        self.given = parse_time(predicate["approvedAt"])
+        self.expires = parse_time(predicate["expiresAt"])
+        self.trust_version = int(predicate["trustVersion"])
+        self.reason: str = predicate["reason"]
+        self.names: list[str] = predicate.get("withdraws", [])
+        self.accepts: list[Json] = predicate.get("accepts", [])
+        self.project_id: str | None = predicate.get("projectId")
 
     def withdraws(self, other: "Decision") -> bool:
-        are_ordinary = self.purpose == other.purpose == ORDINARY
-        if not are_ordinary or self.signer != other.signer or self.approves == other.approves:
+        if self.person != other.person or self.approves == other.approves:
             return False
-        is_later = self.given_at > other.given_at or (self.given_at == other.given_at and not self.approves)
-        return other.id in self.withdrawn_ids or (is_later and self.id not in other.withdrawn_ids)
+        if other.id in self.names or self.id in other.names:
+            return other.id in self.names
+        return self.given > other.given if self.approves else self.given >= other.given
 
 
-def read_decision(tree: Tree, path: str, rules: Rules) -> Decision:
-    """Raises one of MALFORMED unless the decision is authentic."""
-    content = read_record(tree, path)
-    if path.endswith(".intoto.json"):
-        content, key = open_envelope(content, rules.key_owners)
-    else:
-        key = ssh_signer(content, read_record(tree, path + ".sig"))
-    statement = parse_canonical(content, ending=b"")
-    require(statement["_type"] == "https://in-toto.io/Statement/v1", "not a statement")
-    require(statement["predicateType"] in (ORDINARY, EMERGENCY, STANDING), "an unknown purpose")
-    (subject,) = statement["subject"]
-    predicate = statement["predicate"]
-    require({"policyDigest", "renderer"} <= predicate.keys(), "a member is missing")
-    require(predicate["trustVersion"].isdecimal(), "not a version")
-    decision = Decision(
-        subject=subject["digest"]["sha256"],
-        subject_name=subject["name"],
-        purpose=statement["predicateType"],
-        approves={"approve": True, "reject": False}[predicate["decision"]],
-        id=predicate["approvalId"],
-        signer=predicate["principal"],
-        given_at=parse_time(predicate["approvedAt"]),
-        expires_at=parse_time(predicate["expiresAt"]),
-        trust_version=int(predicate["trustVersion"]),
-        reason=predicate["reason"],
-        withdrawn_ids=tuple(predicate.get("withdraws", [])),
-        has_accepts=bool(predicate.get("accepts")),
-    )
-    require(rules.key_owners[key] == decision.signer and decision.signer in rules.people, "not this person's key")
-    require(fingerprint(key) not in rules.revoked_keys and decision.id not in rules.revoked_ids, "revoked")
-    return decision
-
-
-def decisions_in(tree: Tree, directory: str, rules: Rules) -> list[Decision]:
-    """The authentic decisions beside a document, whatever they are about."""
+def authentic_decisions(tree: Tree, directory: str, subject: str, trust: Trust) -> list[Decision]:
     decisions = []
     for path in tree:
-        if path.rpartition("/")[0] == f"{directory}/approvals" and path.endswith(".json"):
-            with suppress(*MALFORMED):
-                decisions.append(read_decision(tree, path, rules))
+        if posixpath.dirname(path) != f"{directory}/approvals" or not path.endswith(".json"):
+            continue
+        with suppress(*MALFORMED):
+            text = read_record(tree, path)
+            if path.endswith(".intoto.json"):
+                text, key = open_envelope(text, trust.keys)
+            else:
+                key = ssh_signer(text, read_record(tree, path + ".sig"))
+            decision = Decision(text)
+            require(trust.owners[key] == decision.person and decision.person in trust.people)
+            require(decision.subject == subject and decision.id not in trust.revoked_ids)
+            decisions.append(decision)
     return decisions
 
 
-@dataclass(frozen=True)
+def approval_ids(tree: Tree) -> dict[str, str]:
+    """The id of each approval in plans/, authentic or not, by its path."""
+    ids = {}
+    for path in tree:
+        with suppress(*MALFORMED):
+            require(path.startswith("plans/"))
+            text = read_record(tree, path)
+            if path.endswith(".intoto.json"):
+                text = b64decode(json.loads(text)["payload"]).decode()
+            decision = Decision(text)
+            if decision.approves:
+                ids[path] = decision.id
+    return ids
+
+
+@dataclass
 class Judge:
-    """Weighs decisions at one time, by one set of rules."""
+    """Weighs decisions at one time, by one commit's rules."""
 
     rules: Rules
-    time: int
-    used_ids: frozenset[str]
-    used_before: int
+    time: float
+    used: frozenset[str]
+    used_before: float
+
+    def is_current_here(self, approval: Decision) -> bool:
+        return approval.given - 300 <= self.time < approval.expires and approval.project_id in (
+            None,
+            self.rules.project_id,
+        )
 
     def is_valid_approval(self, decision: Decision) -> bool:
         return (
             decision.approves
-            and decision.is_current(self.time)
-            and decision.expires_at - decision.given_at <= self.rules.approval_max_hours * HOUR
-            and decision.id not in self.used_ids
-            and decision.given_at >= self.used_before
-            and decision.trust_version <= self.rules.version
+            and self.is_current_here(decision)
+            and decision.expires - decision.given <= self.rules.trust.longest_approval
+            and decision.id not in self.used
+            and decision.given >= self.used_before
+            and decision.trust_version <= self.rules.trust.version
         )
 
-    def passes(self, decisions: list[Decision], environment: str, class_rank: int) -> bool:
-        quorum = self.rules.quorum(environment, class_rank)
-        if quorum is None or self.time >= self.rules.expires_at or self.is_rejected(decisions, quorum):
+    def is_emergency(self, approval: Decision, decisions: list[Decision]) -> bool:
+        rejections = [d for d in decisions if d.person == approval.person and not d.approves]
+        return (
+            approval.purpose == EMERGENCY
+            and self.is_valid_approval(approval)
+            and approval.expires - approval.given <= HOUR
+            and any(character.isalnum() for character in approval.reason)
+            and not approval.accepts
+            and not any(approval.id in r.names or r.given >= approval.given for r in rejections)
+        )
+
+    def passes(self, decisions: list[Decision], env: str, rank: int, for_rule: bool) -> bool:
+        trust = self.rules.trust
+        if self.time >= trust.expires and not for_rule:
             return False
-        return self.is_approved(decisions, quorum) or self.is_emergency(decisions, environment)
-
-    def passes_for_rule(self, decisions: list[Decision], environment: str, named: list[str]) -> bool:
-        quorum = self.rules.highest_quorum(environment)
-        if quorum is None or self.is_rejected(decisions, quorum) or not self.is_approved(decisions, quorum):
+        places = trust.places(env, rank)
+        ordinary = [d for d in decisions if d.purpose == ORDINARY]
+        left = [d for d in ordinary if not any(other.withdraws(d) for other in ordinary)]
+        if any(not d.approves and trust.roles[d.person].intersection(places) for d in left):
             return False
-        named_quorums = [self.rules.highest_quorum(name) for name in named]
-        return any(other and other["require"] == quorum["require"] for other in named_quorums)
-
-    def is_rejected(self, decisions: list[Decision], quorum: Json) -> bool:
-        return any(
-            not decision.approves and self.rules.has_role_of(decision.signer, quorum)
-            for decision in not_withdrawn(decisions)
+        if trust.can_fill({d.person for d in left if self.is_valid_approval(d)}, places):
+            return True
+        return not for_rule and any(
+            self.is_emergency(d, decisions) and trust.may_sign_alone(d.person, env)
+            for d in decisions
         )
-
-    def is_approved(self, decisions: list[Decision], quorum: Json) -> bool:
-        signers = {
-            decision.signer
-            for decision in not_withdrawn(decisions)
-            if decision.purpose == ORDINARY and self.is_valid_approval(decision)
-        }
-        return self.rules.meet(signers, quorum)
-
-    def is_emergency(self, decisions: list[Decision], environment: str) -> bool:
-        return any(
-            decision.purpose == EMERGENCY
-            and self.is_valid_approval(decision)
-            and self.rules.has_emergency_role(decision.signer, environment)
-            and decision.expires_at - decision.given_at <= HOUR
-            and any(character.isalnum() for character in decision.reason)
-            and not decision.has_accepts
-            and not is_ended_by_signer(decision, decisions)
-            for decision in decisions
-        )
-
-
-def not_withdrawn(decisions: list[Decision]) -> list[Decision]:
-    return [decision for decision in decisions if not any(other.withdraws(decision) for other in decisions)]
-
-
-def is_ended_by_signer(emergency: Decision, decisions: list[Decision]) -> bool:
-    return any(
-        not other.approves
-        and other.signer == emergency.signer
-        and (emergency.id in other.withdrawn_ids or other.given_at >= emergency.given_at)
-        for other in decisions
-    )

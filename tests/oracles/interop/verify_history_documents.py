@@ -1,141 +1,157 @@
-"""The section "Documents": changes and plans, and which of them belong to a merge."""
+"""Section "Documents": the changes and plans of a merge, and where they pass."""
 
-import re
+import json
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-import rfc8785
-from verify_history_decisions import STANDING, Decision, decisions_in
+from verify_history_decisions import Decision, Judge, authentic_decisions
 from verify_history_formats import (
+    CLASSES,
+    DATA_LOSS,
     MALFORMED,
+    MUTATING,
     Json,
     Tree,
+    canonical,
     digest,
     parse_canonical,
-    parse_object,
-    rank,
     read_record,
     require,
+    require_members,
 )
 from verify_history_rules import Rules
-
-CHANGE_MEMBERS = {"project", "directory", "name", "requestedBy", "environments", "plans", "sources"}
-LEAST_CLASS_OF_SCOPE = {"edits": "mutating", "rules": "data-loss", "unbuilt": "data-loss"}
 
 
 @dataclass(eq=False)
 class Document:
     name: str
     digest: str
-    class_ranks: dict[str, int]  # for each environment that it names
-    sources: list[Json]
-    plans: Json = field(default_factory=dict)  # only a change has any
-    other_paths: dict[str, list[str]] = field(default_factory=dict)  # for each environment of a change
+    ranks: dict[str, int]  # the class in each environment that it names
+    sources: dict[str, Json]  # by path
     decisions: list[Decision] = field(default_factory=list)
-    decided_changes: list["Document"] = field(default_factory=list)  # the changes whose decisions a plan has
-    is_of_a_set: bool = False
-
-    @property
-    def directory(self) -> str:
-        return f"plans/{self.name}"
+    # Of a change: what it lists, and the environments in which it has other paths.
+    plans: dict[str, Json] = field(default_factory=dict)
+    with_other_paths: set[str] = field(default_factory=set)
+    # Of a plan: the change whose decisions it has.
+    change: "Document | None" = None
 
     def lists(self, plan: "Document") -> bool:
-        entry = self.plans.get(plan.name)
-        return entry is not None and entry["digest"] == plan.digest and entry["environment"] in plan.class_ranks
+        listed = self.plans.get(plan.name, {})
+        return listed.get("digest") == plan.digest and listed["environment"] in plan.ranks
 
 
-def check_sources(sources: list[Json]) -> None:
+def by_path(sources: list[Json]) -> dict[str, Json]:
     for source in sources:
-        require(source.keys() == {"path", "before", "after", "content"}, "not a source")
-        require(isinstance(source["path"], str) and len(source["content"].keys()) == 1, "not a source")
+        require_members(source, "path before after content")
+    found = {source["path"]: source for source in sources}
+    require(len(found) == len(sources))
+    return found
 
 
-def read_change(name: str, content: bytes, rules: Rules) -> Document:
-    file = parse_canonical(content)
-    require(file.keys() == {"apiVersion", "kind", "change"}, "other members")
-    require(file["apiVersion"] == "countersign/v1" and file["kind"] == "Change", "not a change")
-    change = file["change"]
-    require(change.keys() == CHANGE_MEMBERS, "other members")
-    require(change["project"] == rules.project and change["directory"] == "", "another project")
-    require(change["name"] == name and name.endswith("-change"), "a wrong name")
-    check_sources(change["sources"])
-    paths = [source["path"] for source in change["sources"]]
-    require(paths == sorted(set(paths)), "the sources are not sorted")
-    for plan in change["plans"].values():
-        require(plan.keys() == {"environment", "target", "digest", "class"}, "other members")
-        require(plan["environment"] in change["environments"], "a plan of another environment")
-    class_ranks, other_paths = {}, {}
-    for environment, entry in change["environments"].items():
-        require(entry.keys() == {"class", "otherPaths"}, "other members")
-        others = other_paths[environment] = entry["otherPaths"]
-        require(others == sorted(set(others) & set(paths)), "other paths are unsorted or have no source")
-        plan_classes = [plan["class"] for plan in change["plans"].values() if plan["environment"] == environment]
-        require(plan_classes or others, "an empty environment")
-        class_ranks[environment] = rank(entry["class"])
-        require(class_ranks[environment] >= max(map(rank, ["mutating", *plan_classes])), "too low a class")
-    return Document(name, digest(content), class_ranks, change["sources"], change["plans"], other_paths)
+def parse_change(text: str, name: str, project: str) -> Document:
+    root = parse_canonical(text)
+    body = root["change"]
+    require(root == {"apiVersion": "countersign/v1", "kind": "Change", "change": body})
+    require_members(body, "project directory name requestedBy environments plans sources")
+    require((body["project"], body["directory"], body["name"]) == (project, "", name))
+    change = Document(name, digest(text), {}, by_path(body["sources"]), plans=body["plans"])
+    require(name.endswith("-change") and list(change.sources) == sorted(change.sources))
+    for env, part in body["environments"].items():
+        require_members(part, "class otherPaths")
+        require(part["otherPaths"] == sorted(change.sources.keys() & part["otherPaths"]))
+        change.ranks[env] = CLASSES.index(part["class"])
+        require(change.ranks[env] >= MUTATING)
+        if part["otherPaths"]:
+            change.with_other_paths.add(env)
+        else:
+            require(any(plan["environment"] == env for plan in change.plans.values()))
+    for plan in change.plans.values():
+        require_members(plan, "environment target digest class")
+        require(CLASSES.index(plan["class"]) <= change.ranks[plan["environment"]])
+    return change
 
 
-def read_plan(name: str, content: bytes, rules: Rules) -> Document:
-    file = parse_object(content)
-    proposal, effect = file["proposal"], file["effect"]
-    require(proposal["project"] == rules.project, "another project")
-    sources = proposal.get("sources", [])
-    check_sources(sources)
-    classes = [change["class"] for change in effect["changes"]]
-    classes.append(LEAST_CLASS_OF_SCOPE.get(effect["target"].get("scope"), "none"))
-    if any("effect-unknown" in change.get("flags", []) for change in effect["changes"]):
-        classes.append("data-loss")
-    if any("inChange" in source["content"] for source in sources):
-        classes.append("mutating")
-    return Document(name, digest(content), {proposal["environment"]: max(map(rank, classes))}, sources)
+def parse_plan(text: str, name: str, project: str) -> Document:
+    root = json.loads(text)
+    proposal, effects = root["proposal"], root["effect"]["changes"]
+    require(proposal["project"] == project)
+    sources = by_path(proposal.get("sources", []))
+    scope = root["effect"]["target"].get("scope")
+    rank = max((CLASSES.index(effect["class"]) for effect in effects), default=0)
+    if scope == "edits" or any("inChange" in source["content"] for source in sources.values()):
+        rank = max(rank, MUTATING)
+    is_unknown = any("effect-unknown" in effect.get("flags", []) for effect in effects)
+    if is_unknown or scope in ("rules", "unbuilt"):
+        rank = DATA_LOSS
+    return Document(name, digest(text), {proposal["environment"]: rank}, sources)
 
 
-def all_documents(tree: Tree, rules: Rules) -> list[Document]:
+def read_each(tree: Tree, names: set[str], file: str, rules: Rules) -> list[Document]:
+    parse = parse_change if file == "change.json" else parse_plan
     documents = []
-    for path in sorted(tree):
-        if found := re.fullmatch(r"plans/([^/]+)/(change|plan)\.json", path):
-            read = read_change if found[2] == "change" else read_plan
-            with suppress(*MALFORMED):
-                documents.append(read(found[1], read_record(tree, path), rules))
+    for name in sorted(names):
+        with suppress(*MALFORMED):
+            directory = f"plans/{name}"
+            document = parse(read_record(tree, f"{directory}/{file}"), name, rules.project)
+            document.decisions = authentic_decisions(tree, directory, document.digest, rules.trust)
+            documents.append(document)
     return documents
 
 
-def documents_of_merge(last: Tree, changed: set[str], rules: Rules) -> list[Document]:
-    """The documents whose directories changed and the plans that they list, each with its decisions."""
-    everything = all_documents(last, rules)
-    documents = with_listed([document for document in everything if is_touched(document, changed)], everything)
-    for document in documents:
-        document.decisions = [
-            decision
-            for decision in decisions_in(last, document.directory, rules)
-            if decision.subject == document.digest
-            and decision.subject_name in ("plan.json", "change.json")
-            and decision.purpose != STANDING
-        ]
-    for plan in documents:
-        changes = [change for change in documents if change.lists(plan)]
-        changes.sort(key=lambda change: (all(said.approves for said in change.decisions), not change.decisions))
-        changes = changes[:1]
-        plan.sources = [with_content(source, changes) for source in plan.sources]
-        plan.decided_changes = [change for change in changes if change.decisions]
-        plan.decisions += [decision for change in changes for decision in change.decisions]
+def attach(plan: Document, changes: list[Document]) -> None:
+    """Gives a plan the decisions and contents of one of the changes that list it."""
+    rejected = [each for each in changes if any(not d.approves for d in each.decisions)]
+    decided = [each for each in changes if each.decisions]
+    change = (rejected or decided or changes)[0]
+    if change.decisions:
+        plan.change = change
+        plan.decisions += change.decisions
+    for path in plan.sources.keys() & change.sources.keys():
+        content = change.sources[path]["content"]
+        if plan.sources[path]["content"] == {"inChange": digest(canonical(content))}:
+            plan.sources[path]["content"] = content
+
+
+def read_documents(tree: Tree, names: set[str], rules: Rules) -> list[Document]:
+    """The documents in these directories of plans/, and the plans that they bring."""
+    changes = read_each(tree, names, "change.json", rules)
+    listed = {name for change in changes for name in change.plans}
+    documents = list(changes)
+    for plan in read_each(tree, names | listed, "plan.json", rules):
+        listing = [change for change in changes if change.lists(plan)]
+        if listing:
+            attach(plan, listing)
+        if listing or plan.name in names:
+            documents.append(plan)
     return documents
 
 
-def with_listed(chosen: list[Document], among: list[Document]) -> list[Document]:
-    return [document for document in among if document in chosen or any(change.lists(document) for change in chosen)]
+def passes_by_itself(document: Document, judge: Judge) -> set[str]:
+    return {
+        env
+        for env in judge.rules.trust.environments.intersection(document.ranks)
+        if judge.passes(document.decisions, env, document.ranks[env], for_rule=False)
+    }
 
 
-def is_touched(document: Document, changed: set[str]) -> bool:
-    return any(path.startswith(document.directory + "/") for path in changed)
+def passes_in(document: Document, documents: list[Document], judge: Judge) -> set[str]:
+    """The environments in which a document passes, for paths that are no rules."""
+    whole = document.change or document
+    named = judge.rules.trust.environments.intersection(whole.ranks)
+    passing = {d.name for d in documents if whole.lists(d) and passes_by_itself(d, judge)}
+    for env in named - passes_by_itself(whole, judge):
+        listed = {name for name, plan in whole.plans.items() if plan["environment"] == env}
+        if env in whole.with_other_paths or not listed <= passing:
+            return set()
+    return passes_by_itself(document, judge)
 
 
-def with_content(source: Json, changes: list[Document]) -> Json:
-    """Replaces `inChange` by what it stands for. If no change has that, it stays, and fits no file."""
-    for change in changes:
-        for other in change.sources:
-            reference = {"inChange": digest(rfc8785.dumps(other["content"]))}
-            if other["path"] == source["path"] and source["content"] == reference:
-                return source | {"content": other["content"]}
-    return source
+def passes_for_rules_in(document: Document, judge: Judge) -> set[str]:
+    trust = judge.rules.trust
+    highest = {env: trust.places(env, DATA_LOSS) for env in trust.environments}
+    named = [highest.get(env) for env in document.ranks]
+    return {
+        env
+        for env, places in highest.items()
+        if places in named and judge.passes(document.decisions, env, DATA_LOSS, for_rule=True)
+    }

@@ -1,125 +1,70 @@
-"""What the whole specification builds on: files, digests, JSON, times and patterns."""
+"""The specification's basic terms: files, digests, canonical JSON, times and classes."""
 
 import hashlib
 import json
-import re
-from dataclasses import dataclass
-from datetime import UTC, datetime
-from typing import Any
+from datetime import datetime
+from typing import Any, NamedTuple
 
 import rfc8785
+from cryptography.exceptions import InvalidSignature
 
 CLASSES = ["none", "additive", "mutating", "disruptive", "outage", "data-loss"]
+MUTATING = CLASSES.index("mutating")
+DATA_LOSS = CLASSES.index("data-loss")
 HOUR = 3600
-DAY = 24 * HOUR
-
-# What reading a malformed input can raise. Whatever is malformed signs nothing.
-MALFORMED = (ValueError, LookupError, TypeError, AttributeError)
-
-Json = dict[str, Any]
+# What reading a malformed record raises. Such a record signs nothing.
+MALFORMED = (ValueError, LookupError, TypeError, AttributeError, InvalidSignature)
 
 
-@dataclass(frozen=True)
-class File:
-    """What is at a path. A missing file has no kind and an empty text."""
-
+class File(NamedTuple):
     kind: str | None
     text: str
 
-    @property
-    def is_regular(self) -> bool:
-        return self.kind in ("file", "executable")
-
 
 MISSING = File(None, "")
-
-# All files of a commit, by their paths.
+Json = dict[str, Any]
 Tree = dict[str, File]
 
 
-def changed_paths(old: Tree, new: Tree) -> set[str]:
-    return {path for path in old.keys() | new.keys() if old.get(path) != new.get(path)}
-
-
-def require(condition: object, problem: str) -> None:
+def require(condition: object) -> None:
     if not condition:
-        raise ValueError(problem)
+        raise ValueError("malformed")
 
 
-def digest(content: str | bytes) -> str:
-    return hashlib.sha256(content.encode() if isinstance(content, str) else content).hexdigest()
+def require_members(value: Json, names: str, optional: str = "") -> None:
+    require(value.keys() - set(optional.split()) == set(names.split()))
 
 
-def read_record(tree: Tree, path: str) -> bytes:
-    require(tree[path].is_regular, "a record must be a file")
-    return tree[path].text.replace("\r\n", "\n").encode()
+def digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()
 
 
-def parse_object(content: str | bytes) -> Json:
-    value = json.loads(content)
-    require(isinstance(value, dict), "not a JSON object")
+def canonical(value: Json) -> str:
+    """The RFC 8785 form, without a line feed."""
+    return rfc8785.dumps(value).decode()
+
+
+def parse_canonical(text: str, ending: str = "\n") -> Json:
+    value = json.loads(text)
+    require(canonical(value) + ending == text)
     return value
 
 
-def parse_canonical(content: bytes, ending: bytes = b"\n") -> Json:
-    value = parse_object(content)
-    require(rfc8785.dumps(value) + ending == content, "not canonical")
-    return value
+def parse_time(text: str) -> float:
+    require(text.endswith("Z"))
+    return datetime.strptime(text, "%Y-%m-%dT%H:%M:%S%z").timestamp()
 
 
-def parse_time(text: str) -> int:
-    """Returns the seconds since 1970."""
-    require(re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", text, re.ASCII), "not a time")
-    return int(datetime.fromisoformat(text).astimezone(UTC).timestamp())
+def read_record(tree: Tree, path: str) -> str:
+    require(tree[path].kind in ("file", "executable"))
+    return tree[path].text.replace("\r\n", "\n")
 
 
-def rank(class_name: str) -> int:
-    return CLASSES.index(class_name)
+def changed_paths(old: Tree, new: Tree) -> set[str]:
+    return {path for path in old | new if old.get(path) != new.get(path)}
 
 
-def split_lines(text: str) -> list[str]:
-    """Splits after each line feed, and nowhere else."""
-    return re.findall(r"[^\n]*\n|[^\n]+", text)
-
-
-def matches(patterns: list[str], path: str) -> bool:
-    """As in a .gitignore, the last pattern that fits decides, and a directory covers all below it."""
-    names = path.split("/")
-    for length in range(1, len(names) + 1):
-        for pattern in reversed(patterns):
-            if pattern_fits(pattern.removeprefix("!"), "/".join(names[:length]), length < len(names)):
-                if not pattern.startswith("!"):
-                    return True
-                break
-    return False
-
-
-def pattern_fits(pattern: str, path: str, is_directory: bool) -> bool:
-    pattern = re.sub(r"(?<!\\) +$", "", pattern)
-    if not pattern or pattern.startswith("#") or (pattern.endswith("/") and not is_directory):
-        return False
-    pattern = pattern.removesuffix("/")
-    pattern = pattern.removeprefix("/") if "/" in pattern else "**/" + pattern
-    return re.fullmatch(as_regex(pattern), path, re.ASCII | re.IGNORECASE | re.DOTALL) is not None
-
-
-def as_regex(pattern: str) -> str:
-    wildcards = {"**/": "(?:.*/)?", "/**": "/.+", "*": "[^/]*", "?": "[^/]"}
-    regex = ""
-    open_braces = 0
-    for token in re.findall(r"(?<![^/])\*\*/|/\*\*$|\\.|\[[!^]?.[^\]]*\]|.", pattern):
-        if token in wildcards:
-            regex += wildcards[token]
-        elif token == "{":
-            open_braces += 1
-            regex += "(?:"
-        elif token == "," and open_braces:
-            regex += "|"
-        elif token == "}" and open_braces:
-            open_braces -= 1
-            regex += ")"
-        elif token.startswith("[") and len(token) > 1:
-            regex += "(?!/)" + re.sub(r"^\[!", "[^", token)
-        else:
-            regex += re.escape(token[-1])
-    return regex
+def names_below(directory: str, paths: Tree | set[str]) -> set[str]:
+    """Each NAME for which a path is in `directory/NAME/`."""
+    split = (path.split("/") for path in paths)
+    return {parts[1] for parts in split if len(parts) > 2 and parts[0] == directory}

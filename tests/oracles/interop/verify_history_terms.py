@@ -1,124 +1,102 @@
-"""The section "Standing terms": which are in force, and what they allow."""
+"""Section "Standing terms": which are in force, and what they allow."""
 
 import re
 from contextlib import suppress
 
-from verify_history_decisions import STANDING, decisions_in
-from verify_history_diffs import VERSION, is_text, split_version
+from verify_history_decisions import STANDING, Judge, authentic_decisions
+from verify_history_diffs import split_version
 from verify_history_formats import (
-    DAY,
+    CLASSES,
+    HOUR,
     MALFORMED,
-    File,
     Json,
-    Tree,
     digest,
-    matches,
+    names_below,
     parse_canonical,
     parse_time,
-    rank,
     read_record,
-    split_lines,
+    require,
 )
-from verify_history_rules import Rules
+from verify_history_patterns import Patterns
 
 SEPARATORS = re.compile(r"([ \t\r\n,\[\]{}=#]+)")
-QUOTES = ('"', "'")
+PLAIN = re.compile(r"""(["']?)(?=.*[A-Za-z0-9])([\w.+/:@%-]+)(?<!:)(["']?)""", re.ASCII)
+TAG = r"[A-Za-z0-9][A-Za-z0-9_.+-]{0,127}"
+VERSION = re.compile(f"{TAG}|({TAG}@)?sha256:[0-9a-f]{{64}}")
 
 
-def terms_in_force(tree: Tree, rules: Rules, time: int) -> list[Json]:
-    in_force = []
-    for path in tree:
-        if found := re.fullmatch(r"standing-approvals/([^/]+)/standing\.json", path):
-            with suppress(*MALFORMED):
-                content = read_record(tree, path)
-                terms = parse_canonical(content)
-                if is_well_formed(terms, found[1], rules) and is_in_force(terms, digest(content), tree, rules, time):
-                    in_force.append(terms)
-    return in_force
-
-
-def is_well_formed(terms: Json, name: str, rules: Rules) -> bool:
-    sources = terms["sources"]
-    return (
-        terms["name"] == name
-        and terms["project"] == rules.project
-        and sources["values"] in ("version", "word")
-        and all(isinstance(pattern, str) for pattern in sources["paths"] + sources["keys"])
-    )
-
-
-def is_in_force(terms: Json, terms_digest: str, tree: Tree, rules: Rules, time: int) -> bool:
-    expires_at = parse_time(terms["expiresAt"])
-    quorum = rules.quorum(terms["environment"], rank(terms["class"]))
-    if quorum is None or time >= min(expires_at, rules.expires_at) or terms["id"] in rules.revoked_ids:
-        return False
-    signers = {
-        decision.signer
-        for decision in decisions_in(tree, f"standing-approvals/{terms['name']}", rules)
-        if (decision.subject_name, decision.subject) == ("standing.json", terms_digest)
-        and decision.purpose == STANDING
-        and decision.approves
-        and decision.is_current(time)
-        and expires_at - decision.given_at <= 366 * DAY
-    }
-    requester = terms["requestedBy"]
-    requester_counts = quorum["requesterMayApprove"] and not rules.meet(rules.people - {requester}, quorum)
-    return requester in signers and rules.meet(signers if requester_counts else signers - {requester}, quorum)
-
-
-def allows(terms: Json, path: str, old: File, new: File) -> bool:
-    sources = terms["sources"]
-    old_lines, new_lines = split_lines(old.text), split_lines(new.text)
-    return (
-        old.kind == new.kind
-        and old.is_regular
-        and is_text(old)
-        and is_text(new)
-        and matches(sources["paths"], path)
-        and len(old_lines) == len(new_lines)
-        and all(allows_line(sources, *pair) for pair in zip(old_lines, new_lines, strict=True))
-    )
-
-
-def allows_line(sources: Json, old_line: str, new_line: str) -> bool:
-    # Words and separators take turns in these lists. The first and the last word may be empty.
-    old_parts, new_parts = SEPARATORS.split(old_line), SEPARATORS.split(new_line)
-    if old_parts[1::2] != new_parts[1::2]:
-        return False
-    key = ""
-    for old, new, separator in zip(old_parts[::2], new_parts[::2], [*old_parts[1::2], ""], strict=True):
-        if old != new:
-            if not (matches(sources["keys"], key) and allows_word(sources["values"], old, new)):
-                return False
-        elif old.endswith(":") or separator.lstrip(" \t").startswith("="):
-            key = old.removesuffix(":").strip("\"'").replace("/", "_")
-    return True
-
-
-def split_quotes(word: str) -> tuple[str, str, str]:
-    opening = word[0] if word.startswith(QUOTES) else ""
-    rest = word.removeprefix(opening)
-    closing = rest[-1] if rest.endswith(QUOTES) else ""
-    return opening, rest.removesuffix(closing), closing
-
-
-def is_plain(word: str) -> bool:
-    has_only_plain_characters = re.fullmatch(r"[A-Za-z0-9_.+/:@%-]+", word) is not None
-    return has_only_plain_characters and any(map(str.isalnum, word)) and not word.endswith(":")
-
-
-def allows_word(values: str, old_word: str, new_word: str) -> bool:
-    old_opening, old, old_closing = split_quotes(old_word)
-    new_opening, new, new_closing = split_quotes(new_word)
-    same_quotes = (old_opening, old_closing) == (new_opening, new_closing)
-    ends_agree = old_opening == old_closing and new_opening == new_closing
-    if not (is_plain(old) and is_plain(new) and (same_quotes or ends_agree)):
-        return False
-    if values == "word" or are_versions(old, new):
+def are_versions(old: str, new: str) -> bool:
+    if VERSION.fullmatch(old) and VERSION.fullmatch(new):
         return True
-    (old_name, old_version), (new_name, new_version) = split_version(old), split_version(new)
-    return old_name == new_name and are_versions(old_version, new_version)
+    old_name, old_version = split_version(old)
+    new_name, new_version = split_version(new)
+    return old_name == new_name and all(map(VERSION.fullmatch, (old_version, new_version)))
 
 
-def are_versions(*words: str) -> bool:
-    return all(VERSION.fullmatch(word) for word in words)
+class Terms:
+    def __init__(self, root: Json) -> None:
+        self.environment: str = root["environment"]
+        self.paths = Patterns(root["sources"]["paths"])
+        self.keys = Patterns(root["sources"]["keys"])
+        self.any_word = {"word": True, "version": False}[root["sources"]["values"]]
+
+    def allow(self, path: str, old: list[str], new: list[str]) -> bool:
+        return (
+            self.paths.match(path) and len(old) == len(new) and all(map(self.allow_line, old, new))
+        )
+
+    def allow_line(self, old: str, new: str) -> bool:
+        old_parts, new_parts = SEPARATORS.split(old), SEPARATORS.split(new)
+        separators = old_parts[1::2]
+        if separators != new_parts[1::2]:
+            return False
+        key = ""
+        for word, new_word, following in zip(old_parts[::2], new_parts[::2], [*separators, ""]):
+            if word != new_word:
+                if not (self.keys.match(key) and self.allow_word(word, new_word)):
+                    return False
+            elif word.endswith(":") or following.lstrip(" \t").startswith("="):
+                key = word.removesuffix(":").strip("\"'").replace("/", "_")
+        return True
+
+    def allow_word(self, old_word: str, new_word: str) -> bool:
+        old, new = PLAIN.fullmatch(old_word), PLAIN.fullmatch(new_word)
+        if not old or not new:
+            return False
+        same_quotes = old.group(1, 3) == new.group(1, 3)
+        ends_agree = old[1] == old[3] and new[1] == new[3]
+        return (same_quotes or ends_agree) and (self.any_word or are_versions(old[2], new[2]))
+
+
+def read_if_in_force(name: str, judge: Judge) -> Terms:
+    tree, trust = judge.rules.tree, judge.rules.trust
+    directory = f"standing-approvals/{name}"
+    text = read_record(tree, f"{directory}/standing.json")
+    root = parse_canonical(text)
+    expires = parse_time(root["expiresAt"])
+    require(root["project"] == judge.rules.project and root["name"] == name)
+    require(judge.time < min(expires, trust.expires) and root["id"] not in trust.revoked_ids)
+    signers = {
+        decision.person
+        for decision in authentic_decisions(tree, directory, digest(text), trust)
+        if decision.purpose == STANDING
+        and decision.approves
+        and judge.is_current_here(decision)
+        and expires - decision.given <= 366 * 24 * HOUR
+    }
+    requester, env, rank = root["requestedBy"], root["environment"], CLASSES.index(root["class"])
+    require(requester in signers)
+    places = trust.places(env, rank)
+    others_could = trust.can_fill(trust.able_people - {requester}, places)
+    if others_could or not trust.quorum(env, rank)["requesterMayApprove"]:
+        signers.remove(requester)
+    require(trust.can_fill(signers, places))
+    return Terms(root)
+
+
+def terms_in_force(judge: Judge) -> list[Terms]:
+    terms = []
+    for name in names_below("standing-approvals", judge.rules.tree):
+        with suppress(*MALFORMED):
+            terms.append(read_if_in_force(name, judge))
+    return terms
