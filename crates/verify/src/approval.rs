@@ -110,6 +110,9 @@ pub enum ApprovalError {
     /// An approval of a denied plan that leaves this denial out, or names a milder one.
     #[error("it does not accept the denial {0}")]
     DoesNotAccept(Denial),
+    /// It was copied from a project of the same name.
+    #[error("it was given in another project, whose `id` is {0}")]
+    OtherProject(Label),
     /// Under other policies.
     #[error(
         "it was given under other policies (digest {policy}); approve again under the current ones"
@@ -210,6 +213,8 @@ pub enum EmergencyError {
 pub struct ApprovalContext<'a> {
     /// The digests of the policies in force; `None` for a rule change, which no policy judges.
     pub policy: Option<&'a [Digest]>,
+    /// The `id` in countersign.toml.
+    pub project_id: Option<&'a Label>,
     /// The trust root in force.
     pub root: &'a TrustRoot,
     /// The current time; `None` if the caller has checked the validity period itself.
@@ -276,12 +281,13 @@ pub fn check_validity(
     approval: &Approval,
     against: &ApprovalContext<'_>,
 ) -> Result<(), ApprovalError> {
-    let ApprovalContext { policy, root, now, spent } = against;
+    let ApprovalContext { policy, project_id, root, now, spent } = against;
     // A rejection lasts until its signer withdraws it, regardless of time or policy changes.
     match approval.decision {
         Decision::Reject => return Ok(()),
         Decision::Approve => {}
     }
+    check_project(approval, *project_id)?;
     if policy.is_some_and(|accepted| !accepted.contains(&approval.policy_digest)) {
         return Err(ApprovalError::OtherPolicy { policy: approval.policy_digest });
     }
@@ -421,4 +427,15 @@ pub(crate) fn check_is_current(approval: &Approval, now: Instant) -> Result<(), 
         return Err(ApprovalError::Expired { at: approval.expires_at });
     }
     Ok(())
+}
+
+/// An approval that names a project counts only there.
+pub(crate) fn check_project(
+    approval: &Approval,
+    project_id: Option<&Label>,
+) -> Result<(), ApprovalError> {
+    match &approval.project_id {
+        Some(named) if Some(named) != project_id => Err(ApprovalError::OtherProject(named.clone())),
+        Some(_) | None => Ok(()),
+    }
 }

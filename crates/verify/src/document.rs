@@ -42,6 +42,9 @@ pub enum Shortfall {
     /// Somebody who could approve it has rejected it.
     #[error("{0} rejected it")]
     Rejected(Label),
+    /// Its approvers were told that this environment has to sign too.
+    #[error("it also names {0}, where {1}")]
+    Elsewhere(Label, Box<Self>),
     /// An expired trust root can approve its successor, and nothing else.
     #[error("trust.json has expired")]
     TrustExpired,
@@ -74,6 +77,8 @@ pub struct Signers {
     pub people: BTreeSet<Label>,
     /// Whether one person took the place of the quorum.
     pub is_emergency: bool,
+    /// When the last of them signed, by their own clock; `None` for an auto-approval rule.
+    pub signed_at: Option<Instant>,
 }
 
 /// Diffs that people have decided about. A plan with approvals of its own is a change with one plan.
@@ -90,6 +95,8 @@ pub struct Document {
     /// Paths that a plan signs by their whole text. Only Countersign's gate can compare those, because
     /// that takes a YAML parser. The verifier's own program leaves this empty.
     pub whole_paths: BTreeSet<String>,
+    /// The `id` of the project that it was read in.
+    project_id: Option<Label>,
     /// The authentic statements about it.
     decisions: Vec<(Purpose, Approval)>,
     /// Why the other files beside it are none.
@@ -175,7 +182,7 @@ impl Document {
             return Err(DocumentError::OtherProject);
         }
         let mut document =
-            Self::new(content.name.as_str(), change.digest(), content.sources.clone());
+            Self::new(content.name.as_str(), change.digest(), content.sources.clone(), rules);
         for (environment, entry) in &content.environments {
             document.environments.insert(environment.clone(), entry.class);
             if entry.other_paths.is_empty() {
@@ -204,7 +211,7 @@ impl Document {
         if proposal.project != rules.settings.name {
             return Err(DocumentError::OtherProject);
         }
-        let mut document = Self::new(name, Digest::of(bytes), proposal.sources);
+        let mut document = Self::new(name, Digest::of(bytes), proposal.sources, rules);
         if let Some(change) = change
             && change.content().directory == rules.prefix
             && change.has_plan(document.digest, &proposal.environment)
@@ -231,8 +238,9 @@ impl Document {
         Ok(document)
     }
 
-    fn new(name: &str, digest: Digest, edits: Vec<SourceEdit>) -> Self {
+    fn new(name: &str, digest: Digest, edits: Vec<SourceEdit>, rules: &Rules) -> Self {
         Self {
+            project_id: rules.settings.id.clone(),
             name: name.to_owned(),
             digest,
             environments: BTreeMap::new(),
@@ -346,7 +354,11 @@ impl Document {
                 && !self.is_withdrawn(approval)
         });
         let Some(approval) = allowed else { return usual };
-        Ok(Signers { people: BTreeSet::from([approval.principal]), is_emergency: true })
+        Ok(Signers {
+            people: BTreeSet::from([approval.principal]),
+            is_emergency: true,
+            signed_at: Some(approval.approved_at),
+        })
     }
 
     /// The highest quorum of an environment that has approved it, as a change of the rules needs.
@@ -393,8 +405,12 @@ impl Document {
                 invalid,
             });
         }
+        let of_quorum = valid
+            .iter()
+            .filter(|given| counted.iter().any(|counted| counted.approval == given.approval_id));
+        let signed_at = of_quorum.map(|approval| approval.approved_at).max();
         let people = counted.into_iter().map(|approval| approval.principal).collect();
-        Ok(Signers { people, is_emergency: false })
+        Ok(Signers { people, is_emergency: false, signed_at })
     }
 
     fn sort_by_validity(
@@ -404,7 +420,13 @@ impl Document {
         Circumstances { time, is_used }: Circumstances<'_>,
     ) -> ByValidity {
         // The verifier evaluates no policies, so it does not ask which ones the approver had.
-        let context = ApprovalContext { policy: None, root, now: time, spent: is_used };
+        let context = ApprovalContext {
+            policy: None,
+            project_id: self.project_id.as_ref(),
+            root,
+            now: time,
+            spent: is_used,
+        };
         let mut sorted = ByValidity::default();
         for (_, approval) in self.decisions.iter().filter(|(signed_for, _)| *signed_for == purpose)
         {

@@ -48,7 +48,7 @@ pub enum GitError {
     TooLarge(String),
 }
 
-/// A commit on the line of first parents.
+/// A commit.
 #[derive(Clone, Debug)]
 pub struct Commit {
     /// Its full id.
@@ -57,8 +57,8 @@ pub struct Commit {
     pub tree: String,
     /// When it says that it was committed.
     pub time: Instant,
-    /// Its first parent.
-    pub parent: Option<String>,
+    /// Its parents, in order.
+    pub parents: Vec<String>,
 }
 
 /// A path in one tree.
@@ -139,16 +139,16 @@ impl Repository {
         if warnings.contains("is ambiguous") && id != name {
             return Err(GitError::Ambiguous(name.to_owned()));
         }
-        let commits = self.list_commits("--max-count=1", id)?;
+        let commits = self.list_commits(&["--max-count=1"], id)?;
         commits.into_iter().next().ok_or_else(|| GitError::Answer(name.to_owned()))
     }
 
-    /// The first parents of `tip` that `start` does not have, oldest first.
+    /// A commit and all its ancestors.
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn commits_since(&self, start: &Commit, tip: &Commit) -> Result<Vec<Commit>, GitError> {
-        self.list_commits("--reverse", &format!("{}..{}", start.id, tip.id))
+    pub fn ancestry(&self, tip: &Commit) -> Result<Vec<Commit>, GitError> {
+        self.list_commits(&[], &tip.id)
     }
 
     /// A commit and its first parents, oldest first.
@@ -156,7 +156,7 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn commits_until(&self, last: &Commit) -> Result<Vec<Commit>, GitError> {
-        self.list_commits("--reverse", &last.id)
+        self.list_commits(&["--first-parent", "--reverse"], &last.id)
     }
 
     /// The commits of the refs that match one of the patterns, in the order of their names.
@@ -170,17 +170,10 @@ impl Repository {
         Ok(listed.lines().filter_map(parse_commit).collect())
     }
 
-    fn list_commits(&self, option: &str, revision: &str) -> Result<Vec<Commit>, GitError> {
+    fn list_commits(&self, options: &[&str], revision: &str) -> Result<Vec<Commit>, GitError> {
         let format = "--format=%H %T %ct %P";
-        let arguments = [
-            "--first-parent",
-            "--no-commit-header",
-            format,
-            option,
-            "--end-of-options",
-            revision,
-            "--",
-        ];
+        let arguments =
+            [options, &["--no-commit-header", format, "--end-of-options", revision, "--"]].concat();
         let listed = run(&self.directory, "rev-list", &arguments)?;
         let commits: Option<Vec<Commit>> = listed.lines().map(parse_commit).collect();
         commits.ok_or_else(|| GitError::Answer(revision.to_owned()))
@@ -344,7 +337,7 @@ fn parse_commit(line: &str) -> Option<Commit> {
         id: words.next()?,
         tree: words.next()?,
         time: Instant::from(UNIX_EPOCH).plus_seconds(words.next()?.parse().ok()?),
-        parent: words.next(),
+        parents: words.collect(),
     })
 }
 

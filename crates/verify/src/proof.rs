@@ -1,5 +1,7 @@
 //! Proves that every path of one change is signed. All other modules serve [`prove`].
 
+mod whole_changes;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::{Digest, Label};
@@ -12,7 +14,7 @@ use crate::document::{Circumstances, Document, Shortfall, Signers};
 use crate::path_change::{PathChange, find_misfits};
 use crate::records;
 use crate::rules::{self, Need, Rules};
-use crate::standing::SignedTerms;
+use crate::standing::{SignedTerms, SourceTerms};
 
 /// One change, and what may sign it.
 #[derive(Clone, Copy)]
@@ -51,6 +53,8 @@ pub struct Signature {
     pub digest: Digest,
     /// Whether it is a standing approval.
     pub is_standing: bool,
+    /// All that a standing approval allows, as far as the verifier checks it.
+    pub allows: Option<SourceTerms>,
     /// The environment whose quorum was asked for.
     pub environment: Label,
     /// Who signed.
@@ -194,49 +198,9 @@ impl<'a> Prover<'a> {
                 prover.signers.insert((id, environment, Level::Highest), highest);
             }
         }
-        prover.hold_back_plans_of_waiting_changes();
+        prover.hold_back_waiting_changes();
         prover.find_all_misfits();
         prover
-    }
-
-    /// Whoever approves a change expects all of it to get its quorum. So a routine plan must not pass
-    /// with that approval alone: a dangerous plan of the same change may have the same diff.
-    ///
-    /// A change that lacks its quorum holds nothing back if its plans show all that it does, and each of
-    /// them has got its own quorum.
-    fn hold_back_plans_of_waiting_changes(&mut self) {
-        let documents = self.question.documents;
-        let mut borrowers: BTreeMap<Digest, Vec<DocumentId>> = BTreeMap::new();
-        for (plan, document) in documents.iter().enumerate() {
-            if let Some(change) = document.lending_change() {
-                borrowers.entry(change).or_default().push(plan);
-            }
-        }
-        let mut held_back = Vec::new();
-        for (&(id, environment, level), signers) in &self.signers {
-            let (Some(change), Level::Usual, Err(shortfall)) = (documents.get(id), level, signers)
-            else {
-                continue;
-            };
-            let Some(borrowers) = borrowers.get(&change.digest) else { continue };
-            let plans = change.complete_plans.get(environment);
-            if plans.is_some_and(|plans| plans.iter().all(|plan| self.passes(*plan, environment))) {
-                continue;
-            }
-            for &plan in borrowers {
-                if self.witness(plan, environment, level).is_some() {
-                    held_back.push(((plan, environment, level), Err(shortfall.clone())));
-                }
-            }
-        }
-        self.signers.extend(held_back);
-    }
-
-    /// Whether a document with this digest is offered, and passes in an environment.
-    fn passes(&self, digest: Digest, environment: &Label) -> bool {
-        self.question.documents.iter().enumerate().any(|(id, document)| {
-            document.digest == digest && self.witness(id, environment, Level::Usual).is_some()
-        })
     }
 
     /// Voiding a document may take away a diff that another one builds on, so this goes in rounds.
@@ -386,8 +350,9 @@ impl<'a> Prover<'a> {
                 name: terms.header.name.to_string(),
                 digest: terms.digest,
                 is_standing: true,
+                allows: terms.header.sources.clone(),
                 environment: environment.clone(),
-                signers: Signers { people: terms.signers(), is_emergency: false },
+                signers: Signers { people: terms.signers(), is_emergency: false, signed_at: None },
             };
             witnesses.push(Witness { signature, document: None });
         }
@@ -437,6 +402,7 @@ impl<'a> Prover<'a> {
             name: document.name.clone(),
             digest: document.digest,
             is_standing: false,
+            allows: None,
             environment: environment.clone(),
             signers: self.signers.get(&(id, environment, level))?.clone().ok()?,
         };

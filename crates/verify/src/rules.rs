@@ -28,6 +28,8 @@ const MAX_VERSION_STEP: u64 = 1_000;
 pub struct Settings {
     /// The project's name.
     pub name: Label,
+    /// Tells it from other projects of that name.
+    pub id: Option<Label>,
     /// Paths that need no signature, from the repository root.
     pub not_deployed: Patterns,
     /// The same, from the project's directory.
@@ -57,6 +59,7 @@ pub enum SettingsError {
 #[serde(rename_all = "kebab-case")]
 struct WrittenSettings {
     name: Label,
+    id: Option<Label>,
     edition: Option<u32>,
     sign_sources: Option<bool>,
     approve_rule_changes: Option<bool>,
@@ -118,6 +121,7 @@ impl Settings {
         let environments = written.environments.into_iter();
         Ok(Self {
             name: written.name,
+            id: written.id,
             not_deployed: written.not_deployed,
             exempt: written.requests.exempt,
             policy_directories: bundles

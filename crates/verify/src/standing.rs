@@ -2,6 +2,7 @@
 //! They count only by their signatures, so adding them to the branch needs no further approval.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::class::Class;
@@ -107,6 +108,11 @@ pub enum ValueForm {
 }
 
 impl SourceTerms {
+    /// Whether the terms reach every file, or every key.
+    pub fn is_wide(&self) -> bool {
+        is_anything(&self.paths) || is_anything(&self.keys)
+    }
+
     /// Checks that a change only replaces values as these terms allow.
     ///
     /// # Errors
@@ -134,6 +140,28 @@ impl SourceTerms {
         }
         Ok(())
     }
+}
+
+/// `any version under the keys image, in any file`
+impl fmt::Display for SourceTerms {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let value = match self.values {
+            ValueForm::Version => "version",
+            ValueForm::Word => "word",
+        };
+        let [keys, files] = [(&self.keys, "key"), (&self.paths, "file")].map(|(patterns, noun)| {
+            if is_anything(patterns) {
+                format!("any {noun}")
+            } else {
+                format!("the {noun}s {}", Vec::from(patterns.clone()).join(" "))
+            }
+        });
+        write!(f, "any {value} under {keys}, in {files}")
+    }
+}
+
+fn is_anything(patterns: &Patterns) -> bool {
+    Vec::from(patterns.clone()).iter().any(|pattern| pattern.trim_matches(['*', '/']).is_empty())
 }
 
 /// The values that a change replaces; `None` if it does anything else.
@@ -225,6 +253,20 @@ impl SignedTerms {
             return Err(ApprovalError::TooLong { most: MAX_DAYS * 24 });
         }
         Ok(approval)
+    }
+
+    /// Leaves out the signatures that were given in another project than the one with this `id`.
+    #[must_use]
+    pub fn in_project(mut self, id: Option<&Label>) -> Self {
+        for approval in std::mem::take(&mut self.signatures) {
+            match approval::check_project(&approval, id) {
+                Ok(()) => self.signatures.push(approval),
+                Err(error) => {
+                    self.ignored.push((format!("{}'s signature", approval.principal), error))
+                }
+            }
+        }
+        self
     }
 
     /// Terms that were opened without a time, with only the signatures that are valid at this one.

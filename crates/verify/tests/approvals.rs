@@ -72,7 +72,13 @@ fn a_file_that_is_no_approval_says_why() {
 fn an_approval_is_bound_to_the_policies_and_to_one_spelling_of_the_version() {
     let root = rules(SETTINGS).root;
     let mut approval = History::new().approval("bob", Purpose::Apply);
-    let context = |policy| ApprovalContext { policy, root: &root, now: None, spent: &|_| false };
+    let context = |policy| ApprovalContext {
+        project_id: None,
+        policy,
+        root: &root,
+        now: None,
+        spent: &|_| false,
+    };
     let policies = [approval.policy_digest];
     assert!(check_validity(&approval, &context(Some(&policies))).is_ok());
     assert!(check_validity(&approval, &context(Some(&[]))).is_err());

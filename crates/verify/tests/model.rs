@@ -102,8 +102,8 @@ impl Model {
         for path in paths {
             owners.extend(BOTH.iter().filter(|name| *path == SHARED || path.starts_with(**name)));
         }
-        let has_quorum =
-            owners.iter().all(|name| named.contains(name) && self.passes(name, &people, purpose));
+        let has_quorum = owners.iter().all(|name| named.contains(name))
+            && named.iter().all(|name| self.passes(name, &people, purpose));
 
         let fault = self
             .random

@@ -7,8 +7,9 @@ use countersign_core::document::statement::Purpose;
 use countersign_core::instant::Instant;
 use countersign_verify::history::MAX_COMMITS_PER_MERGE;
 use insta::assert_snapshot;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use crate::support::beside::Texts;
 use crate::support::git::TestRepository;
 use crate::support::history::{HOUR, History, MANIFEST, PROD, SETTINGS, STAGING};
 use crate::support::people::{DEVELOPER, EVERYBODY, OPERATORS};
@@ -58,6 +59,60 @@ fn the_report_says_who_signed_each_merge() {
     assert_snapshot!("signed", shown(&repository.run(&[])));
     let report: Value = serde_json::from_slice(&repository.run(&["--output=json"]).stdout).unwrap();
     assert_snapshot!("signed_json", format!("{report:#}"));
+}
+
+/// A recorded merge whose quorum signs an hour after its commit.
+fn signed_late(was_recorded_before: bool) -> TestRepository {
+    let mut history = History::new();
+    history.enrol_applier();
+    let edit = history.scale(PROD);
+    history.commit();
+    if was_recorded_before {
+        history.record_merge(1, &Texts::new());
+    }
+    history.wait(HOUR);
+    let change = history.propose("scale", &["prod"], &[edit]);
+    history.approve(&change, OPERATORS);
+    let records = history.take_records();
+    history.record_merge(1, &records);
+    TestRepository::of(&history.commits).with(&history.beside)
+}
+
+#[test]
+fn the_report_says_that_a_signature_came_late() {
+    for (repository, text, late) in [
+        (signed_late(true), "signed AFTER THE MERGE, at 2026-01-05T10:30:00Z", "afterMerge"),
+        (signed_late(false), "after the merge, unless that was a fast-forward", "afterCommit"),
+    ] {
+        let output = repository.run(&[]);
+        assert_ends(&output, 0, text);
+        assert_ends(&output, 0, "every merge passes, with 1 signed after the merge or its commit");
+        let report: Value =
+            serde_json::from_slice(&repository.run(&["-o", "json"]).stdout).unwrap();
+        assert_eq!(report["merges"][0]["late"], late);
+    }
+}
+
+#[test]
+fn the_report_says_how_wide_a_rule_is() {
+    let mut history = History::new();
+    history.merge_terms(|terms| {
+        terms["sources"] = json!({"paths": ["**"], "keys": ["*"], "values": "word"})
+    });
+    history.replace(PROD, "debug: false", "debug: true");
+    history.commit();
+    let output = TestRepository::of(&history.commits).run(&[]);
+    assert_ends(&output, 0, "it allows any word under any key, in any file");
+    assert_ends(&output, 0, "every merge passes, with 1 allowed by a rule.");
+}
+
+#[test]
+fn the_report_names_the_environment_that_holds_a_change_back() {
+    let mut history = History::new();
+    let edit = history.scale(STAGING);
+    history.merge(&["prod", "staging"], &[edit], DEVELOPER);
+    let output = TestRepository::of(&history.commits).run(&[]);
+    assert_ends(&output, 11, "it also names prod, where it lacks 2 × sre");
 }
 
 #[test]
@@ -265,7 +320,7 @@ fn a_project_may_be_in_a_directory_and_the_program_may_run_anywhere() {
 #[test]
 fn a_repository_may_use_sha256() {
     let repository = TestRepository::with_hash(&signed_history().commits, "sha256");
-    assert_ends(&repository.run(&[]), 0, "all is signed");
+    assert_ends(&repository.run(&[]), 0, "every merge passes");
 }
 
 #[test]

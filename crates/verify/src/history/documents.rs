@@ -76,7 +76,8 @@ impl Documents {
         let old = commits.iter().take_while(|commit| commit.time < first_merge).count();
         let mut documents = Self { searched_since: Some(since), ..Self::default() };
         // An entry only takes approvals away here, so it also counts if its applier is gone since.
-        let merged: BTreeSet<&String> = commits.iter().map(|commit| &commit.id).collect();
+        let ancestors = repository.ancestry(pinned)?;
+        let merged: BTreeSet<&String> = ancestors.iter().map(|commit| &commit.id).collect();
         for recorded in
             fetched.all_recorded().filter(|recorded| merged.contains(&recorded.entry.last))
         {

@@ -87,7 +87,7 @@ impl FetchedRecords {
 }
 
 impl Recorded {
-    fn is_signed(&self, rules: &Rules) -> bool {
+    pub(super) fn is_signed(&self, rules: &Rules) -> bool {
         MergeEntry::verified(&self.envelope, &rules.settings.name, &rules.root).is_some()
     }
 }

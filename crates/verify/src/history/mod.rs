@@ -1,24 +1,26 @@
-//! Walks along the first parents of a branch, and proves each merge by the rules before it.
+//! Divides a branch into merges, and proves each by the rules before it.
 //!
-//! A merge commit or a squash is one commit. A rebased pull request is several, whose approvals come
-//! after its edits, and Git does not mark where it begins. So a commit that is not signed waits until
-//! approvals sign it together with later ones. Commits that no approval includes are judged one by one.
-//!
-//! With records beside the branch, the applier's entry says which commits are one merge.
+//! Git does not mark where a rebased pull request begins. `find` proposes that, and is not trusted:
+//! `judge` decides about each proposal. A wrong one can make a good history fail, but no bad one pass.
 
 mod documents;
 mod fetched;
+mod find;
+mod judge;
+pub mod line;
 mod project;
-mod walk;
+
+use std::collections::HashMap;
 
 use countersign_core::instant::Instant;
 use thiserror::Error;
 
 use self::documents::Documents;
 use self::fetched::FetchedRecords;
+use self::judge::{Judge, Line};
+use self::line::{Graph, find_line};
 use self::project::Project;
 pub use self::project::RulesError;
-use self::walk::Walk;
 use crate::git::{Commit, GitError, Repository};
 use crate::report::Report;
 
@@ -81,30 +83,52 @@ fn verify_merges(
 ) -> Result<Report, HistoryError> {
     let pinned = repository.commit(range.pinned)?;
     let tip = repository.commit(range.tip)?;
-    let commits = list_commits(repository, &pinned, &tip, range)?;
+
     let files = repository.all_files(&pinned.tree)?;
     let project = Project::open(repository, &files, range.prefix)?
         .map_err(|error| HistoryError::PinnedRules(pinned.id.clone(), error))?;
     let fetched = FetchedRecords::read(repository, &project.rules, range.now)?;
+    let line = read_line(repository, &pinned, &tip, &fetched, range)?;
     let documents =
         Documents::open(repository, &pinned, &fetched, &project.rules, pinned.time.min(range.now))?;
     let report = Report::new(pinned.id.clone(), tip.id);
-    let walk =
-        Walk::new(repository, project, documents, &fetched, report, &pinned, commits_per_merge);
-    Ok(walk.through(&commits)?)
+    let mut judge =
+        Judge::new(repository, project, documents, &fetched, report, &line, commits_per_merge);
+    find::find_merges(&mut judge)?;
+    Ok(judge.finish())
 }
 
 /// The commits after the pinned one, each with the time at which it is judged.
-fn list_commits(
+fn read_line<'f>(
     repository: &Repository,
     pinned: &Commit,
     tip: &Commit,
+    fetched: &'f FetchedRecords,
     range: Range<'_>,
-) -> Result<Vec<Commit>, HistoryError> {
-    let mut commits = repository.commits_since(pinned, tip)?;
-    let start = commits.first().map_or(Some(&tip.id), |first| first.parent.as_ref());
-    if start != Some(&pinned.id) {
+) -> Result<Line<'f>, HistoryError> {
+    let all = repository.ancestry(tip)?;
+    let by_id: HashMap<&str, &Commit> =
+        all.iter().map(|commit| (commit.id.as_str(), commit)).collect();
+    let graph: Graph<'_> = all
+        .iter()
+        .map(|commit| (commit.id.as_str(), commit.parents.iter().map(String::as_str).collect()))
+        .collect();
+    let mut recorded = Vec::from_iter(fetched.all_recorded());
+    recorded.sort_by_key(|recorded| recorded.position);
+    let entries = Vec::from_iter(recorded.iter().map(|recorded| &recorded.entry));
+
+    let mut links = find_line(&graph, &tip.id, &entries).into_iter();
+    if !links.any(|link| link.commit == pinned.id) {
         return Err(HistoryError::NotOnBranch(pinned.id.clone()));
+    }
+    let mut commits = Vec::new();
+    let mut detours = HashMap::new();
+    for link in links {
+        commits.extend(by_id.get(link.commit).map(|commit| (*commit).clone()));
+        detours.extend(
+            link.detour
+                .and_then(|position| Some((link.commit.to_owned(), *recorded.get(position)?))),
+        );
     }
     if let Some(name) = range.pull_request {
         let head = repository.commit(name)?;
@@ -116,5 +140,5 @@ fn list_commits(
         time = commit.time.max(time).min(range.now);
         commit.time = time;
     }
-    Ok(commits)
+    Ok(Line { pinned: pinned.clone(), commits, detours })
 }

@@ -122,6 +122,7 @@ impl Project {
                 let terms = files.get(TERMS_FILE)?;
                 SignedTerms::open(&name, terms, &approvals, &settings.name, root, None).ok()
             });
+            let opened = opened.map(|terms| terms.in_project(settings.id.as_ref()));
             match opened.filter(|terms| !terms.signers().is_empty()) {
                 Some(terms) => self.standing.insert(name, terms),
                 None => self.standing.remove(&name),

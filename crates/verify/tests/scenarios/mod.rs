@@ -22,8 +22,10 @@ macro_rules! scenarios {
 mod approvals;
 mod beside;
 mod diffs;
+mod line;
 mod merges;
 mod rules;
+mod scope;
 mod standing;
 
 use std::collections::BTreeSet;
@@ -67,12 +69,11 @@ fn read_current<T: Serialize + for<'de> Deserialize<'de>>(name: &str, content: &
 
 fn check(name: &str, history: History, unsigned: Vec<usize>) {
     let project = History::new().commits.remove(0).files;
+    let passed = unsigned.is_empty() && !history.must_stop;
     let mut commits = history.commits;
     commits[0].files.retain(|path, file| project.get(path) != Some(file));
-    let mut vector = read_current(
-        name,
-        &Vector { commits, beside: history.beside, passed: unsigned.is_empty(), unsigned },
-    );
+    let mut vector =
+        read_current(name, &Vector { commits, beside: history.beside, passed, unsigned });
     for (path, file) in project {
         vector.commits[0].files.entry(path).or_insert(file);
     }
@@ -96,8 +97,10 @@ fn the_vectors_are_the_project_and_the_scenarios() {
         approvals::NAMES,
         beside::NAMES,
         diffs::NAMES,
+        line::NAMES,
         merges::NAMES,
         rules::NAMES,
+        scope::NAMES,
         standing::NAMES,
     ];
     let known: BTreeSet<&str> = names.concat().into_iter().chain([PROJECT]).collect();

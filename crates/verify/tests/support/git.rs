@@ -27,7 +27,11 @@ impl TestRepository {
         let mut stream = String::new();
         for (mark, commit) in (1..).zip(commits) {
             let parent = if mark > 1 { format!("from :{}\n", mark - 1) } else { String::new() };
-            if commit.is_merge {
+            if let [first, others @ ..] = commit.parents.as_slice() {
+                let mut parents = format!("from :{}\n", first + 1);
+                parents.extend(others.iter().map(|other| format!("merge :{}\n", other + 1)));
+                stream += &import("main", mark, commit, &parents);
+            } else if commit.is_merge {
                 stream += &import("topic", 1_000_000, commit, &parent);
                 stream += &import("main", mark, commit, &format!("{parent}merge :1000000\n"));
             } else {

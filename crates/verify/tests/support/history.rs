@@ -54,7 +54,10 @@ pub(crate) struct File {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Commit {
     pub(crate) time: Instant,
-    /// What it changes; `None` deletes a path.
+    /// The numbers of its parents, unless it only follows the commit before it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) parents: Vec<usize>,
+    /// What it changes in its first parent; `None` deletes a path.
     pub(crate) files: BTreeMap<String, Option<File>>,
     /// Whether it is a merge commit, with the same files in its second parent.
     #[serde(skip)]
@@ -71,6 +74,8 @@ pub(crate) struct History {
     pub(crate) now: Instant,
     /// The project's directory with a final `/`.
     pub(crate) prefix: &'static str,
+    /// Whether the verifier must fail without blaming a commit.
+    pub(crate) must_stop: bool,
     pub(super) staged: BTreeMap<String, Option<File>>,
     pub(super) statements: u128,
 }
@@ -87,6 +92,7 @@ impl History {
             beside: Beside::default(),
             now,
             prefix,
+            must_stop: false,
             staged: BTreeMap::new(),
             statements: 0,
         };
@@ -158,9 +164,22 @@ impl History {
     /// Returns the number of the commit. Ten minutes pass afterwards.
     pub(crate) fn commit(&mut self) -> usize {
         let files = std::mem::take(&mut self.staged);
-        self.commits.push(Commit { time: self.now, files, is_merge: false });
+        self.commits.push(Commit { time: self.now, parents: Vec::new(), files, is_merge: false });
         self.wait(600);
         self.commits.len() - 1
+    }
+
+    /// Commits what is staged on top of the first of the `parents`.
+    pub(crate) fn commit_on(&mut self, parents: &[usize]) -> usize {
+        let number = self.commit();
+        self.commits[number].parents = parents.to_vec();
+        number
+    }
+
+    /// Begins anew, with an `id` in countersign.toml.
+    pub(crate) fn set_project_id(&mut self, id: &str) {
+        self.write("countersign.toml", &format!("id = \"{id}\"\n{SETTINGS}"));
+        self.pin();
     }
 
     /// Commits, and makes that the first commit.

@@ -193,6 +193,7 @@ impl History {
             renderer: "test".to_owned(),
             reason: "read it".to_owned(),
             withdraws: Vec::new(),
+            project_id: None,
             accepts: Vec::new(),
         }
     }
