@@ -3,8 +3,8 @@
 Usage: verify_history.py DIRECTORY_OF_VECTORS
 
 It compares its verdict with each vector's `passed`. The specification does not define which
-commits are blamed, so `unsigned` is not compared. A vector is a straight line of commits with
-the project at the root, so neither other parents nor other directories are implemented.
+commits are blamed, so `unsigned` is not compared. A vector has its project at the root, so
+other directories are not implemented.
 """
 
 import json
@@ -14,21 +14,35 @@ from pathlib import Path
 from verify_history_beside import read_entries
 from verify_history_formats import File, Json, Tree, parse_time
 from verify_history_line import Line
+from verify_history_route import find_route
 
 
 def as_sets(sets: list[dict[str, str]]) -> list[Tree]:
     return [{path: File("file", text) for path, text in texts.items()} for texts in sets]
 
 
-def read_line(vector: Json, files: Json) -> Line:
-    trees = []
-    for commit in vector["commits"]:
-        files = files | commit["files"]
-        trees.append({path: File(**file) for path, file in files.items() if file})
-    dates = [parse_time(commit["time"]) for commit in vector["commits"]]
-    beside = vector.get("beside", {})
-    entries = read_entries(as_sets(beside.get("records", [])), beside.get("ids", []))
-    return Line(trees, dates, entries, as_sets(beside.get("refs", [])))
+def read_trees(commits: list[Json], parents: list[list[int]], project: Json) -> list[Tree]:
+    listings: list[Json] = []
+    for commit, own in zip(commits, parents):
+        listings.append((listings[own[0]] if own else project) | commit["files"])
+    return [{path: File(**file) for path, file in files.items() if file} for files in listings]
+
+
+def read_line(vector: Json, project: Json) -> Line:
+    commits, beside = vector["commits"], vector.get("beside", {})
+    parents = [commit.get("parents", [n - 1] if n else []) for n, commit in enumerate(commits)]
+    trees = read_trees(commits, parents, project)
+    records = as_sets(beside.get("records", []))
+    ids = beside.get("ids", [])
+    route = find_route(parents, read_entries(records, {name: n for n, name in enumerate(ids)}))
+    positions = {ids[n]: position for position, n in enumerate(route.commits) if n < len(ids)}
+    return Line(
+        trees=[trees[n] for n in route.commits],
+        dates=[parse_time(commits[n]["time"]) for n in route.commits],
+        entries=read_entries(records, positions),
+        refs=as_sets(beside.get("refs", [])),
+        detours=route.detours,
+    )
 
 
 def main(directory: Path) -> int:

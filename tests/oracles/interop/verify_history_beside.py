@@ -29,7 +29,7 @@ def is_rejected(files: Tree, rules: Rules) -> bool:
 
 
 class Entry:
-    """An entry and its set. `base` and `last` are positions on the line, or -1."""
+    """An entry and its set. `base` and `last` are their commits' `positions`, or -1."""
 
     def __init__(self, files: Tree, positions: dict[str, int]) -> None:
         self.files = files
@@ -57,8 +57,7 @@ class Entry:
         return {path: file for path, file in self.files.items() if path not in unlisted}
 
 
-def read_entries(sets: list[Tree], commit_ids: list[str]) -> list[Entry]:
-    positions = {commit: position for position, commit in enumerate(commit_ids)}
+def read_entries(sets: list[Tree], positions: dict[str, int]) -> list[Entry]:
     entries = []
     for files in sets:
         with suppress(*MALFORMED):

@@ -32,9 +32,14 @@ class Line:
     """Commits are known by their position. The pinned one is 0."""
 
     def __init__(
-        self, trees: list[Tree], dates: list[float], entries: list[Entry], refs: list[Tree]
+        self,
+        trees: list[Tree],
+        dates: list[float],
+        entries: list[Entry],
+        refs: list[Tree],
+        detours: dict[int, Entry],
     ) -> None:
-        self.trees, self.entries, self.refs = trees, entries, refs
+        self.trees, self.entries, self.refs, self.detours = trees, entries, refs, detours
         self.now = time.time()
         self.times = [min(date, self.now) for date in accumulate(dates, max)]
         self.rules: dict[int, Rules] = {}  # where they are readable
@@ -49,8 +54,18 @@ class Line:
         while states := {state for state in states if state.at in self.rules}:
             if any(state.at == len(self.trees) - 1 for state in states):
                 return True
-            states = {following for state in states for following in self.successors(state)}
+            states = {
+                following
+                for state in states
+                for following in self.successors(state)
+                if self.detours_are_valid(state.at, following.at)
+            }
         return False
+
+    def detours_are_valid(self, base: int, last: int) -> bool:
+        """Whether only valid entries lead off the first parents between these commits."""
+        entries = (entry for position, entry in self.detours.items() if base < position <= last)
+        return all(entry.is_valid(self.rules[base]) for entry in entries)
 
     def judge(self, state: State, last: int, recorded_at: float = 0) -> Judge:
         moment = min(max(self.times[last], recorded_at), self.now)
