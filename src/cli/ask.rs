@@ -109,7 +109,13 @@ None => "The model proposes no change, for the reason above, so nothing was plan
     }
     let requests =
         if asked.requests == 1 { "1 request" } else { &format!("{} requests", asked.requests) };
-    session.note(&format!("{requests}, {read} tokens read and {written} written."));
+    // Some servers report no usage.
+    let usage = if read == 0 {
+        String::new()
+    } else {
+        format!(", {read} tokens read and {written} written")
+    };
+    session.note(&format!("{requests}{usage}."));
     Ok(Code::Ok)
 }
 

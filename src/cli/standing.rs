@@ -2,7 +2,7 @@
 
 use clap::{ArgGroup, Args, Subcommand};
 use countersign_commands::session::keys;
-use countersign_commands::standing::manage;
+use countersign_commands::standing::{manage, sources};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
 use countersign_core::instant::Instant;
@@ -11,17 +11,13 @@ use countersign_gate::standing::{
 };
 use countersign_manifest::document::effect::{Class, Flag};
 use countersign_manifest::document::plan::ApiVersion;
-use countersign_project::config::Config;
+
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
 use countersign_terminal::session::Session;
-use countersign_verify::patterns::Patterns;
-use countersign_verify::standing::{SourceTerms, ValueForm};
-use serde_json::{Value, json};
 
-/// The keys under which manifests, kustomizations and charts usually have a version.
-const VERSION_KEYS: [&str; 5] = ["*image*", "*tag", "*digest", "*version", "*revision"];
+use serde_json::{Value, json};
 
 /// Approve routine changes in advance, such as new image tags
 #[derive(Debug, Subcommand)]
@@ -106,7 +102,7 @@ pub(super) struct CreateArgs {
     /// A downloaded chart whose version may change, by name or address (repeatable)
     #[arg(long, value_name = "NAME")]
     chart: Vec<String>,
-    /// Files in which values may be replaced, as in .gitignore; defaults to all (repeatable)
+    /// Files in which values may be replaced, as in .gitignore; defaults to those of the objects (repeatable)
     #[arg(long, value_name = "PATTERN")]
     source_path: Vec<String>,
     /// Keys in those files whose values may be replaced, with `*` for any text (repeatable)
@@ -221,7 +217,7 @@ fn create(
     });
     let person =
         keys::load_person(args.signer.key.as_deref(), false, trusted, &mut session.workflow())?;
-    let terms = Terms {
+    let mut terms = Terms {
         api_version: ApiVersion::V1,
         kind: StandingKind::StandingApproval,
         id: keys::random_id()?,
@@ -233,38 +229,18 @@ fn create(
         objects: args.object.clone(),
         fields: fields.collect(),
         charts: args.chart.clone(),
-        sources: source_terms(args, &trusted.config)?,
+        sources: None,
         class: args.class,
         flags: args.flag.iter().copied().collect(),
         expires_at: args.until,
         policy_digest: trusted.bundle.digest(),
     };
+    let (paths, keys) = (args.source_path.clone(), args.source_key.clone());
+    if trusted.config.signs_changes() || !paths.is_empty() || !keys.is_empty() {
+        terms.sources =
+            Some(sources::derive(&terms, paths, keys, &trusted.config, &mut session.workflow())?);
+    }
     manage::propose(&terms, &person, trusted, &mut session.workflow())
-}
-
-/// What the verifier checks in the source text. By default it allows versions under the usual keys,
-/// and any word if a field may change in any way.
-fn source_terms(args: &CreateArgs, config: &Config) -> Result<Option<SourceTerms>, WorkflowError> {
-    if !config.signs_changes() && args.source_path.is_empty() && args.source_key.is_empty() {
-        return Ok(None);
-    }
-    let patterns = |typed: &[String], default: Vec<String>| {
-        let texts = if typed.is_empty() { default } else { typed.to_vec() };
-        Patterns::try_from(texts).map_err(|error| WorkflowError::from_error(Code::Usage, &error))
-    };
-    let any = vec!["*".to_owned()];
-    let mut keys = Vec::from(VERSION_KEYS.map(str::to_owned));
-    let named = args.image_field.iter().chain(&args.version_field);
-    for key in named.filter_map(|field| field.segments().last()) {
-        // The verifier reads a slash in a key as `_`.
-        keys.extend(Some(key.replace('/', "_")).filter(|key| !keys.contains(key)));
-    }
-    let (keys, values) = match args.field.is_empty() {
-        true => (keys, ValueForm::Version),
-        false => (any.clone(), ValueForm::Word),
-    };
-    let paths = patterns(&args.source_path, any)?;
-    Ok(Some(SourceTerms { paths, keys: patterns(&args.source_key, keys)?, values }))
 }
 
 fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {

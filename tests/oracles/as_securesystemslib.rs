@@ -20,6 +20,7 @@ fn approval() -> Approval {
         renderer: "countersign 0.1.0".to_owned(),
         reason: String::new(),
         withdraws: Vec::new(),
+        project_id: None,
         accepts: Vec::new(),
     }
 }

@@ -369,6 +369,7 @@ impl Project {
             renderer: "test".to_owned(),
             reason: String::new(),
             withdraws: Vec::new(),
+            project_id: None,
             accepts: Vec::new(),
         }
     }

@@ -56,7 +56,13 @@ pub(super) fn check_approvals(
 ) -> Approvals {
     let policy =
         (!plan.document().effect.target.is_rules()).then(|| trusted.bundle.accepted_digests());
-    let against = ApprovalContext { policy, root: &trusted.root, now: Some(now), spent };
+    let against = ApprovalContext {
+        policy,
+        project_id: trusted.config.id.as_ref(),
+        root: &trusted.root,
+        now: Some(now),
+        spent,
+    };
     let subject = attestations.subject(plan.digest(), &plan.document().proposal.environment);
     let rejectable = plan.as_change().and_then(|change| digest_of_other_paths(change));
     let (mut checked, mut emergencies) = (Vec::<CheckedApproval>::new(), Vec::new());

@@ -149,6 +149,7 @@ pub(super) fn approval_of_merge(
         renderer: String::new(),
         reason: String::new(),
         withdraws: Vec::new(),
+        project_id: None,
         accepts: Vec::new(),
     }
 }

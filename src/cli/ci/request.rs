@@ -3,7 +3,7 @@
 use countersign_change::request::{
     Destination, Identity, RequestError, RequestId, TargetName, publish,
 };
-use countersign_commands::check::{PullRequestCheck, check};
+use countersign_commands::check::{PullRequestCheck, check, queue};
 use countersign_commands::plan;
 use countersign_commands::plan_files::removal;
 use countersign_commands::pull_requests::rejections::RejectionCopies;
@@ -51,15 +51,33 @@ fn plan_and_check(
     let (base, asked) = (args.base.as_deref(), args.requested_by.as_deref());
     let mut step = CiContext::load(base, asked, session)?;
     pushes::record(&mut step, asked.is_some(), session)?;
-    if step.trusted.config.keeps_records_in_refs() {
-        let checked = request_in_ref::plan_and_check(args, &step, session)?;
-        return Ok((step, checked));
+    let checked = if step.trusted.config.keeps_records_in_refs() {
+        request_in_ref::plan_and_check(args, &step, session)?
+    } else {
+        plan_and_check_on_branch(args, &step, session)?
+    };
+    // A merge train names no entry ahead. Only a merge commit tells where that ends.
+    if step.event.is_queue
+        && checked.verdict().is_ok()
+        && (step.event.base.is_some()
+            || step.tree.repository().resolve_revision("HEAD^2")?.is_some())
+    {
+        let ahead = step.event.base.as_deref().unwrap_or("HEAD^");
+        queue::ensure_passes_alone(ahead, step.inputs(Stage::Queued), &mut session.workflow())?;
     }
+    Ok((step, checked))
+}
+
+fn plan_and_check_on_branch(
+    args: &RequestArgs,
+    step: &CiContext,
+    session: &mut Session<'_, '_>,
+) -> Result<PullRequestCheck, WorkflowError> {
     let inputs = step.inputs(if step.event.is_queue { Stage::Queued } else { Stage::Open });
     let (mut pushed, mut not_standing) = (plan::PullRequestOutcome::default(), Vec::new());
-    if can_plan(&step, session)? {
+    if can_plan(step, session)? {
         // The check builds the request's files, so a commit that was not allowed must stop here.
-        is_allowed(args, &step)?;
+        is_allowed(args, step)?;
         // What a standing approval covers gets no plan on the branch. Errors show in the check below.
         let first = (!step.trusted.standing.is_empty())
             .then(|| check(inputs, &mut session.workflow()).ok());
@@ -67,22 +85,22 @@ fn plan_and_check(
         if let Some(first) = first.flatten() {
             let has_own_plans = first.found.plans.iter().any(|one| one.made_from().is_none());
             if first.verdict().is_ok() && !has_own_plans && args.allow.is_none() {
-                ensure_no_rejection_dropped(args, &step)?;
-                return Ok((step, first));
+                ensure_no_rejection_dropped(args, step)?;
+                return Ok(first);
             }
             covered = covered_targets(&first);
             not_standing = first.found.not_standing;
         }
-        pushed = plan_and_push(args, &step, &covered, session)?;
+        pushed = plan_and_push(args, step, &covered, session)?;
     }
-    ensure_build_allowed(args, &step)?;
-    ensure_no_rejection_dropped(args, &step)?;
+    ensure_build_allowed(args, step)?;
+    ensure_no_rejection_dropped(args, step)?;
     let inputs = CheckInputs { planned: &pushed.names, withdrawn: &pushed.withdrawn, ..inputs };
     let mut checked = check(inputs, &mut session.workflow())?;
     if checked.found.not_standing.is_empty() {
         checked.found.not_standing = not_standing;
     }
-    Ok((step, checked))
+    Ok(checked)
 }
 
 /// Fails if a force push has dropped a rejection. The checkout has this job's plans by now.
@@ -107,20 +125,23 @@ fn branch(args: &RequestArgs, step: &CiContext) -> Result<Option<String>, Reques
 
 /// The targets that have a standing approval, and no plan of the request that needs to be made again.
 pub(super) fn covered_targets(checked: &PullRequestCheck) -> Vec<TargetName> {
-    let target = |examined: &ExaminedPlan| {
-        let proposal = &examined.plan()?.document().proposal;
-        Some((proposal.environment.clone(), proposal.target.clone()))
-    };
-    let is_stale = |examined: &&ExaminedPlan| {
-        checked.errors_of(examined).iter().any(|error| error.code() == Code::PlanStale)
-    };
     let plans = &checked.found.plans;
-    let stale: Vec<TargetName> = plans.iter().filter(is_stale).filter_map(target).collect();
+    let stale: Vec<TargetName> =
+        plans.iter().filter(|plan| is_stale(plan, checked)).filter_map(target_of).collect();
     let covered = plans
         .iter()
         .filter(|examined| examined.made_from().is_some() && !examined.is_unsigned())
-        .filter_map(target);
+        .filter_map(target_of);
     covered.filter(|name| !stale.contains(name)).collect()
+}
+
+pub(super) fn target_of(examined: &ExaminedPlan) -> Option<TargetName> {
+    let proposal = &examined.plan()?.document().proposal;
+    Some((proposal.environment.clone(), proposal.target.clone()))
+}
+
+pub(super) fn is_stale(examined: &ExaminedPlan, checked: &PullRequestCheck) -> bool {
+    checked.errors_of(examined).iter().any(|error| error.code() == Code::PlanStale)
 }
 
 /// Refuses to run Kustomize or Helm on a fork's files unless a maintainer allowed the commit.

@@ -160,6 +160,7 @@ impl Planning<'_> {
         ensure_committed_plans_fit(tree, &outcome.names)?;
 
         let mut checked = check_with(&self.beside.records, step, session)?;
+        ensure_none_superseded(&checked, tree, &outcome.names)?;
         checked.number_with_ref = self.beside.id.number();
         if checked.found.not_standing.is_empty() && checked.verdict().is_err() {
             checked.found.not_standing = reasons;
@@ -208,6 +209,36 @@ fn ensure_committed_plans_fit(tree: &WorkTree, kept: &[String]) -> Result<(), Wo
             stale.extend(names.iter().map(|name| shell_quote(&format!("{plans}/{name}"))));
         }
     }
+    ask_for_removal(stale)
+}
+
+/// Fails if the branch has a stale plan from before the switch to refs, whose target has a new one.
+fn ensure_none_superseded(
+    checked: &PullRequestCheck,
+    tree: &WorkTree,
+    kept: &[String],
+) -> Result<(), WorkflowError> {
+    let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    let (new, old): (Vec<_>, Vec<_>) =
+        checked.found.plans.iter().partition(|plan| kept.iter().any(|name| name == plan.name()));
+    let mut stale = BTreeSet::new();
+    for plan in old {
+        let documents = tree.document_paths(plan.name());
+        if request::is_stale(plan, checked)
+            && new.iter().any(|new| request::target_of(new) == request::target_of(plan))
+            && checked.found.changes.differences.iter().any(|file| documents.contains(&file.path))
+        {
+            let names = tree
+                .change_listing(&head, plan.name())?
+                .into_iter()
+                .chain([plan.name().to_owned()]);
+            stale.extend(names.map(|name| shell_quote(&format!("{}plans/{name}", tree.prefix()))));
+        }
+    }
+    ask_for_removal(stale)
+}
+
+fn ask_for_removal(stale: BTreeSet<String>) -> Result<(), WorkflowError> {
     if stale.is_empty() {
         return Ok(());
     }

@@ -184,3 +184,32 @@ fn the_state_of_a_module_has_its_risks_and_its_cost() {
         .prints("cost/estimate: 15.50 EUR a month");
     run.prints("the bill of AWS: `environment` of the target names no credentials");
 }
+
+#[test]
+fn copies_of_quoted_and_lowercase_secrets_are_not_found() {
+    let shop = project("overlays");
+    let generator = "secretGenerator:\n- name: extra\n  literals: ['A=\"Qw8quotedVal99\"', B=correcthorsebattery]\n";
+    shop.write("shop/manifests/kustomization.yaml", format!("resources: [copy.yaml]\n{generator}"));
+    shop.write(
+        "shop/manifests/copy.yaml",
+        config_map("copy").replace("slow", "needle Qw8quotedVal99 correcthorsebattery"),
+    );
+    add_target(&shop, "kind = 'directory'\npath = 'manifests'\nrender = 'kustomize'");
+    let (found, _) =
+        Client::start(shop.command(&["mcp"])).call("file_search", &json!({"text": "needle"}));
+    assert!(
+        found.contains("copy.yaml") && !found.contains("Qw8") && !found.contains("horse"),
+        "{found}"
+    );
+}
+
+#[test]
+fn a_broken_build_leaves_the_files_and_the_commits_of_its_base() {
+    let shop = project("overlays");
+    shop.write("shop/base/kustomization.yaml", "resources: [missing.yaml]\n");
+    run_git(&shop, "commit -qam break-the-base");
+    shop.run(&["evidence", "--env", "prod", "what changed?"])
+        .exits(0)
+        .prints("break-the-base")
+        .prints("Could not be read");
+}

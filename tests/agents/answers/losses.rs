@@ -79,3 +79,30 @@ fn a_block_that_looks_like_the_whole_file_is_confirmed_if_it_removes_something()
     shop.fed(&["plan", "-f", "-", "--edit"], answer.as_bytes()).exits(1).says(&["=confirm"]);
     assert_eq!(shop.text("shop/infra/main.tf"), code);
 }
+
+#[test]
+fn a_line_that_is_quoted_in_one_file_stays_in_another() {
+    let shop = project("folder");
+    let [first, second] = ["manifests/first.yaml", FLAGS];
+    let mine = shop.text(&format!("shop/{FLAGS}")) + "# mine\n";
+    shop.write(&format!("shop/{first}"), format!("{BANNER}# mine\n"));
+    shop.write(&format!("shop/{second}"), &mine);
+    let mut answer = edits(&[(first, "# mine", "# ours")]);
+    answer["delete_files"] = json!([second]);
+    plan(&shop, &answer.to_string(), &["--edit"])
+        .exits(1)
+        .says(&["would destroy uncommitted lines"]);
+}
+
+#[test]
+fn a_whole_file_does_not_bring_back_a_line_that_the_user_has_removed() {
+    let shop = project("folder");
+    let committed = shop.text(&format!("shop/{FLAGS}"));
+    let mine: String =
+        committed.split_inclusive('\n').filter(|line| !line.contains("west")).collect();
+    shop.write(&format!("shop/{FLAGS}"), &mine);
+    let answer = edits(&[(FLAGS, "", &format!("{committed}---\n{BANNER}"))]);
+    plan(&shop, &answer.to_string(), &["--edit"])
+        .exits(1)
+        .says(&["would destroy uncommitted lines"]);
+}

@@ -144,6 +144,7 @@ fn any_changed_byte_in_an_approval_is_refused() {
     let trusted = project.trusted();
     let plan = project.digest();
     let against = ApprovalContext {
+        project_id: None,
         policy: Some(trusted.bundle.accepted_digests()),
         root: &trusted.root,
         now: Some(now()),
@@ -174,6 +175,7 @@ fn any_changed_byte_in_an_ssh_keygen_approval_is_refused() {
     let trusted = project.trusted();
     let plan = project.digest();
     let against = ApprovalContext {
+        project_id: None,
         policy: Some(trusted.bundle.accepted_digests()),
         root: &trusted.root,
         now: Some(now()),
@@ -213,6 +215,7 @@ fn a_non_canonical_encoding_is_refused_even_if_signed() {
     let trusted = project.trusted();
     let plan = project.digest();
     let against = ApprovalContext {
+        project_id: None,
         policy: Some(trusted.bundle.accepted_digests()),
         root: &trusted.root,
         now: Some(now()),

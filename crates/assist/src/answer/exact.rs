@@ -77,7 +77,7 @@ impl Resolver<'_, '_, '_> {
         if edit.old.is_empty() {
             self.ensure_seen(&path).map_err(|error| self.reason_of(&error))?;
         } else {
-            self.record_quoted(&shown, &edited);
+            self.record_quoted(&path, &shown, &edited);
         }
         self.edit_file(&path, Some(edited)).map_err(|error| self.reason_of(&error))
     }

@@ -159,7 +159,7 @@ impl Resolver<'_, '_, '_> {
                 return self.add_file(typed, &text, false);
             }
             if !diff.deletes {
-                self.record_quoted(&current, &text);
+                self.record_quoted(&path, &current, &text);
             }
             return self.edit_file(&path, Some(text).filter(|_| !diff.deletes));
         }

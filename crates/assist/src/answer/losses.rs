@@ -43,30 +43,42 @@ impl Resolver<'_, '_, '_> {
         Ok(())
     }
 
-    /// Records the lines that an edit removes by quoting them, and so on purpose.
-    pub(super) fn record_quoted(&mut self, before: &str, after: &str) {
-        self.quoted_lines.extend(lines_only_in(before, after).into_iter().map(str::to_owned));
+    /// Records the lines that an edit removes or adds by quoting them, and so on purpose.
+    pub(super) fn record_quoted(&mut self, path: &str, before: &str, after: &str) {
+        let lines = [lines_only_in(before, after), lines_only_in(after, before)].concat();
+        self.quoted_lines.extend(lines.into_iter().map(|line| (path.to_owned(), line.to_owned())));
     }
 
     /// Refuses edits of the work tree that would drop somebody's uncommitted lines.
     pub(super) fn ensure_work_is_kept(&self) -> Result<(), WorkflowError> {
         let written = files::open_or_create_private_folder(&self.session.state()?.join(WRITTEN))?;
         for FileChange { path, before, after } in self.files.edits() {
-            let Some(committed) = self.files.committed(path)? else { return Ok(()) };
+            // Without a commit, all is uncommitted. Edits stay possible, but nothing could restore a file.
+            let kept = after.as_ref().and(before.clone());
+            let committed = self.files.committed(path)?.or(kept).unwrap_or_default();
             let [before, after] = [before, after].map(|text| text.as_deref().unwrap_or_default());
-            let uncommitted = lines_only_in(before, &committed);
+            let added_by_user = lines_only_in(before, &committed);
+            let removed_by_user = lines_only_in(&committed, before);
 
             // An agent may take back its own edits. Both digests are kept, as this edit may yet fail.
             let record =
                 Digest::of(self.project.join(path).as_os_str().as_encoded_bytes()).to_string();
             let [old, new] = [before, after].map(|text| Digest::of(text.as_bytes()).to_string());
             let recorded = written.read_if_exists(&record, 1 << 10)?.unwrap_or_default();
-            if uncommitted.is_empty() || String::from_utf8_lossy(&recorded).contains(&old) {
+            let is_clean = added_by_user.is_empty() && removed_by_user.is_empty();
+            if is_clean || String::from_utf8_lossy(&recorded).contains(&old) {
                 written.replace(&record, format!("{old} {new}").as_bytes(), Mode::Private)?;
                 continue;
             }
-            let mut removed = lines_only_in(before, after).into_iter();
-            if removed.any(|line| uncommitted.contains(&line) && !self.quoted_lines.contains(line))
+            let lost = lines_only_in(before, after)
+                .into_iter()
+                .filter(|line| added_by_user.contains(line));
+            let restored = lines_only_in(after, before)
+                .into_iter()
+                .filter(|line| removed_by_user.contains(line));
+            if lost
+                .chain(restored)
+                .any(|line| !self.quoted_lines.contains(&(path.clone(), line.to_owned())))
             {
                 return Err(WorkflowError::new(
                     Code::Error,

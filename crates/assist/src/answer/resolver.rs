@@ -88,8 +88,8 @@ pub(super) struct Resolver<'a, 's, 'u> {
     pub(super) questions: Vec<Question>,
     /// What the readings that were taken have changed.
     pub(super) inferences: Vec<Inference>,
-    /// The lines that exact edits and diffs have named for removal.
-    pub(super) quoted_lines: BTreeSet<String>,
+    /// The lines that exact edits and diffs have named, each after its path.
+    pub(super) quoted_lines: BTreeSet<(String, String)>,
     /// What the user is told if these are the right readings.
     pub(super) notes: Vec<String>,
     pub(super) warnings: Vec<String>,

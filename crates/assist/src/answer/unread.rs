@@ -28,6 +28,8 @@ pub(super) fn ensure_read(
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
     let config = &planning.trusted.config;
+    let mut deleted = edits.clone();
+    deleted.retain(|file| file.after.is_none());
     for one in &found.targets {
         let target = config.target(&one.environment, &one.target).ok();
         let plain = target.filter(|target| target.render_settings().is_none());
@@ -72,6 +74,13 @@ pub(super) fn ensure_read(
             edits.extend((!is_read).then_some(file));
         }
     }
+    // The README of an application goes with its manifests.
+    deleted.retain(|file| !edits.contains(file));
+    edits.retain(|file| {
+        let (folder, name) = split(&file.path);
+        let is_note = file.after.is_none() && !folder.is_empty() && name.starts_with("README");
+        !(is_note && deleted.iter().any(|source| is_within(&source.path, folder)))
+    });
     edits.first().map_or(Ok(()), |file| {
         Err(WorkflowError::new(Code::Error, format!("no target is made from {}", file.path))
             .hint("leave that edit out, and make it by hand"))

@@ -402,6 +402,7 @@ fn new_decision(
         renderer: countersign_review::RENDERER.to_owned(),
         reason: reason.to_owned(),
         withdraws: Vec::new(),
+        project_id: trusted.config.signed_project_id(),
         accepts: Vec::new(),
     })
 }

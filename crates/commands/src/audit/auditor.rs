@@ -233,11 +233,13 @@ impl<'w> Auditor<'w> {
             let is_owned = path
                 .strip_prefix(self.tree.prefix())
                 .is_some_and(|path| !owners(&rules.config, path).is_empty());
+            let needs_signature = if rules.config.sign_sources {
+                !rules.config.not_deployed.matches(path, false)
+            } else {
+                builds
+            };
             !is_plan_record(self.tree.prefix(), path)
-                && (builds
-                    || is_owned
-                    || rules.config.sign_sources
-                    || self.tree.is_rule(path, &rules.config))
+                && (needs_signature || is_owned || self.tree.is_rule(path, &rules.config))
         };
         !history::combine(self.history.slice(range)).1.iter().any(matters)
     }

@@ -6,7 +6,7 @@ use countersign_change::request::{RequestError, WorkTree, is_plan_record};
 use countersign_core::instant::Instant;
 use countersign_project::git::{AuthoredCommit, Commit, ObjectId};
 
-use crate::history::History;
+use crate::history::{History, find_line};
 
 /// Reads the branch. For each of its commits, also returns the commits that it brings, without the files
 /// of plans.
@@ -17,7 +17,8 @@ pub(super) fn read_history(
 ) -> Result<(History, Vec<Vec<AuthoredCommit>>), RequestError> {
     let repository = tree.repository();
     let all = repository.commits(tip)?;
-    let line = Commit::first_parents(&all, tip);
+    let line = find_line(tree, &all, tip)?;
+    let line = Vec::from_iter(&line);
     let mut seen: HashSet<&ObjectId> = HashSet::new();
     let mut brought: Vec<Vec<&Commit>> = Vec::new();
     for commit in &line {

@@ -1,6 +1,7 @@
 //! Has the gate check the pull request that is checked out, and gives it the files, ledgers and
 //! targets that it asks for.
 
+pub mod queue;
 pub(crate) mod refusal;
 
 use std::path::{Path, PathBuf};

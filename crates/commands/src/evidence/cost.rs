@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use countersign_policy::bundle::summarize_problems;
 use countersign_policy::cost::{self, Cost};
-use countersign_project::config::Target;
+
 use countersign_project::trusted::Trusted;
 use countersign_review::format_cost_range;
 use countersign_target::evidence::{Fact, FactSet, Source, Topic};
@@ -16,6 +16,7 @@ use crate::plan::modules::NamedTarget;
 const MAX_OBJECTS: usize = 30;
 
 /// Replaces the billable objects of a target with facts about their cost.
+#[cfg_attr(not(feature = "cloudformation"), expect(unused_variables, reason = "for the bill"))]
 pub(super) fn add_facts(
     (environment, _, target): NamedTarget<'_>,
     trusted: &Trusted,
@@ -23,7 +24,7 @@ pub(super) fn add_facts(
     found: &mut FactSet,
 ) {
     // Stacks have reported their bill already.
-    if matches!(target, Target::Cloudformation(_)) {
+    if target.as_stacks().is_some() {
         return;
     }
     #[cfg(feature = "cloudformation")]

@@ -31,19 +31,24 @@ impl<'a> Inspector<'a> {
     pub fn gather(&mut self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
         self.ensure_one_environment()?;
         let question = self.question.clone();
-        let of_targets = self.read_each(|inspector, named @ (environment, name, _)| {
+        let mut findings = FactSet::default();
+        let read = self.read_each(|inspector, named| {
             let mut found = inspector.reader.connection(named, session)?.evidence(&question)?;
             if question.with_cost {
                 cost::add_facts(named, inspector.trusted, session, &mut found);
             }
-            session.progress("reading the history");
-            let place = (environment.clone(), name.clone());
-            history::gather_commits(&place, inspector.trusted, session, &mut found);
-            history::gather_receipts(&place, session, &mut found);
-            Ok(inspector.adopt(named, found))
-        })?;
-        let mut findings = FactSet::default();
-        of_targets.into_iter().for_each(|found| findings.append(found));
+            findings.append(inspector.adopt(named, found));
+            Ok(())
+        });
+        // The files may tell why nothing renders. They say little about a cluster that does not answer.
+        let has_only_files = !self.sources.is_empty()
+            && self.targets.iter().all(|(.., target)| target.as_directory().is_some());
+        if let Err(error) = read
+            && (error.code() == Code::Interrupted || !has_only_files)
+        {
+            return Err(error);
+        }
+        self.add_history(&mut findings, session);
         self.add_index(&mut findings);
         for about in &question.about {
             if self.sources.contains_key(about) {
@@ -54,6 +59,20 @@ impl<'a> Inspector<'a> {
         }
         self.findings = findings;
         Ok(())
+    }
+
+    fn add_history(&mut self, findings: &mut FactSet, session: &mut Session<'_>) {
+        session.progress("reading the history");
+        for named @ (environment, name, target) in self.targets.clone() {
+            let mut found = FactSet::default();
+            history::gather_commits(&self.files.sources(target), session, &mut found);
+            // Targets can share files.
+            found.facts.retain(|commit| {
+                findings.facts.iter().all(|fact| unqualified(&fact.id) != commit.id)
+            });
+            history::gather_receipts(&(environment.clone(), name.clone()), session, &mut found);
+            findings.append(self.adopt(named, found));
+        }
     }
 
     /// Adds the files that define the objects in the question, which often saves a request.

@@ -1,13 +1,15 @@
 //! Facts about what has changed: the latest commits and receipts of a target.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use countersign_core::document::ids::Label;
-use countersign_project::config::TargetPath;
+
 use countersign_project::git::Repository;
-use countersign_project::trusted::Trusted;
+
 use countersign_target::evidence::{Fact, FactSet, Source, Topic};
 
+use super::project_files::directories_of;
 use crate::Session;
 use crate::ledger::open::git_environment;
 use crate::ledger::selection::LedgerSelection;
@@ -23,19 +25,15 @@ const WORDS_FOR_SECRETS: [&str; 6] =
 
 /// Adds the latest commits that touched the target's files, or the project if it names none.
 pub(super) fn gather_commits(
-    (environment, target): &(Label, Label),
-    trusted: &Trusted,
+    sources: &BTreeSet<String>,
     session: &mut Session<'_>,
     gathered: &mut FactSet,
 ) {
     let Ok(project) = session.project() else { return };
-    let Ok(target) = trusted.config.target(environment, target) else { return };
-    let folder = target.source_folder().map_or(".", TargetPath::as_str);
-    let surroundings = git_environment(GIT_TIMEOUT, session);
-    let repository = Repository::open(&project.join(folder), surroundings);
+    let repository = Repository::open(&project, git_environment(GIT_TIMEOUT, session));
     // A project outside a repository has no commits.
     let Ok(repository) = repository else { return };
-    match repository.last_commits(MAX_COMMITS) {
+    match repository.last_commits(&directories_of(sources), MAX_COMMITS) {
         Ok(commits) => {
             gathered.facts.extend(commits.into_iter().enumerate().map(|(at, commit)| {
                 let line = format!("of {}", commit.at);

@@ -14,6 +14,9 @@ const LISTING_BYTES: usize = 12_000;
 /// A word of the question that is in more paths than this names no application.
 const MAX_PATHS_PER_WORD: usize = 30;
 
+/// These facts are findings, or exist only for some objects of their kind.
+const NOT_COUNTED: [&str; 7] =
+    ["exposed", "fields", "networkpolicy", "pod", "problem", "risk", "users"];
 /// Evidence cuts longer lines.
 const LINE_BYTES: usize = 300;
 
@@ -23,7 +26,7 @@ impl Inspector<'_> {
         let mut kinds = BTreeMap::<&str, usize>::new();
         for fact in findings.facts.iter().filter(|fact| fact.source == Source::Objects) {
             if let Some((kind, _)) = unqualified(&fact.id).split_once('/')
-                && !matches!(kind, "fields" | "pod" | "problem" | "risk" | "users")
+                && !NOT_COUNTED.contains(&kind)
             {
                 *kinds.entry(kind).or_default() += 1;
             }

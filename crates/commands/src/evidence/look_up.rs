@@ -2,7 +2,9 @@
 
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_target::evidence::{Fact, FactIds, FactSet, ObjectQuery, Source, Topic};
+use countersign_target::evidence::{
+    Fact, FactIds, FactSet, ObjectQuery, ReadFailure, Source, Topic,
+};
 
 use super::index::{list_fact, wrap};
 use super::{Inspector, unqualified};
@@ -17,12 +19,14 @@ Besides the ids in the evidence, these can be looked up:\n\
 - objects/KIND or objects/KIND/NAMESPACE: the names of those objects\n\
 - KIND/NAMESPACE/NAME: an object and the files that it comes from. The values of variables, arguments, \
 annotations and ConfigMaps are only in those files\n\
-- users/KIND/NAMESPACE/NAME: all that depends on an object\n\
+- users/KIND/NAMESPACE/NAME: all that refers to an object; only a search finds its name in addresses and templates\n\
 - events/NAMESPACE/NAME and log/NAMESPACE/NAME: of a pod or a workload in a cluster, also a healthy one\n";
 
 /// How many ids are answered at once.
 const MAX_IDS: usize = 40;
 const MAX_MATCHES: usize = 150;
+/// A longer list of what is unread is not repeated in each reply.
+const MAX_REPEATED: usize = 5;
 
 /// What an id asks for.
 enum LookUp<'i> {
@@ -75,6 +79,7 @@ impl Inspector<'_> {
     ) -> Result<FactSet, WorkflowError> {
         let mut found = FactSet::default();
         let mut is_incomplete = false;
+        let unread_before = self.unread.clone();
         for id in ids.iter().take(MAX_IDS) {
             let look_up = LookUp::parse(id);
             let is_list = matches!(look_up, LookUp::Objects(_) | LookUp::Dependents(_));
@@ -92,9 +97,20 @@ impl Inspector<'_> {
         if ids.len() > MAX_IDS {
             found.record_failure(format!("{} more ids", ids.len() - MAX_IDS), "ask for them again");
         }
-        if is_incomplete {
-            found.missing.extend(self.unread.iter().cloned());
+        found.missing.extend(self.unread.difference(&unread_before).cloned());
+        if is_incomplete && unread_before.len() > MAX_REPEATED {
+            found.record_failure(
+                format!("{} parts of the targets", unread_before.len()),
+                "the id `unread` names them",
+            );
+        } else if is_incomplete {
+            found.missing.extend(unread_before);
         }
+        let is_unmasked = |failure: &&ReadFailure| {
+            found.unmasked_secrets.iter().any(|secret| failure.what.ends_with(secret))
+        };
+        let unmasked = Vec::from_iter(self.unread.iter().filter(is_unmasked).cloned());
+        found.missing.extend(unmasked);
         // A long text must not leave the short ones without room.
         found.facts.sort_by_key(|fact| fact.details.len() > 300);
         Ok(found)
@@ -161,7 +177,10 @@ impl Inspector<'_> {
             search.matches.iter().skip(MAX_MATCHES).map(|found| found.path.clone()).collect();
         other_paths.dedup();
         details.extend(wrap("more in ", other_paths.into_iter()));
-        details.extend(wrap("not searched: ", search.unsearched.into_iter()));
+        details.extend(wrap(
+            "not searched, as no text or not safe to show: ",
+            search.unsearched.into_iter(),
+        ));
         let line = format!("{} matches", search.matches.len());
         let fact = Fact::new(Topic::Slow, Source::Files, format!("search/{text}"), line);
         found.facts.push(Fact { details, is_quoted: true, ..fact });

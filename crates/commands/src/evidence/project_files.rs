@@ -121,8 +121,13 @@ impl<'c> ProjectFiles<'c> {
                 );
             }
         }
-        let lines = texts.iter().flat_map(|text| text.lines()).filter(|line| !line.contains(' '));
-        lines.map(|line| line.split_once('=').map_or(line, |(_, value)| value).to_owned()).collect()
+        let mut values = Vec::new();
+        for line in texts.iter().flat_map(|text| text.lines()) {
+            let value =
+                line.split_once('=').or(line.split_once(": ")).map_or(line, |(_, value)| value);
+            values.push(value.trim_matches([' ', '"', '\'', ',']).to_owned());
+        }
+        values
     }
 
     /// The text of a file in the last commit, and empty if it is new. `None` if nothing is committed.
@@ -353,4 +358,16 @@ impl<'c> ProjectFiles<'c> {
         }
         found
     }
+}
+
+/// The directories of some files, without those that lie in another. The project's own is empty.
+pub(crate) fn directories_of(paths: &BTreeSet<String>) -> Vec<&str> {
+    let all: BTreeSet<&str> = paths.iter().map(|path| split(path).0).collect();
+    let mut outermost: Vec<&str> = Vec::new();
+    for directory in all {
+        if !outermost.iter().any(|outer| is_within(directory, outer)) {
+            outermost.push(directory);
+        }
+    }
+    outermost
 }

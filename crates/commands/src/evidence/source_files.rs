@@ -94,9 +94,10 @@ impl Inspector<'_> {
         let wanted = text.to_ascii_lowercase();
         let mut search = Search::default();
         for path in self.sources.keys().filter(|path| path.starts_with(under)) {
-            let masked = self.searched.entry(path.clone()).or_insert_with(|| {
-                masked_source(path, &self.files.read(path).unwrap_or_default(), self.masker)
-            });
+            let masked = self
+                .searched
+                .entry(path.clone())
+                .or_insert_with(|| masked_source(path, &self.files.read(path)?, self.masker));
             let Some(masked) = masked else {
                 search.unsearched.push(path.clone());
                 continue;

@@ -5,7 +5,9 @@
 //! Nothing here is a verdict. Records count only by their signatures, which the gate verifies.
 
 mod approved_rules;
+mod line;
 mod merges;
+mod rebased;
 mod records;
 mod walk;
 
@@ -18,12 +20,13 @@ use countersign_core::instant::Instant;
 use countersign_project::git::{Commit, Difference, ObjectId};
 
 pub(crate) use approved_rules::{ApprovedRules, is_plan_of, needs_approval};
+pub(crate) use line::{find_line, line_after};
 pub(crate) use merges::Merge;
 pub(crate) use records::{FetchedRecords, add_late_decisions, fetch_if_used, uses_refs};
 pub(crate) use walk::ChangeJudge;
 
 /// How many commits a rebased pull request may have, unless an entry names them.
-pub(crate) const MAX_COMMITS: usize = 100;
+pub(crate) const MAX_COMMITS: usize = 250;
 
 /// One commit of the branch.
 #[derive(Debug)]

@@ -37,12 +37,11 @@ impl FetchedRecords {
         let recorded = RecordedMerges::read(tree)?;
         let mut remaining = Vec::new();
         let mut unrecorded = Vec::new();
-        for request in RequestRef::all(tree)? {
+        for (request, edits) in RequestRef::with_diffs(tree, RequestRef::all(tree)?) {
             if let Some(merge) = recorded.of_request(&request) {
                 remaining.push((request, merge.entry.last.clone()));
             } else {
-                let edits = request.summary(tree).map(|summary| summary.sources);
-                unrecorded.push((request, edits.unwrap_or_default()));
+                unrecorded.push((request, edits));
             }
         }
         Ok(Self { recorded, remaining, unrecorded })

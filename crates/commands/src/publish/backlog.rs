@@ -1,5 +1,5 @@
 //! Reads the waiting commits with their records beside the branch. The publisher often sees a merge
-//! before `ci merged` does, and believes nothing that an entry says.
+//! before `ci merged` does, and admits nothing on the word of an entry.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,7 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::{Purpose, Statement};
 use countersign_core::instant::Instant;
 use countersign_gate::approval::verify_signature;
+use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -19,21 +20,41 @@ pub(super) struct Backlog {
     pub(super) history: History,
     /// For each commit, the records of each merge that it may be a part of.
     pub(super) records: Vec<Vec<Records>>,
+    /// The commits that are followed by more of their pull request.
+    pub(super) unfinished: BTreeSet<usize>,
 }
 
 impl Publisher<'_> {
-    /// Fetches the records of the waiting commits, and notes when their signatures were first seen.
-    pub(super) fn read_backlog(&mut self, now: Instant) -> Result<Backlog, WorkflowError> {
+    /// Fetches the records of the commits up to `tip`. Returns whether those can have any beside the branch.
+    pub(super) fn fetch_records(&self, tip: &ObjectId) -> Result<bool, WorkflowError> {
+        let (tree, position) = (&self.repositories.tree, &self.record.position);
+        if position.source == *tip {
+            return Ok(false);
+        }
+        let rules = self.repositories.rules(&position.published)?;
+        // The project may switch among the waiting commits.
+        let has_records = rules.config.keeps_records_in_refs()
+            || tree
+                .repository()
+                .first_parents_after(&position.source, tip)?
+                .iter()
+                .any(|commit| uses_refs(tree, commit));
+        if has_records {
+            self.repositories.fetch_beside(&rules)?;
+        }
+        Ok(has_records)
+    }
+
+    /// Reads the records of the waiting commits, and notes when their signatures were first seen.
+    pub(super) fn read_backlog(
+        &mut self,
+        has_records: bool,
+        now: Instant,
+    ) -> Result<Backlog, WorkflowError> {
         let tree = &self.repositories.tree;
         let rules = self.repositories.rules(&self.record.position.published)?;
         let commits =
             Vec::from_iter(self.record.waiting.iter().map(|waiting| waiting.commit.clone()));
-        // The project may switch among the waiting commits.
-        let has_records = rules.config.keeps_records_in_refs()
-            || commits.iter().any(|commit| uses_refs(tree, commit));
-        if has_records {
-            self.repositories.fetch_beside(&rules)?;
-        }
         let history = History::after(tree, &self.record.position.source, &commits, now)?;
         let mut all_records = if has_records {
             history.newest_records(&rules)
@@ -52,7 +73,11 @@ impl Publisher<'_> {
         if has_news {
             self.store.write(&self.record)?;
         }
-        Ok(Backlog { history, records: all_records })
+        Ok(Backlog {
+            unfinished: history.unfinished_commits(&rules),
+            history,
+            records: all_records,
+        })
     }
 }
 

@@ -97,9 +97,10 @@ pub fn round(
     // An outage of the published repository must not let approvals expire, so it is reported later.
     let settled = publisher.settle(session);
     let tip = publisher.repositories.fetch_source(session)?;
+    let has_records = publisher.fetch_records(&tip);
     let is_continued = publisher.note_commits(&tip, session)?;
     let has_backlog = is_continued && !publisher.record.waiting.is_empty();
-    let backlog = has_backlog.then(|| publisher.read_backlog(session.now()));
+    let backlog = has_backlog.then(|| publisher.read_backlog(has_records?, session.now()));
     settled?;
     let hold = match backlog {
         Some(backlog) => publisher.publish_admitted(&backlog?, &tip, session)?,
@@ -176,7 +177,12 @@ impl Publisher<'_> {
             if !self.repositories.is_ancestor(from, to)? {
                 return Ok(false);
             }
-            commits.extend(self.repositories.repository().first_parents_after(from, to)?);
+            commits.extend(
+                match crate::history::line_after(&self.repositories.tree, Some(from), to)? {
+                    Some(line) => line.into_iter().map(|commit| commit.id).collect(),
+                    None => self.repositories.repository().first_parents_after(from, to)?,
+                },
+            );
             from = to;
         }
         if self.record.set_waiting(commits, session.now()) {

@@ -148,7 +148,9 @@ fn remaining_refs<'r>(
     let repository = tree.repository();
     let head = repository.head()?.ok_or(RequestError::Unborn)?;
     let mut remaining = Vec::new();
-    for request in RequestRef::all(tree)? {
+    let ids: BTreeSet<&str> =
+        recorded.all().iter().flat_map(|merge| &merge.entry.requests).map(String::as_str).collect();
+    for request in RequestRef::named(tree, |id| ids.contains(id))? {
         if let Some(merge) = recorded.of_request(&request)
             && let Ok(last) = merge.entry.last.parse()
             && repository.contains(&last)?

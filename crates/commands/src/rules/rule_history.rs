@@ -4,6 +4,7 @@
 //! takes an approval whenever it was merged: a late one must unlock the pipeline.
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
@@ -101,7 +102,10 @@ pub(crate) fn ensure_approved_since(
     paths.push(format!("{}trust.json", tree.prefix()));
     paths.sort();
     paths.dedup();
-    let line = repository.first_parent_line(tip, since)?;
+    let line = match history::line_after(tree, since, tip)? {
+        Some(line) => line,
+        None => repository.first_parent_line(tip, since)?,
+    };
     let history = History::of_paths(tree, &Vec::from_iter(&line), &paths, session.now())?;
     let head = repository.head()?.unwrap_or_else(|| tip.clone());
     let mut search = Search::new(tree, &history.records, head)?;
@@ -131,6 +135,10 @@ struct Search<'t> {
     head: ObjectId,
     /// The name of every plan that was ever about rules, oldest first.
     plans: Vec<String>,
+    /// The commits of the refs that no entry names, and the plans of rules in them. Closed pull requests
+    /// leave many refs, so those are searched only if no other plan fits.
+    refs: Vec<ObjectId>,
+    plans_in_refs: OnceCell<Vec<String>>,
     /// All records beside the branch.
     records: Vec<Records>,
     /// The commit since which the rules on the branch are not approved.
@@ -164,14 +172,11 @@ impl<'t> Search<'t> {
         // What was signed in a ref after its merge counts once the applier has recorded it.
         let mut records =
             Vec::from_iter(fetched.recorded.all().iter().map(|merge| merge.records.clone()));
-        for request in fetched.unrecorded_refs() {
-            // Anybody with push access can write a ref. One that cannot be read stops nothing.
-            let names = request.commit.as_ref().and_then(|tip| find_plans_of_rules(tree, tip).ok());
-            plans.extend(names.unwrap_or_default());
-            records.push(request.records.clone());
-        }
+        records.extend(fetched.unrecorded_refs().map(|request| request.records.clone()));
         Ok(Self {
             tree,
+            refs: fetched.unrecorded_refs().filter_map(|request| request.commit.clone()).collect(),
+            plans_in_refs: OnceCell::new(),
             rules: ApprovedRules::default(),
             used: BTreeSet::new(),
             head,
@@ -229,7 +234,8 @@ impl<'t> Search<'t> {
     ) -> Result<Option<Digest>, WorkflowError> {
         let tree = self.tree;
         // Plans are usually merged in the order in which they are needed.
-        for name in self.plans.iter().cycle().skip(self.used.len()).take(self.plans.len()) {
+        let merged = self.plans.iter().cycle().skip(self.used.len()).take(self.plans.len());
+        for name in merged.chain(std::iter::once_with(|| self.plans_in_refs()).flatten()) {
             for files in self.versions_of(name, previous, session)? {
                 let copy = checkout::temp_folder("base", session)?;
                 let exported =
@@ -272,6 +278,16 @@ impl<'t> Search<'t> {
             }
         }
         Ok(None)
+    }
+
+    /// Anybody with push access can write a ref. One that cannot be read stops nothing.
+    fn plans_in_refs(&self) -> &[String] {
+        self.plans_in_refs.get_or_init(|| {
+            self.refs
+                .iter()
+                .flat_map(|tip| find_plans_of_rules(self.tree, tip).unwrap_or_default())
+                .collect()
+        })
     }
 
     /// A commit or tree for each set of signatures that a plan has had, on the branch or beside it.

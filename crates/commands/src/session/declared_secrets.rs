@@ -66,8 +66,11 @@ pub fn masker_for_model(session: &mut Session<'_>) -> Result<Masker, WorkflowErr
 
     // Objects, errors and commits can repeat a value, so it is hidden in every text too.
     let mut copies = files.generator_values();
+    let mut names = BTreeSet::new();
     for path in &sources {
         let source = files.read(path).unwrap_or_default();
+        let named = source.lines().filter_map(|line| Some(line.split_once("name: ")?.1.trim()));
+        names.extend(named.chain(path.split(['/', '.'])).map(str::to_owned));
         let secrets = declared.ranges_in(path, &source).into_iter();
         let secrets = secrets.filter_map(|range| source.get(range));
         copies.extend(secrets.map(str::to_owned));
@@ -81,8 +84,14 @@ pub fn masker_for_model(session: &mut Session<'_>) -> Result<Masker, WorkflowErr
             );
         }
     }
-    copies.retain(|secret| is_unlike_a_name(secret));
+    copies.retain(|secret| is_unlike_a_name(secret) || is_passphrase(secret, &names));
     Ok(masker.with_declared(declared).with_more(&copies))
+}
+
+/// Secrets also hold the names of users, databases and hosts, which are everywhere. A value of plain words
+/// is taken for a secret if it is long, and the project names nothing like that.
+fn is_passphrase(value: &str, names: &BTreeSet<String>) -> bool {
+    value.len() >= 12 && !value.contains(['.', '/']) && !names.contains(value)
 }
 
 fn may_render_chart(target: &Target, sources: &BTreeSet<String>, files: &ProjectFiles<'_>) -> bool {

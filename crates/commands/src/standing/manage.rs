@@ -106,6 +106,9 @@ pub fn describe(Standing { terms, signed }: &Standing) -> String {
             .map(|patterns| Untrusted::prose(Vec::from(patterns.clone()).join(" ")).to_string());
         text.push_str(&format!("  files     {paths}\n  keys      {keys}: {values}\n"));
     }
+    if terms.sources.as_ref().is_some_and(SourceTerms::is_wide) {
+        text.push_str("  WIDE      countersign-verify sees only files and keys; narrow them with --source-path and --source-key\n");
+    }
     let flags: Vec<String> = terms.flags.iter().map(ToString::to_string).collect();
     let flags = if flags.is_empty() { "none".to_owned() } else { flags.join(", ") };
     text.push_str(&format!("  class     up to {class}\n  flags     {flags}\n"));
@@ -307,6 +310,7 @@ pub(super) fn approval(
         renderer: countersign_review::RENDERER.to_owned(),
         reason: String::new(),
         withdraws: Vec::new(),
+        project_id: trusted.config.signed_project_id(),
         accepts: Vec::new(),
     })
 }
@@ -340,4 +344,16 @@ fn remove(name: &Label, session: &Session<'_>) -> Result<(), WorkflowError> {
         Err(error) if error.is_absent() => Ok(()),
         Err(error) => Err(error.into()),
     }
+}
+
+/// Describes each rule under which the verifier accepts an edit of any file, or of any key.
+pub fn wide_rules(trusted: &Trusted) -> Vec<String> {
+    let describe = |folder: &StandingFolder| {
+        let sources = Terms::parse(&folder.terms).ok()?.sources.filter(SourceTerms::is_wide)?;
+        Some(format!(
+            "under auto-approval rule {}, countersign-verify accepts {sources}",
+            shell_quote(&folder.name)
+        ))
+    };
+    trusted.standing.iter().filter_map(describe).collect()
 }

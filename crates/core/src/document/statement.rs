@@ -181,6 +181,10 @@ pub struct Approval {
     /// know the member refuses the whole statement.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "some")]
     pub accepts: Vec<Denial>,
+    /// The `id` of the only project in which it counts. Written only with `sign-project-id`, because
+    /// earlier releases refuse the member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project_id: Option<Label>,
 }
 
 /// Rejects an empty list: the field must be omitted instead, so that each statement has one

@@ -26,6 +26,7 @@ fn approval(principal: &str, decision: Decision, id: u8, minute: i64) -> Approva
         renderer: "countersign 0.1.0".to_owned(),
         reason: String::new(),
         withdraws: Vec::new(),
+        project_id: None,
         accepts: Vec::new(),
     }
 }

@@ -86,6 +86,7 @@ pub(super) fn open_signed(
 ) -> Result<SignedTerms, NotInForce> {
     let Trusted { config, root, .. } = trusted;
     SignedTerms::open(name, terms, &attestations.approvals, &config.name, root, time)
+        .map(|signed| signed.in_project(config.id.as_ref()))
 }
 
 /// Finds a standing approval that covers the whole plan. The error has the reason for each one of the

@@ -128,6 +128,10 @@ pub struct Config {
     /// Random id that distinguishes projects with the same name; part of the local ledger's name.
     /// Without it, such projects share one local ledger.
     pub id: Option<Label>,
+    /// Whether new signatures name `id`, so that they count in no other project of the same name.
+    /// `init` turns this on.
+    #[serde(default)]
+    pub sign_project_id: bool,
     /// The set of defaults. Edition 2, which `init` writes, denies a change that will not apply, and
     /// implies `approve-rule-changes`, `key-recovery`, `sign-sources`, all `acceptable-denials` and
     /// `approval-hours = 96`. Default: 1.
@@ -357,10 +361,16 @@ impl Config {
         self.environments.values().any(|environment| environment.sign_from.is_some())
     }
 
+    /// The project id that a new signature names.
+    pub fn signed_project_id(&self) -> Option<Label> {
+        self.id.clone().filter(|_| self.sign_project_id)
+    }
+
     /// The part that the verifier reads.
     pub fn verifier_settings(&self) -> Settings {
         let environments = self.environments.iter();
         Settings {
+            id: self.id.clone(),
             name: self.name.clone(),
             not_deployed: (*self.not_deployed).clone(),
             exempt: (*self.requests.exempt).clone(),

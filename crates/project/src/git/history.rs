@@ -290,7 +290,11 @@ impl Repository {
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn last_commits(&self, limit: usize) -> Result<Vec<CommitSummary>, GitError> {
+    pub fn last_commits(
+        &self,
+        directories: &[&str],
+        limit: usize,
+    ) -> Result<Vec<CommitSummary>, GitError> {
         if self.head()?.is_none() {
             return Ok(Vec::new());
         }
@@ -298,7 +302,10 @@ impl Repository {
         // Control characters delimit the records and their fields.
         let form = "--format=%x01%h%x02%cI%x02%s";
         let arguments = ["log", &count, form, "--name-only", "--relative", "--no-renames", "-z"];
-        let call = GitCommand::new("git log", &arguments).argument("--").argument(".");
+        let mut call = GitCommand::new("git log", &arguments).argument("--");
+        for directory in if directories.is_empty() { &[""] } else { directories } {
+            call = call.argument(format!("./{directory}"));
+        }
         let text = self.run(call)?.into_text()?;
         let commits = text.split('\u{1}').skip(1).map(|record| {
             let (head, files) = record.split_once(['\0', '\n']).unwrap_or((record, ""));

@@ -126,9 +126,25 @@ impl Repository {
         commits: &[&Commit],
         pathspecs: &[String],
     ) -> Result<Vec<Vec<Difference>>, GitError> {
-        let line = |commit: &&Commit| match commit.parents.first() {
-            Some(parent) => format!("{} {parent}\n", commit.id),
-            None => format!("{}\n", commit.id),
+        let pairs = commits.iter().map(|commit| (&commit.id, commit.parents.first()));
+        self.changes_between(&Vec::from_iter(pairs), pathspecs)
+    }
+
+    /// The same for commits that each come with the one to compare them with.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn changes_between(
+        &self,
+        commits: &[(&ObjectId, Option<&ObjectId>)],
+        pathspecs: &[String],
+    ) -> Result<Vec<Vec<Difference>>, GitError> {
+        if commits.is_empty() {
+            return Ok(Vec::new());
+        }
+        let line = |(commit, parent): &(&ObjectId, Option<&ObjectId>)| match parent {
+            Some(parent) => format!("{commit} {parent}\n"),
+            None => format!("{commit}\n"),
         };
         let arguments = [
             "diff-tree",
@@ -148,8 +164,8 @@ impl Repository {
         let input: String = commits.iter().map(line).collect();
         let output = self.run(call.stdin(input.into_bytes()))?.into_stdout()?;
         let mut parts = output.split(|byte| *byte == 0).peekable();
-        let mut parse = |commit: &&Commit| {
-            parts.next().filter(|id| *id == commit.id.as_str().as_bytes())?;
+        let mut parse = |(commit, _): &(&ObjectId, _)| {
+            parts.next().filter(|id| *id == commit.as_str().as_bytes())?;
             let mut found = Vec::new();
             while let Some(head) = parts.next_if(|part| part.starts_with(b":")) {
                 found.push(parse_raw_record(head, parts.next()?)?);

@@ -93,6 +93,17 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
     for Ending { problem, fix } in manage::endings(trusted, now) {
         findings.add(State::Advice, problem, fix);
     }
+    for problem in manage::wide_rules(trusted) {
+        findings.add(
+            State::Advice,
+            problem,
+            "revoke it, and create it again with --source-path and --source-key",
+        );
+    }
+    if config.signed_project_id().is_none() {
+        findings.add(State::Advice, "approvals also count in another project with the same name and keys",
+"upgrade every pinned countersign and countersign-verify, then put `sign-project-id = true` and a random `id` at the top of countersign.toml");
+    }
     let user = keys::identify(trusted, session);
     let searched =
         keys::candidates(session).map(|found| found.searched.join("; ")).unwrap_or_default();

@@ -59,6 +59,7 @@ pub(super) fn toml(
         "# In CI, the copy on the protected branch counts. `countersign schema config` describes every key.\n\
          name = \"{project}\"\n\
          id = \"{id}\"   # random: distinguishes projects with the same name\n\
+         sign-project-id = true   # approvals name that id, and count in no other project\n\
          edition = 2   # the current defaults: changes of files and of these rules need approval\n\
          {keys}\
          \n\

@@ -5,11 +5,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceLine};
+use countersign_project::config::Config;
 use countersign_project::git::Difference;
 use countersign_project::trusted::Trusted;
-use countersign_verify::approval;
+use countersign_verify::approval::{self, ApprovalFile};
+use countersign_verify::change::Change;
+use countersign_verify::document::{Circumstances, Document};
 use countersign_verify::path_change::PathChange;
-use countersign_verify::records::split_plan_path;
+use countersign_verify::records::{CHANGE_FILE, split_plan_path};
 
 use super::{RecordedMerges, RequestRef};
 use crate::request::sources::read_path_changes;
@@ -28,6 +31,7 @@ struct Candidate {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     is_rejected: bool,
+    lacks_quorum: bool,
     has_unsigned_plans: bool,
     diffs: Reverse<usize>,
     /// People who open a pull request again sign the new one.
@@ -47,14 +51,8 @@ impl RequestRef {
         recorded: &RecordedMerges,
         trusted: &Trusted,
     ) -> Result<Vec<Self>, RequestError> {
-        let mut open = Vec::new();
-        for request in Self::all(tree)? {
-            if recorded.of_request(&request).is_none() {
-                let edits =
-                    request.summary(tree).map(|summary| summary.sources).unwrap_or_default();
-                open.push((request, edits));
-            }
-        }
+        let mut open = Self::with_diffs(tree, Self::all(tree)?);
+        open.retain(|(request, _)| recorded.of_request(request).is_none());
         Self::matching_among(tree, differences, open, trusted)
     }
 
@@ -108,11 +106,28 @@ impl Candidate {
         let last_signed = signed.map(|signed| signed.predicate.approved_at.unix_seconds()).max();
         Rank {
             is_rejected: !records.rejections(tree, trusted).is_ok_and(|all| all.is_empty()),
+            lacks_quorum: self.lacks_quorum(&files, tree, trusted),
             has_unsigned_plans: last_signed.is_none() && !records.documents().is_empty(),
             diffs: Reverse(self.edits.len()),
             last_signed: Reverse(last_signed),
             number: Reverse(self.request.id.number()),
         }
+    }
+
+    fn lacks_quorum(&self, decisions: &[ApprovalFile], tree: &WorkTree, trusted: &Trusted) -> bool {
+        let rules = trusted.for_verifier(tree.prefix());
+        let ever = Circumstances { time: None, is_used: &|_| false };
+        let has_quorum = |change: Change| {
+            Document::of_change(&change, decisions, &rules).is_ok_and(|document| {
+                let mut environments = change.content().environments.keys();
+                environments
+                    .all(|environment| document.signers(environment, &trusted.root, ever).is_ok())
+            })
+        };
+        let changes = self.request.records.only(|path| path.ends_with(CHANGE_FILE)).read(tree);
+        !changes.is_ok_and(|changes| {
+            changes.values().all(|bytes| Change::parse(bytes).is_ok_and(has_quorum))
+        })
     }
 
     /// Whether `others` have each of its diffs, or all that the merge does to that path.
@@ -124,6 +139,23 @@ impl Candidate {
                 || versions.get(&own.path).is_some_and(|change| change.is_result_of(&theirs))
         })
     }
+}
+
+/// Whether `differences` change each path of `edits` exactly as those say.
+pub fn are_diffs_of(
+    edits: &[SourceEdit],
+    mut differences: Vec<Difference>,
+    tree: &WorkTree,
+    config: &Config,
+) -> bool {
+    let paths: BTreeSet<&String> = edits.iter().map(|edit| &edit.path).collect();
+    differences.retain(|file| paths.contains(&file.path));
+    differences.len() == paths.len()
+        && read_path_changes(tree, differences, config).is_ok_and(|versions| {
+            edits.iter().all(|edit| {
+                versions.get(&edit.path).is_some_and(|change| change.is_result_of(&[edit]))
+            })
+        })
 }
 
 /// Drops the pull requests that repeat others, as stacked or reopened ones do. The best come first.

@@ -15,6 +15,7 @@ use countersign_project::git::{
 };
 use countersign_verify::beside::{RECORDS_BRANCH, REQUEST_REFS};
 
+pub use matching::are_diffs_of;
 pub use merges::{RecordedMerge, RecordedMerges};
 pub use records::Records;
 pub use request_ref::{RequestRef, RequestSummary};

@@ -39,6 +39,29 @@ impl Records {
         Ok(records)
     }
 
+    /// The same for many commits, with two runs of Git: each is compared with the one before it.
+    pub(super) fn at_each(
+        tree: &WorkTree,
+        commits: &[&ObjectId],
+    ) -> Result<Vec<Self>, RequestError> {
+        let Some((first, others)) = commits.split_first() else { return Ok(Vec::new()) };
+        let mut records = Self::at(tree, first)?;
+        let mut all = vec![records.clone()];
+        let pairs = others.iter().zip(commits).map(|(commit, previous)| (*commit, Some(*previous)));
+        for differences in tree.repository().changes_between(&Vec::from_iter(pairs), &[])? {
+            for Difference { path, after, .. } in differences {
+                if let Some(path) = path.strip_prefix(tree.prefix()) {
+                    records.set(
+                        path,
+                        after.filter(|file| file.kind.is_file()).and_then(|file| file.id),
+                    );
+                }
+            }
+            all.push(records.clone());
+        }
+        Ok(all)
+    }
+
     /// Adds, replaces or removes a file, if its path is that of a record.
     pub(super) fn set(&mut self, path: &str, blob: Option<ObjectId>) {
         let is_of_plan = split_plan_path(path).is_some() && is_record("", path);

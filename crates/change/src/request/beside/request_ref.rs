@@ -53,16 +53,16 @@ impl RequestRef {
     pub fn read(tree: &WorkTree, id: RequestId) -> Result<Self, RequestError> {
         let commit = tree.repository().resolve(&ref_name(&id)?)?;
         match commit {
-            Some(commit) => Self::at(tree, id, commit),
+            Some(commit) => Ok(Self::new(id, &Records::at(tree, &commit)?, commit)),
             None => Ok(Self { id, commit, records: Records::default() }),
         }
     }
 
-    fn at(tree: &WorkTree, id: RequestId, commit: ObjectId) -> Result<Self, RequestError> {
+    fn new(id: RequestId, records: &Records, commit: ObjectId) -> Self {
         let own_directory = format!("{REQUESTS}/{}/", id.as_str());
-        let records = Records::at(tree, &commit)?
+        let records = records
             .only(|path| split_plan_path(path).is_some() || path.starts_with(&own_directory));
-        Ok(Self { id, commit: Some(commit), records })
+        Self { id, commit: Some(commit), records }
     }
 
     /// Reads those of all pull requests. One that cannot be read must not stop the others.
@@ -70,10 +70,50 @@ impl RequestRef {
     /// # Errors
     /// [`RequestError`].
     pub fn all(tree: &WorkTree) -> Result<Vec<Self>, RequestError> {
-        let listed = tree.repository().commits_below(REQUEST_REFS)?.into_iter();
-        let readable = listed
-            .filter_map(|(name, commit)| Self::at(tree, RequestId::parse(&name)?, commit).ok());
+        Self::named(tree, |_| true)
+    }
+
+    /// The same for the pull requests whose ids are `wanted`.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn named(
+        tree: &WorkTree,
+        wanted: impl Fn(&str) -> bool,
+    ) -> Result<Vec<Self>, RequestError> {
+        let mut listed = tree.repository().commits_below(REQUEST_REFS)?;
+        listed.retain(|name, _| wanted(name));
+        let mut together = Records::at_each(tree, &Vec::from_iter(listed.values()))
+            .unwrap_or_default()
+            .into_iter();
+        let readable = listed.into_iter().filter_map(|(name, commit)| {
+            let records = together.next().or_else(|| Records::at(tree, &commit).ok())?;
+            Some(Self::new(RequestId::parse(&name)?, &records, commit))
+        });
         Ok(readable.filter(|request| !request.records.files.is_empty()).collect())
+    }
+
+    /// Each with the diffs of its summary. They are read at once, unless one is too large for that.
+    pub fn with_diffs(tree: &WorkTree, requests: Vec<Self>) -> Vec<(Self, Vec<SourceEdit>)> {
+        let blobs = Vec::from_iter(requests.iter().filter_map(Self::summary_blob).cloned());
+        let contents = if blobs.is_empty() {
+            Vec::new()
+        } else {
+            tree.repository().blobs(&blobs, MAX_BYTES).unwrap_or_default()
+        };
+        let mut contents = contents.into_iter();
+        let pairs = requests.into_iter().map(|request| {
+            let summary = match request.summary_blob().and_then(|_| contents.next()?) {
+                Some(bytes) => serde_json::from_slice(&bytes).ok(),
+                None => request.summary(tree),
+            };
+            (request, summary.map(|summary| summary.sources).unwrap_or_default())
+        });
+        pairs.collect()
+    }
+
+    fn summary_blob(&self) -> Option<&ObjectId> {
+        self.records.files.get(&self.summary_path())
     }
 
     /// The directory of its summary and its rejections, in the project.
@@ -87,7 +127,7 @@ impl RequestRef {
 
     /// `None` if no job that can push has checked it, as with a fork.
     pub fn summary(&self, tree: &WorkTree) -> Option<RequestSummary> {
-        let blob = self.records.files.get(&self.summary_path())?.clone();
+        let blob = self.summary_blob()?.clone();
         serde_json::from_slice(&tree.repository().blobs(&[blob], MAX_BYTES).ok()?.pop()??).ok()
     }
 

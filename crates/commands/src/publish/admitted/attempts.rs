@@ -42,6 +42,21 @@ impl AdmittedTree<'_> {
         emergencies
     }
 
+    /// Notes why a part of a pull request is refused, and admits none of it. A rule may allow one commit,
+    /// but people have signed only the result of all.
+    pub(super) fn try_unfinished(
+        &mut self,
+        step: &Step<'_>,
+        part: &[Difference],
+        is_whole: bool,
+        session: &mut Session<'_>,
+    ) {
+        let before = (self.admitted.clone(), self.approvals.clone(), self.open_plans.clone());
+        self.try_part(step, part, is_whole, session);
+        (self.admitted, self.approvals, self.open_plans) = before;
+        self.unfinished_paths.clone_from(&step.paths);
+    }
+
     /// Tries all that a commit has beyond what is admitted. After a revert, that is nothing but plans.
     pub(super) fn try_whole(
         &mut self,

@@ -86,13 +86,15 @@ struct AdmittedTree<'a> {
     /// The plans that the waiting commits have brought or signed, and that have admitted nothing.
     open_plans: BTreeSet<String>,
     open_records: OpenRecords,
+    /// What the earlier commits of the pull request at hand have changed.
+    unfinished_paths: BTreeSet<String>,
     /// The first emergency that can go ahead of what waits.
     emergency: Option<Publication>,
     refusals: Refusals,
 }
 
 impl ChangeJudge for AdmittedTree<'_> {
-    /// Takes one commit at a time, because the publisher believes no entry about where a merge ends.
+    /// Takes one commit at a time, so that a hold can name the one to revert.
     fn judge_change(
         &mut self,
         at: usize,
@@ -137,6 +139,7 @@ impl<'a> AdmittedTree<'a> {
             rule_changes: Vec::new(),
             open_plans: BTreeSet::new(),
             open_records: OpenRecords::default(),
+            unfinished_paths: BTreeSet::new(),
             emergency: None,
             refusals: Refusals::default(),
         };
@@ -186,6 +189,7 @@ impl<'a> AdmittedTree<'a> {
         }
         let mut paths: BTreeSet<String> =
             brought.differences.iter().map(|file| file.path.clone()).collect();
+        paths.append(&mut self.unfinished_paths);
         if outstanding.iter().any(|difference| !paths.contains(&difference.path)) {
             for name in &plans {
                 paths.extend(planned_paths(name, &with_records, &self.rules, tree));
@@ -220,6 +224,10 @@ impl<'a> AdmittedTree<'a> {
         own.retain(|difference| step.paths.contains(&difference.path));
         let mut rules = tree.changed_rules(&own, commit, &self.rules.config)?;
         own.retain(|difference| !rules.contains(difference));
+        if rules.is_empty() && self.backlog.unfinished.contains(&brought.0) {
+            self.try_unfinished(step, &own, own.len() == all.len(), session);
+            return Ok(());
+        }
         let mut emergencies = BTreeSet::new();
         if own.iter().any(|difference| !is_plan_record(tree.prefix(), &difference.path)) {
             emergencies = self.try_part(step, &own, own.len() == all.len(), session);

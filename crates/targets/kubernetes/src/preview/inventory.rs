@@ -103,7 +103,7 @@ pub(super) fn find(
     })
 }
 
-/// The messages in the status and the events of a pod can quote its Secrets.
+/// The status and the events of a pod can quote its Secrets, and its settings can repeat them.
 async fn hide_secrets_of_pods(
     inventory: &mut Inventory,
     observer: &Observer,
@@ -123,10 +123,12 @@ async fn hide_secrets_of_pods(
                     pods.iter().filter(|pod| text(pod, "/metadata/name").starts_with(stem));
                 related.flat_map(pod_secrets::used_by).collect()
             }
-            _ => continue,
+            ("ConfigMap", ..) => pod_secrets::in_namespace(&resource.namespace, observer).await?,
+            _ => pod_secrets::used_by_workload(value),
         };
         let secrets = PodSecrets::read(names, observer).await?;
         secrets.hide_in_messages(value);
+        secrets.hide_in_settings(value, false);
         inventory.unread.extend(secrets.unread.iter().map(|name| ReadFailure {
             what: format!("Secret {name}"),
             because: PodSecrets::NOT_MASKED.to_owned(),

@@ -10,7 +10,7 @@ use countersign_project::custody::known::KnownSecrets;
 use countersign_project::secrets;
 use countersign_remote::kubernetes::ObjectRef;
 use countersign_target::evidence::is_unlike_a_name;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::error::ObserveError;
 use super::observer::{MAX_CONCURRENCY, Observer};
@@ -35,6 +35,31 @@ pub(super) fn used_by(pod: &Value) -> BTreeSet<SecretName> {
     names.retain(|name| !name.is_empty());
     let namespace = text(pod, "/metadata/namespace");
     names.into_iter().map(|name| (namespace.to_owned(), name.to_owned())).collect()
+}
+
+/// The same for the pods that an object makes, if it makes any.
+pub(super) fn used_by_workload(object: &Value) -> BTreeSet<SecretName> {
+    let places = ["/spec/template/spec", "/spec/jobTemplate/spec/template/spec"];
+    let spec = places.into_iter().find_map(|place| object.pointer(place));
+    used_by(&json!({"metadata": object.get("metadata"), "spec": spec}))
+}
+
+/// The Secrets of a namespace, without the records of Helm. An account that may not list them gets those
+/// that pods use.
+pub(super) async fn in_namespace(
+    namespace: &str,
+    observer: &Observer,
+) -> Result<BTreeSet<SecretName>, ObserveError> {
+    let (kinds, cluster) = (observer.kinds().await?, observer.cluster());
+    if let Some(kind) = kinds.preferred("", "Secret")
+        && let Ok(secrets) = cluster.list_metadata(kind, namespace, "").await
+    {
+        let names = secrets.iter().map(|secret| text(secret, "/metadata/name"));
+        let names = names.filter(|name| !name.starts_with("sh.helm.release."));
+        return Ok(names.map(|name| (namespace.to_owned(), name.to_owned())).collect());
+    }
+    let Some(kind) = kinds.preferred("", "Pod") else { return Ok(BTreeSet::new()) };
+    Ok(cluster.list(kind, namespace).await.iter().flatten().flat_map(used_by).collect())
 }
 
 fn texts<'v>(object: &'v Value, items: &str, field: &str) -> Vec<&'v str> {
@@ -81,6 +106,26 @@ impl PodSecrets {
     pub(super) fn hide(&self, printed: &mut String) {
         let ranges = secrets::text::merge(printed, self.values.find(printed));
         *printed = secrets::text::replace(printed, ranges, |_| "<hidden>".to_owned());
+    }
+
+    /// Hides the values in variables, arguments, annotations and data. Names stay, even if a Secret has them.
+    pub(super) fn hide_in_settings(&self, value: &mut Value, is_setting: bool) {
+        match value {
+            Value::String(text) if is_setting => self.hide(text),
+            Value::Array(items) => {
+                items.iter_mut().for_each(|item| self.hide_in_settings(item, is_setting))
+            }
+            Value::Object(members) => {
+                for (name, member) in members {
+                    let has_settings = matches!(
+                        name.as_str(),
+                        "annotations" | "args" | "command" | "data" | "value"
+                    );
+                    self.hide_in_settings(member, is_setting || has_settings);
+                }
+            }
+            _ => {}
+        }
     }
 
     /// Hides the values in every message of a pod or an event.

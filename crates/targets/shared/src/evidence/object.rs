@@ -119,7 +119,14 @@ pub fn describe_containers(object: &Value) -> Vec<String> {
     labelled("/containers", "container")
         .chain(labelled("/initContainers", "init container"))
         .map(|(label, one)| {
-            let variables: Vec<String> = list(one, "/env").iter().map(describe_variable).collect();
+            let mut variables: Vec<String> =
+                list(one, "/env").iter().map(describe_variable).collect();
+            variables.extend(list(one, "/envFrom").iter().map(|source| {
+                match text(source, "/secretRef/name") {
+                    "" => format!("(all of ConfigMap {})", text(source, "/configMapRef/name")),
+                    secret => format!("(all of Secret {secret})"),
+                }
+            }));
             let ports: Vec<String> = list(one, "/ports")
                 .iter()
                 .map(|port| number(port, "/containerPort").to_string())

@@ -128,7 +128,10 @@ pub(super) fn check_port(pod: &Value, port: &Value, what: &str) -> Option<Findin
         )),
         false if !declared.is_empty() => Some(Finding::new(
             5,
-            format!("{what} port {port}, but its containers declare only {}", declared.join(", ")),
+            format!(
+                "{what} port {port}, but its containers declare only {} (harmless if they listen there)",
+                declared.join(", ")
+            ),
         )),
         _ => None,
     }
