@@ -14,7 +14,8 @@ from pathlib import Path
 from verify_history_beside import read_entries
 from verify_history_formats import File, Json, Tree, parse_time
 from verify_history_line import Line
-from verify_history_route import find_route
+from verify_history_route import find_line
+from verify_history_rules import readable_rules
 
 
 def as_sets(sets: list[dict[str, str]]) -> list[Tree]:
@@ -34,14 +35,14 @@ def read_line(vector: Json, project: Json) -> Line:
     trees = read_trees(commits, parents, project)
     records = as_sets(beside.get("records", []))
     ids = beside.get("ids", [])
-    route = find_route(parents, read_entries(records, {name: n for n, name in enumerate(ids)}))
-    positions = {ids[n]: position for position, n in enumerate(route.commits) if n < len(ids)}
+    entries = read_entries(records, {name: n for n, name in enumerate(ids)})
+    line = find_line(parents, entries, readable_rules(trees))
+    positions = {ids[n]: position for position, n in enumerate(line) if n < len(ids)}
     return Line(
-        trees=[trees[n] for n in route.commits],
-        dates=[parse_time(commits[n]["time"]) for n in route.commits],
+        trees=[trees[n] for n in line],
+        dates=[parse_time(commits[n]["time"]) for n in line],
         entries=read_entries(records, positions),
         refs=as_sets(beside.get("refs", [])),
-        detours=route.detours,
     )
 
 

@@ -2,15 +2,14 @@
 
 import time
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import accumulate, combinations
 
 from verify_history_beside import Entry, is_rejected
 from verify_history_decisions import Judge, approval_ids
-from verify_history_formats import MALFORMED, Tree, names_below
+from verify_history_formats import Tree, names_below
 from verify_history_merge import Merge
-from verify_history_rules import Rules
+from verify_history_rules import Rules, readable_rules
 
 LONGEST_MERGE = 250
 
@@ -37,15 +36,11 @@ class Line:
         dates: list[float],
         entries: list[Entry],
         refs: list[Tree],
-        detours: dict[int, Entry],
     ) -> None:
-        self.trees, self.entries, self.refs, self.detours = trees, entries, refs, detours
+        self.trees, self.entries, self.refs = trees, entries, refs
         self.now = time.time()
         self.times = [min(date, self.now) for date in accumulate(dates, max)]
-        self.rules: dict[int, Rules] = {}  # where they are readable
-        for position, tree in enumerate(trees):
-            with suppress(*MALFORMED):
-                self.rules[position] = Rules(tree)
+        self.rules = readable_rules(trees)
 
     def is_valid(self) -> bool:
         recorded = [entry.approvals for entry in self.entries if entry.last == 0]
@@ -54,18 +49,8 @@ class Line:
         while states := {state for state in states if state.at in self.rules}:
             if any(state.at == len(self.trees) - 1 for state in states):
                 return True
-            states = {
-                following
-                for state in states
-                for following in self.successors(state)
-                if self.detours_are_valid(state.at, following.at)
-            }
+            states = {following for state in states for following in self.successors(state)}
         return False
-
-    def detours_are_valid(self, base: int, last: int) -> bool:
-        """Whether only valid entries lead off the first parents between these commits."""
-        entries = (entry for position, entry in self.detours.items() if base < position <= last)
-        return all(entry.is_valid(self.rules[base]) for entry in entries)
 
     def judge(self, state: State, last: int, recorded_at: float = 0) -> Judge:
         moment = min(max(self.times[last], recorded_at), self.now)

@@ -6,6 +6,7 @@ Commits are known by their number in the vector. The pinned one is 0, and the ti
 from typing import NamedTuple
 
 from verify_history_beside import Entry
+from verify_history_rules import Rules
 
 
 class Goal(NamedTuple):
@@ -13,9 +14,15 @@ class Goal(NamedTuple):
     entry: int  # its index, which is lower for an older entry
 
 
+class Detour(NamedTuple):
+    first_parent: int
+    taken_parent: int
+    entry: int
+
+
 class Route(NamedTuple):
     commits: list[int]  # from the pinned commit to the tip
-    detours: dict[int, Entry]  # what leads off a first parent, by the child's position on the line
+    detours: list[Detour]  # from the tip back
 
 
 def ancestors_of_each(parents: list[list[int]]) -> list[set[int]]:
@@ -25,7 +32,7 @@ def ancestors_of_each(parents: list[list[int]]) -> list[set[int]]:
     return ancestors
 
 
-def find_route(parents: list[list[int]], entries: list[Entry]) -> Route:
+def follow_goals(parents: list[list[int]], entries: list[Entry]) -> Route:
     ancestors = ancestors_of_each(parents)
     goals: dict[int, Goal] = {}  # by `last`, of its oldest entry
     goal: Goal | None = None  # at first the `last` of the newest entry that counts
@@ -35,7 +42,7 @@ def find_route(parents: list[list[int]], entries: list[Entry]) -> Route:
             goal = Goal(entry.last, index)
 
     commits = [len(parents) - 1]
-    detours: dict[int, Entry] = {}
+    detours: list[Detour] = []
     while (commit := commits[-1]) != 0:
         # A goal that is reached is no ancestor either. Of two that lie ahead, the older wins.
         ahead = [g for g in (goal, goals.get(commit)) if g and g.commit in ancestors[commit]]
@@ -44,7 +51,26 @@ def find_route(parents: list[list[int]], entries: list[Entry]) -> Route:
         if goal:
             parent = next(p for p in parents[commit] if goal.commit in {p, *ancestors[p]})
             if parent != parents[commit][0]:
-                detours[commit] = entries[goal.entry]
+                detours.append(Detour(parents[commit][0], parent, goal.entry))
         commits.append(parent)
     commits.reverse()
-    return Route(commits, {commits.index(commit): entry for commit, entry in detours.items()})
+    return Route(commits, detours)
+
+
+def skipped_by(detour: Detour, route: Route, parents: list[list[int]]) -> set[int]:
+    skipped, commit = set(), detour.first_parent
+    while commit not in route.commits:
+        skipped.add(commit)
+        commit = parents[commit][0]
+    return skipped
+
+
+def find_line(parents: list[list[int]], entries: list[Entry], rules: dict[int, Rules]) -> list[int]:
+    route = follow_goals(parents, entries)
+    for detour in route.detours:
+        older, (entry, *newer) = entries[: detour.entry], entries[detour.entry :]
+        both = (detour.first_parent, detour.taken_parent)
+        is_valid = all(parent in rules and entry.is_valid(rules[parent]) for parent in both)
+        if not is_valid or skipped_by(detour, route, parents) & {each.last for each in older}:
+            return find_line(parents, older + newer, rules)
+    return route.commits

@@ -109,3 +109,12 @@ class Rules:
             return Need(everywhere, any_one=True)
         matching = {name for name, patterns in self.paths.items() if patterns.match(path)}
         return Need(matching or everywhere.intersection(self.environments) or everywhere)
+
+
+def readable_rules(trees: list[Tree]) -> dict[int, Rules]:
+    """The rules by the index of their tree, where they are readable."""
+    rules = {}
+    for index, tree in enumerate(trees):
+        with suppress(*MALFORMED):
+            rules[index] = Rules(tree)
+    return rules

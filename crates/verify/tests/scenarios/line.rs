@@ -1,9 +1,11 @@
 //! Fast-forwards to a pull request that has merged the branch, and which entries the line follows.
 
+use serde_json::json;
+
 use crate::support::beside::Texts;
 use crate::support::git::TestRepository;
 use crate::support::history::{History, PROD, STAGING};
-use crate::support::people::{DEVELOPER, OPERATORS, label};
+use crate::support::people::{DEVELOPER, EVERYBODY, Key, OPERATORS, label};
 
 /// Where the branch is before the fast-forward.
 const MAIN: usize = 1;
@@ -12,15 +14,19 @@ const TOPIC: usize = 2;
 /// Merges the branch into the pull request.
 const UPDATE: usize = 3;
 
-/// Records `MAIN` with the approvals of some people. Returns the records of the pull request.
-fn fast_forward(history: &mut History, approvers_of_main: &[&str]) -> Texts {
+fn record_main(history: &mut History, approvers: &[&str]) {
     history.enrol_applier();
     let edit = history.scale(STAGING);
     let change = history.propose("staging", &["staging"], &[edit]);
-    history.approve(&change, approvers_of_main);
+    history.approve(&change, approvers);
     let records = history.take_records();
     history.commit();
     history.record_merge(1, &records);
+}
+
+/// Records `MAIN` with the approvals of some people. Returns the records of the pull request.
+fn fast_forward(history: &mut History, approvers_of_main: &[&str]) -> Texts {
+    record_main(history, approvers_of_main);
 
     let edit = history.scale(PROD);
     history.commit_on(&[0]);
@@ -35,6 +41,25 @@ fn fast_forward(history: &mut History, approvers_of_main: &[&str]) -> Texts {
 fn record(history: &mut History, signer: &str, range: [usize; 2], records: &Texts) {
     history.beside.ids = TestRepository::of(&history.commits).ids;
     history.add_entry(signer, range, records, |_| {});
+}
+
+/// Commits the revocation of the applier's key with its records, and without an entry.
+fn revoke_applier(history: &mut History) {
+    history.enrol_applier();
+    let key = Key::of("applier").public.fingerprint().to_string();
+    let edit = history.edit_trust(|trust| trust["revoked"]["keys"] = json!([key]));
+    history.merge(&["prod", "staging"], &[edit], EVERYBODY);
+}
+
+/// Merges an empty child of the pinned commit into the tip, and keeps only the pinned files.
+fn merge_back_to_pinned(history: &mut History) -> usize {
+    let tip = history.commits.len() - 1;
+    let side = history.commit_on(&[0]);
+    history.remove_all("");
+    for (path, file) in history.commits[0].files.clone() {
+        history.put(&path, file);
+    }
+    history.commit_on(&[tip, side])
 }
 
 scenarios! {
@@ -64,15 +89,60 @@ scenarios! {
 
     fn an_entry_of_a_stranger_does_not_lead_off_the_first_parents(history) {
         let records = fast_forward(history, DEVELOPER);
+        let of_main = history.beside.records.remove(0);
+        record(history, "stranger", [0, MAIN], &of_main);
         record(history, "stranger", [MAIN, UPDATE], &records);
-        history.must_stop = true;
-        vec![]
+        vec![TOPIC, UPDATE]
     }
 
     fn an_entry_of_another_project_does_not_lead_off_the_first_parents(history) {
         let records = fast_forward(history, DEVELOPER);
+        let of_main = history.beside.records.remove(0);
+        history.add_entry("applier", [0, MAIN], &of_main, |entry| entry.project = label("other"));
         history.record_merge_as("applier", UPDATE - MAIN, &records, |entry| entry.project = label("other"));
-        history.must_stop = true;
+        vec![TOPIC, UPDATE]
+    }
+
+    fn an_entry_of_a_stranger_does_not_break_a_fast_forward(history) {
+        let records = fast_forward(history, DEVELOPER);
+        record(history, "stranger", [MAIN, UPDATE], &records);
+        vec![]
+    }
+
+    fn an_entry_of_a_stranger_does_not_break_a_merge_commit(history) {
+        history.enrol_applier();
+        let edit = history.scale(PROD);
+        let side = history.commit();
+        history.put(PROD, history.files.get(PROD).cloned());
+        let change = history.propose("prod", &["prod"], &[edit]);
+        history.approve(&change, OPERATORS);
+        let merge = history.commit_on(&[0, side]);
+        record(history, "stranger", [side, merge], &Texts::new());
+        vec![]
+    }
+
+    fn a_revoked_applier_does_not_lead_around_its_revocation(history) {
+        revoke_applier(history);
+        let merge = merge_back_to_pinned(history);
+        history.record_merge(1, &Texts::new());
+        vec![merge]
+    }
+
+    fn a_valid_entry_does_not_skip_an_older_recorded_merge(history) {
+        record_main(history, DEVELOPER);
+        let merge = merge_back_to_pinned(history);
+        history.record_merge(1, &Texts::new());
+        vec![merge]
+    }
+
+    fn a_key_that_only_the_second_parent_knows_does_not_lead_there(history) {
+        history.enrol_applier();
+        let key = Key::of("stranger").public.to_openssh();
+        history.replace("trust.json", &Key::of("applier").public.to_openssh(), &key);
+        let side = history.commit();
+        // The merge keeps the pinned files, so only a line through `side` has an unsigned edit.
+        let merge = history.commit_on(&[0, side]);
+        record(history, "stranger", [side, merge], &Texts::new());
         vec![]
     }
 

@@ -69,7 +69,7 @@ fn read_current<T: Serialize + for<'de> Deserialize<'de>>(name: &str, content: &
 
 fn check(name: &str, history: History, unsigned: Vec<usize>) {
     let project = History::new().commits.remove(0).files;
-    let passed = unsigned.is_empty() && !history.must_stop;
+    let passed = unsigned.is_empty();
     let mut commits = history.commits;
     commits[0].files.retain(|path, file| project.get(path) != Some(file));
     let mut vector =

@@ -74,8 +74,6 @@ pub(crate) struct History {
     pub(crate) now: Instant,
     /// The project's directory with a final `/`.
     pub(crate) prefix: &'static str,
-    /// Whether the verifier must fail without blaming a commit.
-    pub(crate) must_stop: bool,
     pub(super) staged: BTreeMap<String, Option<File>>,
     pub(super) statements: u128,
 }
@@ -92,7 +90,6 @@ impl History {
             beside: Beside::default(),
             now,
             prefix,
-            must_stop: false,
             staged: BTreeMap::new(),
             statements: 0,
         };
