@@ -85,8 +85,11 @@ fn the_secrets_of_a_healthy_pod_are_masked_or_named(cluster: &Cluster, project: 
         "stringData": {"login": "plum-otter-gale"}}));
     let rbac = "rbac.authorization.k8s.io/v1";
     let secret = format!("{}/smtp", project.namespace.path("secrets"));
-    let role = project.namespace.path_of(rbac, "roles/countersign-target");
-    assert_eq!(project.admin().delete(&role, &json!(null)).0, 200);
+    project.ungranted();
+    cluster.apply_all(&rights::evidence(name, project.user.name()));
+    project.user.client().wait_for(&project.namespace.path("events"), "a right", |answer| {
+        answer["items"].is_array()
+    });
     project.user.client().wait_for(&secret, "no right", |answer| answer["code"] == 403);
     let wanted = format!("kind: Wanted\nids: [log/{name}/mail]");
     let server = Server::answering([wanted.as_str(), "Mail.", &wanted, "Mail."]);

@@ -88,3 +88,25 @@ fn the_publisher_passes_a_pushed_tag_of_an_overlay_and_nothing_beside_it() {
         "is not that of a covered field",
     );
 }
+
+#[test]
+fn a_new_rule_reaches_only_the_files_and_keys_of_its_objects() {
+    let team = shop("");
+    rewrite_rules(&team, "sed s/web/plain/ base/web.yaml > manifests/plain.yaml");
+    let create =
+        "cs standing create --env prod --until $(date -u -d '9 days' +%F) --class disruptive";
+    for (name, file, other) in
+        [("plain", "/manifests/plain.yaml", "/base"), ("web", "/base/web.yaml", "/manifests")]
+    {
+        let command =
+            format!("{create} {name} --object apps/Deployment/shop/{name} --field '/**/image'");
+        let shown = team.says(&command, 0, file);
+        assert!(!shown.contains(other) && !shown.contains("WIDE"), "{shown}");
+    }
+    team.says(
+        &format!("{create} wide --object 'apps/Deployment/*/*' --field /spec/paused"),
+        0,
+        "WIDE",
+    );
+    assert!(team.run("cs doctor").1.contains("countersign-verify accepts any word under any key"));
+}

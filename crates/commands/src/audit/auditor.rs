@@ -233,11 +233,9 @@ impl<'w> Auditor<'w> {
             let is_owned = path
                 .strip_prefix(self.tree.prefix())
                 .is_some_and(|path| !owners(&rules.config, path).is_empty());
-            let needs_signature = if rules.config.sign_sources {
-                !rules.config.not_deployed.matches(path, false)
-            } else {
-                builds
-            };
+            // A build can read a file that is listed as not deployed.
+            let needs_signature = builds
+                || (rules.config.sign_sources && !rules.config.not_deployed.matches(path, false));
             !is_plan_record(self.tree.prefix(), path)
                 && (needs_signature || is_owned || self.tree.is_rule(path, &rules.config))
         };

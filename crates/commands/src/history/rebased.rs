@@ -26,8 +26,8 @@ impl History {
     /// The last commit of the pull request that begins with a commit, by its entry or else by its ref.
     fn end_by_records(&self, at: usize, rules: &Trusted) -> Option<usize> {
         let mut merges = self.recorded_from(at, rules);
-        let has_request =
-            self.recorded_at(at).is_some_and(|merge| !merge.entry.requests.is_empty());
+        // The pull requests of a batch must not wait for each other.
+        let has_request = self.recorded_at(at).is_some_and(|merge| merge.entry.requests.len() == 1);
         merges.retain(|merge| has_request && merge.seen_at.is_some());
         merges.extend(self.unrecorded_from(at, rules));
         merges.first().map(|merge| *merge.range.end())

@@ -3,28 +3,59 @@
 //! Those are its first parents, unless somebody merges the branch into a pull request and that is then
 //! fast-forwarded. Only an entry of the applier still tells where the branch was before.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::iter::successors;
 
 use crate::beside::MergeEntry;
 
 /// The parents of each commit, in order.
 pub type Graph<'g> = HashMap<&'g str, Vec<&'g str>>;
 
-/// A commit of the line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Link<'g> {
-    /// Its id.
-    pub commit: &'g str,
-    /// If the commit before it is not its first parent, the position of the entry that says so. Nothing
-    /// has verified that entry yet.
-    pub detour: Option<usize>,
+/// A step of the line that does not go to the first parent.
+struct Detour<'g> {
+    /// The position of the entry that leads there.
+    entry: usize,
+    first_parent: &'g str,
+    taken_parent: &'g str,
 }
 
-/// The line that ends with `tip`, oldest first. `entries` are oldest first too.
-pub fn find_line<'g>(graph: &Graph<'g>, tip: &'g str, entries: &[&MergeEntry]) -> Vec<Link<'g>> {
+/// The line that ends with `tip`, oldest first. `entries` are oldest first too. `is_signed_at` says whether
+/// the entry at a position is valid by the rules in a commit.
+pub fn find_line<'g>(
+    graph: &Graph<'g>,
+    tip: &'g str,
+    entries: &[&MergeEntry],
+    mut is_signed_at: impl FnMut(usize, &str) -> bool,
+) -> Vec<&'g str> {
+    let mut entries: BTreeMap<usize, &MergeEntry> = entries.iter().copied().enumerate().collect();
+    loop {
+        let (line, detours) = follow(graph, tip, &entries);
+        let on_line: HashSet<&str> = line.iter().copied().collect();
+        // The side that is left must agree. Otherwise an entry could lead to keys that vouch for it, or
+        // around the revocation of its own key.
+        let refused = detours.into_iter().find(|detour| {
+            let side =
+                successors(Some(detour.first_parent), |commit| graph.get(commit)?.first().copied());
+            let skipped: HashSet<&str> =
+                side.take_while(|commit| !on_line.contains(commit)).collect();
+            entries.range(..detour.entry).any(|(_, older)| skipped.contains(older.last.as_str()))
+                || !is_signed_at(detour.entry, detour.first_parent)
+                || !is_signed_at(detour.entry, detour.taken_parent)
+        });
+        let Some(detour) = refused else { return line };
+        entries.remove(&detour.entry);
+    }
+}
+
+/// The line that the entries claim, oldest first, and its detours, newest first.
+fn follow<'g>(
+    graph: &Graph<'g>,
+    tip: &'g str,
+    entries: &BTreeMap<usize, &MergeEntry>,
+) -> (Vec<&'g str>, Vec<Detour<'g>>) {
     // The oldest entry decides, so that a key which is stolen later cannot lead around the past.
     let mut oldest: HashMap<&str, (usize, &MergeEntry)> = HashMap::new();
-    for (position, entry) in entries.iter().enumerate() {
+    for (&position, entry) in entries {
         if graph.contains_key(entry.last.as_str()) {
             oldest.entry(&entry.last).or_insert((position, entry));
         }
@@ -39,6 +70,7 @@ pub fn find_line<'g>(graph: &Graph<'g>, tip: &'g str, entries: &[&MergeEntry]) -
     }
 
     let mut line = Vec::new();
+    let mut detours = Vec::new();
     let mut next = Some(tip);
     while let Some((commit, parents)) = next.and_then(|id| graph.get_key_value(id)) {
         // A later entry, which anybody may have written, must not lead out of a recorded range.
@@ -50,10 +82,15 @@ pub fn find_line<'g>(graph: &Graph<'g>, tip: &'g str, entries: &[&MergeEntry]) -
         }
         let first_parent = parents.first().copied();
         next = route.pop().or(first_parent);
-        line.push(Link { commit, detour: (next != first_parent).then_some(leader) });
+        line.push(*commit);
+        if let Some((first_parent, taken_parent)) = first_parent.zip(next)
+            && first_parent != taken_parent
+        {
+            detours.push(Detour { entry: leader, first_parent, taken_parent });
+        }
     }
     line.reverse();
-    line
+    (line, detours)
 }
 
 /// Numbers `tip` and its ancestors, each higher than its parents.

@@ -99,13 +99,13 @@ fn verify_merges(
 }
 
 /// The commits after the pinned one, each with the time at which it is judged.
-fn read_line<'f>(
-    repository: &Repository,
+fn read_line(
+    repository: &mut Repository,
     pinned: &Commit,
     tip: &Commit,
-    fetched: &'f FetchedRecords,
+    fetched: &FetchedRecords,
     range: Range<'_>,
-) -> Result<Line<'f>, HistoryError> {
+) -> Result<Line, HistoryError> {
     let all = repository.ancestry(tip)?;
     let by_id: HashMap<&str, &Commit> =
         all.iter().map(|commit| (commit.id.as_str(), commit)).collect();
@@ -117,19 +117,20 @@ fn read_line<'f>(
     recorded.sort_by_key(|recorded| recorded.position);
     let entries = Vec::from_iter(recorded.iter().map(|recorded| &recorded.entry));
 
-    let mut links = find_line(&graph, &tip.id, &entries).into_iter();
-    if !links.any(|link| link.commit == pinned.id) {
+    let is_signed_at = |position: usize, commit: &str| {
+        let project = by_id.get(commit).and_then(|commit| {
+            let files = repository.all_files(&commit.tree).ok()?;
+            Project::open(repository, &files, range.prefix).ok()?.ok()
+        });
+        project
+            .zip(recorded.get(position))
+            .is_some_and(|(project, entry)| entry.is_signed(&project.rules))
+    };
+    let mut ids = find_line(&graph, &tip.id, &entries, is_signed_at).into_iter();
+    if !ids.any(|id| id == pinned.id) {
         return Err(HistoryError::NotOnBranch(pinned.id.clone()));
     }
-    let mut commits = Vec::new();
-    let mut detours = HashMap::new();
-    for link in links {
-        commits.extend(by_id.get(link.commit).map(|commit| (*commit).clone()));
-        detours.extend(
-            link.detour
-                .and_then(|position| Some((link.commit.to_owned(), *recorded.get(position)?))),
-        );
-    }
+    let mut commits = Vec::from_iter(ids.filter_map(|id| by_id.get(id).copied().cloned()));
     if let Some(name) = range.pull_request {
         let head = repository.commit(name)?;
         commits.push(Commit { tree: repository.merge(tip, &head)?, time: range.now, ..head });
@@ -140,5 +141,5 @@ fn read_line<'f>(
         time = commit.time.max(time).min(range.now);
         commit.time = time;
     }
-    Ok(Line { pinned: pinned.clone(), commits, detours })
+    Ok(Line { pinned: pinned.clone(), commits })
 }

@@ -12,7 +12,7 @@ use countersign_verify::approval::{self, ApprovalFile};
 use countersign_verify::change::Change;
 use countersign_verify::document::{Circumstances, Document};
 use countersign_verify::path_change::PathChange;
-use countersign_verify::records::{CHANGE_FILE, split_plan_path};
+use countersign_verify::records::{CHANGE_FILE, PLAN_FILE, split_plan_path};
 
 use super::{RecordedMerges, RequestRef};
 use crate::request::sources::read_path_changes;
@@ -31,8 +31,8 @@ struct Candidate {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     is_rejected: bool,
-    lacks_quorum: bool,
     has_unsigned_plans: bool,
+    lacks_quorum: bool,
     diffs: Reverse<usize>,
     /// People who open a pull request again sign the new one.
     last_signed: Reverse<Option<i64>>,
@@ -114,19 +114,26 @@ impl Candidate {
         }
     }
 
+    /// Whether a plan lacks approvals. People may have signed the plan itself, or the change that lists it.
     fn lacks_quorum(&self, decisions: &[ApprovalFile], tree: &WorkTree, trusted: &Trusted) -> bool {
         let rules = trusted.for_verifier(tree.prefix());
         let ever = Circumstances { time: None, is_used: &|_| false };
-        let has_quorum = |change: Change| {
-            Document::of_change(&change, decisions, &rules).is_ok_and(|document| {
-                let mut environments = change.content().environments.keys();
-                environments
-                    .all(|environment| document.signers(environment, &trusted.root, ever).is_ok())
-            })
+        let has_quorum = |document: Document| {
+            let mut environments = document.environments.keys();
+            environments
+                .all(|environment| document.signers(environment, &trusted.root, ever).is_ok())
         };
-        let changes = self.request.records.only(|path| path.ends_with(CHANGE_FILE)).read(tree);
-        !changes.is_ok_and(|changes| {
-            changes.values().all(|bytes| Change::parse(bytes).is_ok_and(has_quorum))
+        let [changes, plans] = [CHANGE_FILE, PLAN_FILE].map(|file| {
+            self.request.records.only(|path| path.ends_with(file)).read(tree).unwrap_or_default()
+        });
+        let change = changes.values().find_map(|bytes| Change::parse(bytes).ok());
+        if plans.is_empty() {
+            return change.is_some_and(|change| {
+                !Document::of_change(&change, decisions, &rules).is_ok_and(has_quorum)
+            });
+        }
+        !plans.iter().all(|(path, bytes)| {
+            Document::of_plan(path, bytes, change.as_ref(), decisions, &rules).is_ok_and(has_quorum)
         })
     }
 

@@ -3,7 +3,7 @@
 
 mod proofs;
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 use countersign_core::error_chain;
 
@@ -18,12 +18,10 @@ use crate::report::{Late, Merge, Report, UnsignedPath};
 use crate::rules::Need;
 
 /// The commits to judge.
-pub(super) struct Line<'f> {
+pub(super) struct Line {
     pub(super) pinned: Commit,
     /// Oldest first.
     pub(super) commits: Vec<Commit>,
-    /// Those that do not follow their first parent, each with the entry that says so.
-    pub(super) detours: HashMap<String, &'f Recorded>,
 }
 
 /// Which of the waiting commits are the next merge, and what signs them.
@@ -56,9 +54,7 @@ pub(super) struct Judge<'w> {
     project: Project,
     documents: Documents,
     fetched: &'w FetchedRecords,
-    line: &'w Line<'w>,
-    report: Report,
-    commits_per_merge: usize,
+    report: Report, commits_per_merge: usize,
     /// The commits since which all passed without a document, oldest first.
     earlier: VecDeque<&'w Commit>,
     /// The last commit that is judged. Its rules are in force.
@@ -77,7 +73,7 @@ impl<'w> Judge<'w> {
         documents: Documents,
         fetched: &'w FetchedRecords,
         report: Report,
-        line: &'w Line<'w>,
+        line: &'w Line,
         commits_per_merge: usize,
     ) -> Self {
         let mut judge = Self {
@@ -85,7 +81,6 @@ impl<'w> Judge<'w> {
             project,
             documents,
             fetched,
-            line,
             report,
             commits_per_merge,
             earlier: VecDeque::new(),
@@ -193,17 +188,9 @@ impl<'w> Judge<'w> {
         verdict: Verdict,
         proposal: Proposal<'_>,
     ) -> Result<(), GitError> {
-        let Some((merged @ [.., last], later)) = self.unjudged.split_at_checked(commits) else {
+        let Some(([.., last], later)) = self.unjudged.split_at_checked(commits) else {
             return Ok(());
         };
-        let mut detours = merged.iter().filter_map(|commit| self.line.detours.get(&commit.id));
-        if detours.any(|entry| !entry.is_signed(&self.project.rules)) {
-            self.report.stop(
-                &self.judged.id,
-                "an entry that no applier has signed leads off the first parents".to_owned(),
-            );
-            return Ok(());
-        }
         let base = std::mem::replace(&mut self.judged, last);
         self.unjudged = later;
         self.waiting -= commits;
