@@ -62,7 +62,8 @@ impl<'a, 's, 'w> DemoRunner<'a, 's, 'w> {
         let text =
             String::from_utf8_lossy(&[&output.stderr[..], &output.stdout].concat()).into_owned();
         let mut is_shown = false;
-        for line in text.lines() {
+        // A slow machine also reports its progress.
+        for line in text.lines().filter(|line| !line.ends_with(" ...")) {
             // A sentence that is too long for one line goes on after two spaces.
             let continues = line.strip_prefix("  ").is_some_and(|rest| !rest.starts_with(' '));
             is_shown = (is_shown && continues && step != Expectation::Applies)

@@ -144,7 +144,7 @@ fn any_changed_byte_in_an_approval_is_refused() {
     let trusted = project.trusted();
     let plan = project.digest();
     let against = ApprovalContext {
-        project_id: None,
+        project_id: trusted.config.id.as_ref(),
         policy: Some(trusted.bundle.accepted_digests()),
         root: &trusted.root,
         now: Some(now()),
@@ -175,7 +175,7 @@ fn any_changed_byte_in_an_ssh_keygen_approval_is_refused() {
     let trusted = project.trusted();
     let plan = project.digest();
     let against = ApprovalContext {
-        project_id: None,
+        project_id: trusted.config.id.as_ref(),
         policy: Some(trusted.bundle.accepted_digests()),
         root: &trusted.root,
         now: Some(now()),
@@ -215,7 +215,7 @@ fn a_non_canonical_encoding_is_refused_even_if_signed() {
     let trusted = project.trusted();
     let plan = project.digest();
     let against = ApprovalContext {
-        project_id: None,
+        project_id: trusted.config.id.as_ref(),
         policy: Some(trusted.bundle.accepted_digests()),
         root: &trusted.root,
         now: Some(now()),

@@ -216,7 +216,17 @@ fn add_keys_below(value: &Value, key: &str, pointer: &[String], keys: &mut BTree
             }
         }
         Value::Array(items) => {
-            items.iter().for_each(|item| add_keys_below(item, ANYTHING, rest, keys))
+            let is_any = segment.contains('*') || segment.parse::<usize>().is_ok();
+            for item in items {
+                if is_any
+                    || item
+                        .get("name")
+                        .and_then(Value::as_str)
+                        .is_some_and(|name| segment.ends_with(name))
+                {
+                    add_keys_below(item, ANYTHING, rest, keys);
+                }
+            }
         }
         _ if !pointer.is_empty() => {}
         Value::String(text) if text.contains('\n') => _ = keys.insert(ANYTHING.to_owned()),

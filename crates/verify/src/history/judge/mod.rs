@@ -54,7 +54,8 @@ pub(super) struct Judge<'w> {
     project: Project,
     documents: Documents,
     fetched: &'w FetchedRecords,
-    report: Report, commits_per_merge: usize,
+    report: Report,
+    commits_per_merge: usize,
     /// The commits since which all passed without a document, oldest first.
     earlier: VecDeque<&'w Commit>,
     /// The last commit that is judged. Its rules are in force.
