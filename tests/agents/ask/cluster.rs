@@ -102,7 +102,7 @@ fn the_secrets_of_a_healthy_pod_are_masked_or_named(cluster: &Cluster, project: 
     project.shop.run(&["ask", "what is slow?"]).exits(0).says(&["are not masked", "/smtp"]);
 
     project.admin().apply(&json!({"apiVersion": rbac, "kind": "Role", "metadata": metadata,
-        "rules": [{"apiGroups": [""], "resources": ["secrets", "pods", "configmaps"], "verbs": ["get"]}]}));
+        "rules": [{"apiGroups": [""], "resources": ["secrets", "pods", "configmaps"], "verbs": ["get", "list"]}]}));
     project.admin().apply(&json!({"apiVersion": rbac, "kind": "RoleBinding", "metadata": metadata,
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "smtp"},
         "subjects": [{"kind": "User", "name": project.user.name()}]}));
@@ -117,6 +117,6 @@ fn the_secrets_of_a_healthy_pod_are_masked_or_named(cluster: &Cluster, project: 
     assert_eq!(read["object"]["status"]["message"], "it said <hidden>");
     project.admin().apply(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata,
         "data": {"greeting": "plum-otter-gale"}}));
-    let read = agent.data("object_read", &json!({"kind": "ConfigMap", "name": "smtp"}));
+    let read = agent.data("object_read", &json!({"kind": "ConfigMap"}));
     assert_eq!(read["object"]["data"]["greeting"], "<hidden>");
 }

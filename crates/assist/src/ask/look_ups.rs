@@ -58,7 +58,7 @@ impl ModelExchange<'_> {
 
     /// What the model did not get, with the reasons. What it asked for comes first.
     pub(super) fn unread(&self) -> Vec<String> {
-        let failures = self.withheld.iter().chain(self.inspector.unread());
+        let failures = self.withheld.iter().chain(self.inspector.unread_by_relevance());
         failures
             .map(|failure| {
                 self.masker

@@ -99,10 +99,11 @@ impl Inspector<'_> {
         }
         found.missing.extend(self.unread.difference(&unread_before).cloned());
         if is_incomplete && unread_before.len() > MAX_REPEATED {
-            found.record_failure(
-                format!("{} parts of the targets", unread_before.len()),
-                "the id `unread` names them",
+            let line = format!(
+                "{} parts of the targets could not be read; look up this id for them",
+                unread_before.len()
             );
+            found.facts.push(list_fact("unread", &line, Vec::new()));
         } else if is_incomplete {
             found.missing.extend(unread_before);
         }

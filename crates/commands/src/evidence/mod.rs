@@ -127,6 +127,19 @@ impl<'a> Inspector<'a> {
         &self.unread
     }
 
+    /// The same, beginning with what the question names.
+    pub fn unread_by_relevance(&self) -> Vec<&ReadFailure> {
+        let question = self.question.text.to_lowercase();
+        let words = Vec::from_iter(
+            question.split(|letter: char| !letter.is_alphanumeric() && letter != '-'),
+        );
+        let mut failures = Vec::from_iter(&self.unread);
+        failures.sort_by_key(|failure| {
+            !failure.what.rsplit(['/', ' ']).next().is_some_and(|name| words.contains(&name))
+        });
+        failures
+    }
+
     /// Reads each target in turn. A target that fails is recorded, and stops no other.
     ///
     /// # Errors

@@ -130,6 +130,11 @@ impl<'a> Inspector<'a> {
         session: &mut Session<'_>,
     ) -> Result<MaskedObject, WorkflowError> {
         let (named, found) = self.find_one(query, session)?;
+        // A cluster hides the copies of its Secrets only in an object that is asked for by name.
+        if query.name.is_none() {
+            return self
+                .read(&ObjectQuery { name: Some(found.resource.name), ..query.clone() }, session);
+        }
         let mut object = self.masker.mask_value(&found.value);
         label_hidden_values(&mut object);
         Ok(MaskedObject {

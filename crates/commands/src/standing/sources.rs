@@ -230,7 +230,9 @@ fn add_keys_below(value: &Value, key: &str, pointer: &[String], keys: &mut BTree
         }
         _ if !pointer.is_empty() => {}
         Value::String(text) if text.contains('\n') => _ = keys.insert(ANYTHING.to_owned()),
-        _ => _ = keys.insert(key.to_owned()),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+            _ = keys.insert(key.to_owned())
+        }
     }
 }
 

@@ -124,7 +124,7 @@ impl PodSecrets {
                     self.hide_in_settings(member, is_setting || has_settings);
                 }
             }
-            _ => {}
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
         }
     }
 
@@ -134,15 +134,16 @@ impl PodSecrets {
             Value::Array(items) => items.iter_mut().for_each(|item| self.hide_in_messages(item)),
             Value::Object(members) => {
                 for (name, member) in members {
-                    match member {
-                        Value::String(text) if name == "message" || name == "note" => {
-                            self.hide(text)
-                        }
-                        other => self.hide_in_messages(other),
+                    if let Value::String(text) = member
+                        && (name == "message" || name == "note")
+                    {
+                        self.hide(text);
+                    } else {
+                        self.hide_in_messages(member);
                     }
                 }
             }
-            _ => {}
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
         }
     }
 }

@@ -69,7 +69,13 @@ impl Evidence {
             facts.into_iter().partition(|fact| match fact.source {
                 // Templates are long and reveal the most, so they are only listed unless asked for.
                 Source::Templates => fact.is_asked_for,
-                _ => are_few || rank::is_relevant(fact, question),
+                Source::Objects
+                | Source::Events
+                | Source::Logs
+                | Source::Metrics
+                | Source::Changes
+                | Source::Cost
+                | Source::Files => are_few || rank::is_relevant(fact, question),
             });
         let failures = failure_section(&missing, budget / 4, masker);
         let room = budget.saturating_sub(text.len() + failures.len());
