@@ -33,7 +33,7 @@ use crate::session::masker;
 use crate::targets::reader::{TargetReader, display, select};
 
 /// The size of the first evidence. A model looks up the rest.
-pub const DEFAULT_TOKENS: usize = 8_000;
+pub const DEFAULT_TOKENS: usize = 12_000;
 
 /// A question and the targets to gather evidence from.
 #[derive(Clone, Debug, Default)]
