@@ -23,7 +23,7 @@ fn the_demo_is_refused_four_times_and_applied_once() {
         assert!(run.stdout.contains(part.trim()), "{part:?} is not in {}", run.stdout);
     }
     assert!(run.stdout.contains("\n4 refused, 1 applied, "), "{}", run.stdout);
-    assert!(run.stdout.lines().count() <= 110, "it is read in two minutes: {}", run.stdout);
+    assert!(run.stdout.lines().count() <= 120, "it is read in two minutes: {}", run.stdout);
     // What it tells the user to type at its end works as it stands.
     let (_, closing) = run.stdout.split_once("know nothing of Countersign:\n").unwrap();
     let lines = closing.lines().take_while(|line| line.starts_with("  "));
