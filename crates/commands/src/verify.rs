@@ -92,7 +92,7 @@ pub fn verify<T>(
                 &*target,
                 false,
             )
-            .and_then(countersign_gate::ensure_same_base)
+            .and_then(countersign_gate::CurrentPlan::ensure_same_base)
             .err()
         }
     };

@@ -19,7 +19,7 @@ use countersign_manifest::document::receipt::Acceptance;
 use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 
-use crate::drift::{ensure_no_drift, ensure_same_base};
+use crate::drift::{CurrentPlan, ensure_no_drift};
 use crate::observe::Preview;
 use crate::refusal::Refusal;
 use crate::verify::ClearedPlan;
@@ -65,7 +65,7 @@ pub struct Authorized {
 #[derive(Debug)]
 pub struct AuthorizedParts {
     /// The plan whose bytes were verified.
-    pub plan: Plan,
+    pub plan: CurrentPlan,
     /// The approvals that were spent for it.
     pub spent: Spent,
     /// No write may start at or after this time.
@@ -153,10 +153,10 @@ pub fn authorize(cleared: ClearedPlan, live: AuthorizeInputs<'_>) -> Result<Auth
     } = cleared;
     let rechecked = recheck_under_lock(plan, (&counted, trust.1), &live, &lock).and_then(|found| {
         let (plan, now, expires_at) = found;
-        let plan = if is_merged { plan } else { ensure_same_base(plan)? };
+        let plan = if is_merged { plan } else { plan.ensure_same_base()? };
         // Observing the target can take minutes, in which a freeze may have begun.
         let last_attempt = || rounds.last().cloned();
-        freeze::refusal(&plan, basis.as_ref(), &live.trusted.config, now, last_attempt)
+        freeze::refusal(plan.fresh(), basis.as_ref(), &live.trusted.config, now, last_attempt)
             .map_or(Ok((plan, now, expires_at)), Err)
     });
     let (plan, now, expires_at) = match rechecked {
@@ -208,7 +208,7 @@ fn recheck_under_lock(
     (counted, trust): (&[Approval], Digest),
     live: &AuthorizeInputs<'_>,
     lock: &Lock,
-) -> Result<(Plan, Instant, Instant), Refusal> {
+) -> Result<(CurrentPlan, Instant, Instant), Refusal> {
     ensure_unspent(counted, lock)?;
     if let Some(early) = lock.early_apply().filter(|early| !(live.is_settled)(early)) {
         return Err(Refusal::AwaitsMerge(early.clone()));

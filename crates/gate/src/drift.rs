@@ -19,6 +19,45 @@ use crate::observe::{self, ObserveError, PlanError, Preview, RiskIncrease, RiskM
 use crate::policy::evaluate::{WorkerLimits, evaluate_own_rules, evaluate_plan};
 use crate::refusal::Refusal;
 
+/// A signed plan that still fits its target.
+#[derive(Debug)]
+pub struct CurrentPlan {
+    signed: Plan,
+    /// The plan of the same edits on a newer base, if a merge has changed other fields of their files.
+    carried_over: Option<Plan>,
+}
+
+impl CurrentPlan {
+    /// The plan that approvals and receipts name.
+    pub fn signed(&self) -> &Plan {
+        &self.signed
+    }
+
+    /// The plan that has the objects and files as they are now.
+    pub fn fresh(&self) -> &Plan {
+        self.carried_over.as_ref().unwrap_or(&self.signed)
+    }
+
+    /// Refuses a plan that was carried over to a newer base. Only the check of a merge can tell such a
+    /// base from an edit that nobody has signed.
+    ///
+    /// # Errors
+    /// [`Refusal::Stale`].
+    pub fn ensure_same_base(self) -> Result<Self, Refusal> {
+        if self.carried_over.is_none() {
+            return Ok(self);
+        }
+        let difference = "a file was edited again after it was planned; if a merge did that, `countersign ci merged` records the plan";
+        Err(stale(self.signed.digest(), vec![difference.to_owned()]))
+    }
+}
+
+impl From<Plan> for CurrentPlan {
+    fn from(signed: Plan) -> Self {
+        Self { signed, carried_over: None }
+    }
+}
+
 /// Plans again against the live target and compares the result with the signed plan.
 ///
 /// Files in a folder may have the checkout's line endings. Files already written by the attempt
@@ -37,10 +76,10 @@ pub fn ensure_no_drift(
     worker: &Path,
     live: &dyn Preview,
     resumes: bool,
-) -> Result<Plan, Refusal> {
+) -> Result<CurrentPlan, Refusal> {
     if plan.document().effect.target.is_applied_by_merge() {
         // It writes nothing. The check of its request compares it with the merge.
-        return Ok(plan);
+        return Ok(plan.into());
     }
     let Proposal { environment, target, .. } = &plan.document().proposal;
     let declared = trusted.config.target(environment, target);
@@ -49,6 +88,16 @@ pub fn ensure_no_drift(
     {
         return ensure_same_edits(plan, trusted, worker, live);
     }
+    ensure_same_proposal(plan, trusted, worker, live, resumes).map(CurrentPlan::from)
+}
+
+fn ensure_same_proposal(
+    plan: Plan,
+    trusted: &Trusted,
+    worker: &Path,
+    live: &dyn Preview,
+    resumes: bool,
+) -> Result<Plan, Refusal> {
     live.expect_plan(&plan.document().effect);
     if resumes && live.resumes_by_object() {
         if live_text::is_withheld_from(&plan.document().effect) {
@@ -85,19 +134,6 @@ pub fn ensure_no_drift(
     }
 }
 
-/// Refuses a plan that [`ensure_no_drift`] has carried over to a newer base. Only the check of a merge
-/// can tell such a base from an edit that nobody has signed.
-///
-/// # Errors
-/// [`Refusal::Stale`].
-pub fn ensure_same_base(plan: Plan) -> Result<Plan, Refusal> {
-    if !plan.is_carried_over() {
-        return Ok(plan);
-    }
-    let difference = "a file was edited again after it was planned; if a merge did that, `countersign ci merged` records the plan";
-    Err(stale(plan.digest(), vec![difference.to_owned()]))
-}
-
 /// Checks that a target's source files match the plan. Reads only files; [`ensure_no_drift`] checks
 /// whether the target would produce the same plan.
 ///
@@ -123,7 +159,7 @@ fn ensure_same_edits(
     trusted: &Trusted,
     worker: &Path,
     live: &dyn Preview,
-) -> Result<Plan, Refusal> {
+) -> Result<CurrentPlan, Refusal> {
     let digest = plan.digest();
     let edits = plan.document().effect.files().to_vec();
     let others = live.unexpected_files(&edits, true);
@@ -134,15 +170,15 @@ fn ensure_same_edits(
             return Err(stale(digest, others.into_iter().map(told).collect()));
         };
         ensure_no_riskier(&plan, &fresh, trusted, worker)?;
-        return Ok(plan.carried_over_to(fresh));
+        return Ok(CurrentPlan { signed: plan, carried_over: Some(fresh) });
     }
     let observed = live.observe_edits(plan.document().proposal.clone(), edits);
     match observed
         .map_err(PlanError::from)
         .and_then(|observed| observe::plan_from_observed(observed, live))
     {
-        Ok(again) if again.digest() == digest => Ok(again),
-        Ok(again) => ensure_same_effect(plan, &again, trusted, worker),
+        Ok(again) if again.digest() == digest => Ok(again.into()),
+        Ok(again) => ensure_same_effect(plan, &again, trusted, worker).map(CurrentPlan::from),
         Err(error) => Err(plan_error_to_refusal(digest, error)),
     }
 }

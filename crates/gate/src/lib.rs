@@ -33,7 +33,7 @@ pub use authorize::{
     AuthorizeInputs, Authorized, AuthorizedParts, authorize, find_applier, target_key,
 };
 pub use countersign_verify::approval;
-pub use drift::{ensure_files_unchanged, ensure_no_drift, ensure_same_base};
+pub use drift::{CurrentPlan, ensure_files_unchanged, ensure_no_drift};
 pub use pipeline::is_shared_planner;
 pub use planner::verify_planner;
 pub use quorum::{quorum_class, required_quorum};

@@ -103,21 +103,6 @@ impl Plan {
         }
         self
     }
-
-    /// The signed plan with the objects of `fresh`, which makes the same change on a newer base. It
-    /// keeps its bytes, so approvals and receipts still name it.
-    #[must_use]
-    pub fn carried_over_to(self, mut fresh: Self) -> Self {
-        fresh.bytes = self.bytes;
-        fresh.digest = self.digest;
-        fresh.is_carried_over = true;
-        fresh
-    }
-
-    /// Whether its objects are those of a newer base than its bytes have.
-    pub fn is_carried_over(&self) -> bool {
-        self.is_carried_over
-    }
 }
 
 fn proposal_of(change: &Change) -> Option<Proposal> {

@@ -88,7 +88,6 @@ pub struct Plan {
     pub(super) document: PlanDocument,
     /// Present if the bytes are a `change.json`.
     pub(super) change: Option<Arc<ChangeDocument>>,
-    pub(super) is_carried_over: bool,
     assessments: Vec<Assessment>,
     order: Vec<String>,
     recorded: Option<RecordedRisk>,
@@ -163,7 +162,6 @@ impl Plan {
             digest,
             document,
             change: None,
-            is_carried_over: false,
             assessments,
             order,
             recorded: None,
@@ -280,7 +278,6 @@ impl Plan {
             digest,
             document,
             change: None,
-            is_carried_over: false,
             assessments,
             order,
             recorded,

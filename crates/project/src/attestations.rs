@@ -18,7 +18,7 @@ use crate::files::{self, FileError, Folder};
 /// Maximum size of a statement, in bytes.
 const MAX_STATEMENT_SIZE: u64 = 1 << 20;
 /// Maximum size of a `change.json`, in bytes.
-pub const MAX_CHANGE_SIZE: u64 = 1 << 30;
+const MAX_CHANGE_SIZE: u64 = 1 << 30;
 /// Maximum number of files in a folder of approvals.
 const MAX_APPROVALS: usize = 1_000;
 
@@ -31,6 +31,15 @@ pub enum AttestationsError {
     /// More files than any plan needs.
     #[error("{0} holds more than {MAX_APPROVALS} files; a plan needs only a few approvals")]
     TooMany(String),
+}
+
+/// The unverified files of a plan's folder.
+#[derive(Clone, Debug)]
+pub struct PlanFiles {
+    /// `plan.json` or else `change.json`, with LF line endings.
+    pub bytes: Vec<u8>,
+    /// The planner's statement and the approvals.
+    pub attestations: Attestations,
 }
 
 /// All attestations found for a plan.
@@ -50,10 +59,13 @@ impl Attestations {
     /// # Errors
     /// [`AttestationsError`].
     pub fn read(plan: &Folder) -> Result<Self, AttestationsError> {
+        Self::read_beside(plan, read_change(plan))
+    }
+
+    fn read_beside(plan: &Folder, change: Option<Change>) -> Result<Self, AttestationsError> {
         let planner =
             plan.read_if_exists("planner.intoto.json", MAX_STATEMENT_SIZE)?.map(crlf_to_lf);
-        let mut papers =
-            Self { planner, approvals: Vec::new(), change: read_change(plan).map(Arc::new) };
+        let mut papers = Self { planner, approvals: Vec::new(), change: change.map(Arc::new) };
         if plan.kind("approvals")?.is_some() {
             papers.add(&plan.folder("approvals")?, "approvals")?;
         }
@@ -67,19 +79,20 @@ impl Attestations {
     pub fn read_with_change(plan: &Folder) -> Result<Self, AttestationsError> {
         let mut attestations = Self::read(plan)?;
         if let Some((folder, change)) = find_change(plan) {
-            if folder.kind("approvals")?.is_some() {
-                let shown = format!("../{}/approvals", change.content().name);
-                attestations.add(&folder.folder("approvals")?, &shown)?;
-            }
-            attestations.change = Some(Arc::new(change));
+            attestations.add_change(Self::read_beside(&folder, Some(change))?);
         }
         Ok(attestations)
     }
 
     /// Adds what the folder of a plan's change has.
     pub fn add_change(&mut self, of_change: Self) {
-        self.approvals.extend(of_change.approvals);
-        self.change = of_change.change;
+        let Some(change) = of_change.change else { return };
+        for file in of_change.approvals {
+            let name = format!("../{}/{}", change.content().name, file.name);
+            self.approvals.push(ApprovalFile { name, ..file });
+        }
+        self.sort_approvals();
+        self.change = Some(change);
     }
 
     /// What the statements about a plan may name. A change counts only for the very plans that it lists.
@@ -139,10 +152,14 @@ impl Attestations {
                 signature,
             });
         }
+        self.sort_approvals();
+        Ok(())
+    }
+
+    fn sort_approvals(&mut self) {
         self.approvals.sort_by(|a, b| a.name.cmp(&b.name));
         // The same file in two folders is one approval.
         self.approvals.dedup_by(|a, b| a.bytes == b.bytes && a.signature == b.signature);
-        Ok(())
     }
 }
 
@@ -151,13 +168,17 @@ pub fn read_change(folder: &Folder) -> Option<Change> {
     Change::parse(&crlf_to_lf(folder.read(CHANGE_FILE, MAX_CHANGE_SIZE).ok()?)).ok()
 }
 
+/// The change in `plans/NAME/change.json`, if these bytes are a valid one of that name.
+pub fn parse_change(name: &str, bytes: Vec<u8>) -> Option<Change> {
+    Change::parse(&crlf_to_lf(bytes)).ok().filter(|change| change.content().name.as_str() == name)
+}
+
 /// The valid changes in `plans/`, each with its folder.
 pub fn changes_in(plans: &Folder) -> impl Iterator<Item = (Folder, Change)> {
     let entries = plans.entries().unwrap_or_default().into_iter();
     entries.filter(|entry| entry.name.ends_with(NAME_SUFFIX)).filter_map(|entry| {
         let folder = plans.folder(&entry.name).ok()?;
-        let change =
-            read_change(&folder).filter(|change| change.content().name.as_str() == entry.name)?;
+        let change = parse_change(&entry.name, folder.read(CHANGE_FILE, MAX_CHANGE_SIZE).ok()?)?;
         Some((folder, change))
     })
 }

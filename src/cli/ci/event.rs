@@ -49,6 +49,8 @@ pub(super) struct CiEvent {
     pub(super) is_queue: bool,
     /// Whether the branch is in another repository, which this job cannot push to.
     pub(super) is_fork: bool,
+    /// Whether the branch has moved on since this event, or is gone.
+    pub(super) is_late: bool,
     /// File that the service shows as the summary of the job.
     pub(super) summary: Option<PathBuf>,
     /// What the comment has to say besides the result of the check.

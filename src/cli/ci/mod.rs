@@ -5,11 +5,9 @@ mod event;
 mod expire;
 mod merged;
 mod merges;
-mod ordered;
 mod output;
 mod pushes;
 mod request;
-mod request_in_ref;
 mod signers;
 mod waiting;
 mod watch;
@@ -26,7 +24,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::trust::root::TrustRoot;
 use countersign_gate::Author;
 use countersign_gate::request::{
-    CheckInputs, NamedBase, Stage, choose_base, ensure_repair_keeps_trust,
+    NamedBase, choose_base, ensure_repair_keeps_trust, follow_protected_branch,
 };
 use countersign_project::files::Scratch;
 use countersign_project::git::ObjectId;
@@ -147,22 +145,6 @@ struct CiContext {
 }
 
 impl CiContext {
-    /// What the gate checks at a stage, before this job has planned anything.
-    fn inputs(&self, stage: Stage) -> CheckInputs<'_> {
-        let Self { tree, base, trusted, author, .. } = self;
-        let author = author.as_ref();
-        CheckInputs {
-            tree,
-            base,
-            trusted,
-            stage,
-            author,
-            planned: &[],
-            withdrawn: &[],
-            records: None,
-        }
-    }
-
     /// `base` overrides the base commit from the event.
     fn load(
         base: Option<&str>,
@@ -187,8 +169,8 @@ impl CiContext {
             commit: event.base.as_deref(),
         };
         let mut base = choose_base(&tree, named)?;
-        if named.option.is_none() {
-            base = request_in_ref::follow_protected_branch(&tree, &event, base)?;
+        if let (None, Some(branch), Some(head)) = (named.option, &event.merges_into, &event.head) {
+            base = follow_protected_branch(&tree, branch, head, base)?;
         }
         // Take the rules from the base commit, never from the pull request.
         let files = checkout::extract_rules(&tree, &base, &session.workflow())?;

@@ -31,6 +31,9 @@ const MAX_LISTED: usize = 20;
 /// The maximum number of sentences about why the check fails. The plans need most of the comment.
 const MAX_REASONS: usize = 10;
 
+/// What takes the place of the review if the branch has moved on.
+const LATE_JOB: &str = "This job has checked a commit that the branch has left. The job of the newest commit has the review.";
+
 /// Writes the comment, the summary and the annotations.
 pub(super) fn write(
     checked: &PullRequestCheck,
@@ -71,8 +74,14 @@ fn write_comment_and_summary(
     file: Option<&Path>,
     session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
+    // The plans in a ref are those of the newest commit, so they would look stale here.
+    let late = format!("{COMMENT_MARK}\n{LATE_JOB}\n");
     for path in [file, event.summary.as_deref()].into_iter().flatten() {
-        write_file(&session.path(path), text.as_str())?;
+        write_file(&session.path(path), if event.is_late { &late } else { text.as_str() })?;
+    }
+    if event.is_late {
+        session.note(&format!("No comment is posted. {LATE_JOB}"));
+        return Ok(());
     }
     // The verdict does not depend on the comment, so an outage of the API stops no merge.
     if let Err(error) = comment::post(text.as_str(), event, session) {

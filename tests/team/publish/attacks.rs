@@ -196,6 +196,17 @@ fn a_standing_approval_covers_direct_pushes_within_its_terms_while_the_tip_has_i
 }
 
 #[test]
+fn a_standing_approval_publishes_nothing_that_will_not_apply() {
+    let world = World::with(World::add_standing_approval);
+    let path = "manifests/a.yaml";
+    let text = std::fs::read_to_string(world.project.file(path)).unwrap();
+    // The API server takes only strings here.
+    world.write(path, &text.replace("\"0\"", "1"));
+    world.push();
+    world.holds("will not apply");
+}
+
+#[test]
 fn the_quorum_cannot_turn_signed_sources_off() {
     let world = World::new();
     world.land("loosen", || {

@@ -141,6 +141,8 @@ scripts! {
         two_people_who_sign_at_once_both_count,
         a_queue_finds_its_pull_requests_by_their_diffs,
         a_job_that_runs_again_has_the_newest_rules,
+        a_job_for_an_older_commit_leaves_the_comment_and_the_plans,
+        a_merge_fetches_older_refs_only_if_no_new_one_has_it,
         one_command_approves_from_any_directory,
         whoever_retries_a_job_of_gitlab_is_no_author,
         an_expired_approval_ends_the_check_without_a_commit,
@@ -156,5 +158,6 @@ scripts! {
     ]
     saved_plans: [
         the_workflow_of_the_manual_plans_in_the_request_and_applies_after_the_merge,
+        a_saved_plan_has_the_decisions_of_its_ref_before_and_after_the_merge,
     ]
 }

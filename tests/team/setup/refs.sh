@@ -164,6 +164,50 @@ a_job_that_runs_again_has_the_newest_rules() {
   exits 0 merged
 }
 
+a_job_for_an_older_commit_leaves_the_comment_and_the_plans() {
+  serve_github
+  team github
+  export GITHUB_ACTIONS=true GITHUB_API_URL=$URL/api/v3 GITHUB_SERVER_URL=$URL GITHUB_REPOSITORY=team/shop COUNTERSIGN_API_TOKEN=none
+  comment() { gh api repos/team/shop/issues/1/comments --jq '.[].body'; }
+  change carol one a 2
+  runner one
+  git switch -q --detach
+  request_event one carol >../event.json
+  old=$PWD
+  (as carol && edit a 3 && push)
+  exits 11 check one carol
+  newest=$(comment)
+  [[ $newest == *"Waiting for approval"* ]]
+  plans=$(remote rev-parse refs/countersign-requests/1)
+
+  cd "$old" || return
+  GITHUB_EVENT_PATH=../event.json COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner exits 13 countersign ci request --comment ../late.md
+  says "No comment is posted"
+  same "$(comment) $(remote rev-parse refs/countersign-requests/1)" "$newest $plans"
+  exits 0 cat ../late.md
+  lacks plan_stale
+}
+
+a_merge_fetches_older_refs_only_if_no_new_one_has_it() {
+  team github
+  change carol old a 2
+  sign old
+  for closed in $(seq 2 60); do
+    echo "closed-$closed" >>"$ROOT/requests"
+    echo "create refs/countersign-requests/$closed refs/countersign-requests/1"
+  done | remote update-ref --stdin
+  change carol new b 2
+  sign new
+  # apply_and_count BRANCH: how many plans its job has applied, and how many refs of others it has fetched.
+  apply_and_count() (
+    squash "$1" && runner
+    COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier countersign ci merged --base HEAD^ | grep -c "^Applied plans/pr-$(number "$1")-$1"
+    git for-each-ref refs/countersign-requests | wc -l
+  )
+  same "$(apply_and_count new | xargs)" "1 49"
+  same "$(apply_and_count old | xargs)" "1 59"
+}
+
 one_command_approves_from_any_directory() {
   serve_github
   team github

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_project::config::Config;
-use countersign_project::files::Scratch;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -15,7 +14,9 @@ use countersign_render::Builds;
 use countersign_render::will_not_apply::{BuildReport, GitFiles, Origin};
 
 use super::built::BuiltChange;
-use super::{Records, TextChange, WorkTree, is_document, is_host_paperwork, split_plan_path};
+use super::{
+    RecordSet, Records, TextChange, WorkTree, is_document, is_host_paperwork, split_plan_path,
+};
 use countersign_verify::records::PLAN_FILE;
 
 use super::error::RequestError;
@@ -35,8 +36,8 @@ pub struct ChangeSet {
     pub before: ObjectId,
     /// The commit or tree after it.
     pub after: ObjectId,
-    /// The same with the records that are kept beside the branch. Plans are read from here.
-    pub after_with_records: ObjectId,
+    /// The plans and decisions after it, also those that are kept beside the branch.
+    pub records: RecordSet,
     /// The project's path in the repository.
     pub prefix: String,
     /// Every changed path, from the repository root.
@@ -89,26 +90,18 @@ impl ChangeSet {
         Self::of_differences(tree, before, after, differences, rules)
     }
 
-    /// Like [`ChangeSet::between`], as if the change had also committed `records`. All that is built or
-    /// read later comes from `after` itself, so a ref has no say in it.
+    /// Adds the records that are kept beside the branch, as if the change had committed them. All that is
+    /// built or read later comes from `after` itself, so a ref has no say in it.
     ///
     /// # Errors
     /// [`RequestError`].
-    pub fn with_records(
-        tree: &WorkTree,
-        before: &ObjectId,
-        after: &ObjectId,
-        records: &Records,
-        scratch: &Scratch,
-        rules: &Trusted,
-    ) -> Result<Self, RequestError> {
-        let mut changes = Self::between(tree, before, after, rules)?;
-        changes.after_with_records = records.add_to(tree, after, scratch)?;
-        if changes.after_with_records != *after {
-            let all = tree.repository().differences(before, &changes.after_with_records)?;
-            changes.find_plans(tree, &all)?;
+    pub fn with_records(mut self, tree: &WorkTree, beside: &Records) -> Result<Self, RequestError> {
+        self.records = RecordSet::new(tree, &self.after, beside)?;
+        let additions = Vec::from_iter(self.records.additions());
+        if !additions.is_empty() {
+            self.find_plans(&[self.differences.as_slice(), &additions].concat())?;
         }
-        Ok(changes)
+        Ok(self)
     }
 
     /// Like [`ChangeSet::between`], for a caller that has read the differences already.
@@ -132,7 +125,7 @@ impl ChangeSet {
         let mut changes = Self {
             before: before.clone(),
             after: after.clone(),
-            after_with_records: after.clone(),
+            records: RecordSet::committed(tree, after),
             prefix: tree.prefix().to_owned(),
             files,
             encrypted,
@@ -167,7 +160,7 @@ impl ChangeSet {
         if config.approve_rule_changes {
             changes.texts = tree.rule_changes(&changed_rules, rules)?;
         }
-        changes.find_plans(tree, &changes.differences.clone())?;
+        changes.find_plans(&changes.differences.clone())?;
         changes.find_modules(tree, config)?;
         changes.find_sources(tree, rules)?;
         Ok(changes)
@@ -246,11 +239,7 @@ impl ChangeSet {
         Origin { repository, sources: sources.cloned().collect(), report }
     }
 
-    fn find_plans(
-        &mut self,
-        tree: &WorkTree,
-        differences: &[Difference],
-    ) -> Result<(), RequestError> {
+    fn find_plans(&mut self, differences: &[Difference]) -> Result<(), RequestError> {
         let written = differences.iter().filter(|difference| difference.after.is_some());
         let paths = written.filter_map(|difference| difference.path.strip_prefix(&self.prefix));
         let mut with_new_approvals = BTreeSet::new();
@@ -258,10 +247,7 @@ impl ChangeSet {
             if is_document(name, file) {
                 // A change whose plans show all that it does is no plan itself.
                 if file == PLAN_FILE
-                    || tree
-                        .plans_signed_in(&self.after_with_records, name)?
-                        .iter()
-                        .any(|plan| plan == name)
+                    || self.records.plans_signed_in(name)?.iter().any(|plan| plan == name)
                 {
                     self.plans.insert(name.to_owned());
                 }
@@ -270,7 +256,7 @@ impl ChangeSet {
             }
         }
         for name in with_new_approvals {
-            self.signed.extend(tree.plans_signed_in(&self.after_with_records, name)?);
+            self.signed.extend(self.records.plans_signed_in(name)?);
         }
         Ok(())
     }

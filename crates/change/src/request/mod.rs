@@ -21,6 +21,7 @@ mod proposal;
 mod protected;
 mod publish;
 mod pushes;
+mod record_set;
 mod release;
 mod removal_claims;
 mod removed_plans;
@@ -38,7 +39,7 @@ pub use authors::{Authors, editors, is_unknown_person, target_of_plan};
 pub use base_files::{export_path, export_trusted_side};
 pub use beside::{
     RecordedMerge, RecordedMerges, Records, RequestRef, RequestSummary, are_diffs_of, fetch_beside,
-    refspecs_beside,
+    fetch_newest_beside, refspecs_beside,
 };
 pub use built::{BuiltChange, changed_files};
 pub use change_set::{ChangeSet, TargetName};
@@ -56,7 +57,7 @@ pub use other_files::OTHER_FILES_TARGET;
 pub use owner::{Owner, owners};
 pub use path_states::ReadState;
 pub use plain_files::{ChangedFile, changes_nothing};
-pub use plan_records::{export_change_of, is_document};
+pub use plan_records::is_document;
 pub use proposal::{ProposalMetadata, edit_proposal};
 pub use protected::{
     USUAL_BRANCHES, config_at, is_protected, merged_plans, protected_config, protected_name,
@@ -69,6 +70,7 @@ pub use pushes::{
     PushRecord, PushRecords, RecordedPush, RequestEvent, RequestId, Trigger, fetch_record,
     fetch_records, fetch_records_from, record_push,
 };
+pub use record_set::RecordSet;
 pub use release::{HELM_MANAGER, is_release_of, release_proposal};
 pub use removal_claims::claim_removals;
 pub use removed_plans::{RemovedPlan, removed_plans};

@@ -2,7 +2,9 @@
 
 mod recovery;
 mod git_commit;
+pub mod merged;
 pub mod process;
+mod queue;
 pub(crate) mod supersede;
 pub(crate) mod saved_plan;
 
@@ -28,7 +30,7 @@ use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::ledger::stored_plans;
 use crate::plan_files::folder::{self, PlanFolder};
-use crate::pull_requests::own_runner::{self, RunnerCheckout};
+use crate::pull_requests::own_runner::{self, RunnerCheckout, RunnerSubmission};
 use crate::session::keys;
 use crate::targets::applied_record::History;
 use crate::targets::connect::{self, ConnectOptions};
@@ -161,13 +163,13 @@ fn apply_once(
             submission.clone()
         }
     };
-    let submission = match runner {
+    let of_request = match runner {
         Some(runner) => {
             saved_plan::submission(runner, &folder, &args.approvals, &trusted, session)?
-                .unwrap_or(submission)
         }
-        None => submission,
+        None => RunnerSubmission::default(),
     };
+    let submission = of_request.submission.unwrap_or(submission);
     let applier = keys::load_applier(args.key.as_deref(), &trusted, session)?;
     session.catch_signals().map_err(WorkflowError::general)?;
     let interrupted = std::sync::Arc::clone(&session.interrupted);
@@ -177,7 +179,7 @@ fn apply_once(
     // Readers catch up from the receipts, so a failure here must not fail the apply.
     let unrecorded = Cell::new(None);
     let git = crate::plan_files::index::git_for_history(session);
-    let recorder = |plan: &Plan, report: &Report, receipt: &Receipt| {
+    let recorder = |signed: Digest, plan: &Plan, report: &Report, receipt: &Receipt| {
         let proposal = &plan.document().proposal;
         let history = History::new(
             &ledger,
@@ -185,7 +187,7 @@ fn apply_once(
             (&project, &trusted),
             git.clone(),
         );
-        let next = history.next((plan, report, receipt), &applier.signer);
+        let next = history.next(signed, (plan, report, receipt), &applier.signer);
         next.map_err(|error| unrecorded.set(Some(error))).ok().flatten()
     };
     let world = |target| ApplyContext {
@@ -240,7 +242,13 @@ fn apply_once(
             .map_err(|error| apply_error(&error, &folder.display_path))?;
         return Ok(save_receipt(args, folder, digest, applied, session));
     }
-    let papers = folder.attestations(&args.approvals, session)?;
+    let papers = match of_request.attestations {
+        Some(mut papers) => {
+            folder::add_approvals(&mut papers, &args.approvals, session)?;
+            papers
+        }
+        None => folder.attestations(&args.approvals, session)?,
+    };
     let shown = folder.display_path.clone();
     let refused = |refused: countersign_gate::Refusals| refused.to_error(&shown);
     let examined = folder

@@ -4,22 +4,21 @@ use std::path::PathBuf;
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
-use countersign_gate::Submission;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use crate::Session;
 use crate::plan_files::folder::PlanFolder;
-use crate::pull_requests::own_runner::RunnerCheckout;
+use crate::pull_requests::own_runner::{RunnerCheckout, RunnerSubmission};
 
-/// How the plan comes before the gate; `None` if it belongs to no request.
+/// How the plan comes before the gate.
 pub(super) fn submission(
     runner: &RunnerCheckout,
     folder: &PlanFolder,
     approvals: &[PathBuf],
     trusted: &Trusted,
     session: &mut Session<'_>,
-) -> Result<Option<Submission>, WorkflowError> {
+) -> Result<RunnerSubmission, WorkflowError> {
     let plan = folder.plan()?;
     if plan.document().effect.module().is_none() {
         let message = format!("{} is not the plan of a root module", folder.display_path);

@@ -12,7 +12,7 @@ use super::change::{Batch, Signing};
 use super::sign::sign;
 use super::{
     ApproveRequest, PlanUnderReview, SignedDecision, Unsigned, build_approval, confirm,
-    drift_error, ensure_approvable, ensure_approval_counts, load_for_review,
+    drift_error, ensure_approvable, load_for_review,
 };
 use crate::Session;
 use crate::plan_files::folder::read_document;
@@ -84,12 +84,8 @@ pub(crate) fn approve_pending(
             batch.beside.push(desk);
         } else {
             let approval = build_approval(args, &desk, &signer, session)?;
-            match ensure_approval_counts(&desk, &approval) {
-                Ok(()) => batch.waiting.push(PendingApproval { desk, approval }),
-                Err(fault) => {
-                    session.note(&format!("{shown} is left out: {}", fault.message()));
-                    batch.beside.push(desk);
-                }
+            if let Err(fault) = batch.add(desk, approval) {
+                session.note(&format!("{shown} is left out: {}", fault.message()));
             }
         }
         person = Some(signer);

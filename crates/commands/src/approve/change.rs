@@ -19,7 +19,7 @@ use countersign_verify::change::Change;
 use countersign_verify::path_change::{PathChange, Version};
 
 use super::branch::PendingApproval;
-use super::{ApproveRequest, PlanUnderReview, Unsigned};
+use super::{ApproveRequest, PlanUnderReview, Unsigned, ensure_approval_counts};
 use crate::Session;
 use crate::plan_files::folder::may_name_change;
 
@@ -51,6 +51,23 @@ impl PlanUnderReview<'_> {
 }
 
 impl<'t> Batch<'t> {
+    /// Lets a plan wait for `approval`.
+    ///
+    /// # Errors
+    /// That would not count. The plan is still shown, if its change is signed.
+    pub(super) fn add(
+        &mut self,
+        desk: PlanUnderReview<'t>,
+        approval: Unsigned,
+    ) -> Result<(), WorkflowError> {
+        let counts = ensure_approval_counts(&desk, &approval);
+        match counts {
+            Ok(()) => self.waiting.push(PendingApproval { desk, approval }),
+            Err(_) => self.beside.push(desk),
+        }
+        counts
+    }
+
     /// One signature for each change whose plans are all here, and one for every other plan.
     pub(super) fn into_signings(
         mut self,

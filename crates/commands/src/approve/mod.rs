@@ -5,6 +5,7 @@ mod beside;
 mod branch;
 mod change;
 mod confirm;
+mod decision_store;
 mod emergency;
 mod push;
 mod question;

@@ -22,7 +22,6 @@ use super::plans::{self, Examined, Examiner};
 use super::row::{Kind, Row};
 use crate::Session;
 use crate::history::{self, Merge, Step, is_plan_of, needs_approval};
-use crate::session::checkout;
 
 /// How many causes an uncovered row names.
 const MAX_CAUSES: usize = 5;
@@ -89,12 +88,9 @@ impl Auditor<'_> {
             author.map(|one| one.commit.name.clone()).unwrap_or_default(),
         );
         let mut row = Row { commits: steps.len(), step: Some(*judged.range.end()), ..row };
-        let request = if merge.records.plan_names().is_empty() {
+        let request =
             ChangeSet::of_differences(tree, base, &last.id, judged.differences.clone(), rules)
-        } else {
-            let scratch = checkout::temp_folder("base", session)?;
-            ChangeSet::with_records(tree, base, &last.id, &merge.records, &scratch, rules)
-        };
+                .and_then(|changes| changes.with_records(tree, &merge.records));
         let mut request = match request {
             Ok(request) => request,
             Err(error) if error.is_too_large() || matches!(error, RequestError::InTheWay(_)) => {
@@ -109,11 +105,7 @@ impl Auditor<'_> {
             }
             Err(error) => return Err(error.into()),
         };
-        if request.after_with_records != last.id {
-            judged
-                .differences
-                .extend(tree.repository().differences(&last.id, &request.after_with_records)?);
-        }
+        judged.differences.extend(request.records.additions());
         let authors = Authors::of_commits(&commits, Some(base), &self.push_records, rules);
         let mut examined =
             self.examine_plans(&request, &judged.differences, &authors, merge, rules, session)?;

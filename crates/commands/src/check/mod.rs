@@ -1,7 +1,9 @@
 //! Has the gate check the pull request that is checked out, and gives it the files, ledgers and
 //! targets that it asks for.
 
-pub mod queue;
+pub mod job;
+mod queue;
+mod record_store;
 pub(crate) mod refusal;
 
 use std::path::{Path, PathBuf};
@@ -9,30 +11,32 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use countersign_change::request::{
-    ChangeSet, ProposalMetadata, Records, RequestError, TargetEdits, TargetName, WorkTree,
+    ChangeSet, ProposalMetadata, RecordSet, RequestError, TargetEdits, TargetName, WorkTree,
     fetch_beside,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
 use countersign_gate::request::{
-    self, CheckInputs, ExaminedPlan, PlanFiles, RequestCheck, Stage, Surroundings,
+    self, CheckInputs, ExaminedPlan, RecordPlace, RequestCheck, Stage, Surroundings,
 };
 use countersign_gate::{OfflineChecks, Refusal};
 use countersign_ledger::Ledger;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
+use countersign_project::attestations::PlanFiles;
 use countersign_project::files::Scratch;
 use countersign_project::git::Repository;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::Builds;
 
+use crate::Session;
 use crate::ledger::selection::LedgerSelection;
+use crate::plan::planner::{self, Planner};
 use crate::plan_files::{changed_files, folder, unapplied};
 use crate::pull_requests::merged_records;
 use crate::session::{builds, checkout};
 use crate::targets::release;
-use crate::{Session, plan};
 
 /// The timeout for comparing a pull request with its base.
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -62,22 +66,12 @@ pub fn check_request(session: &mut Session<'_>) -> Result<PullRequestCheck, Work
     let tree = &checkout::open(GIT_TIMEOUT, session)?;
     let protected = Repository::open(&base, tree.repository().environment().clone())?;
     let base = &protected.head()?.ok_or(RequestError::Unborn)?;
-    let inputs = CheckInputs {
-        tree,
-        base,
-        trusted,
-        stage: Stage::Open,
-        author: None,
-        planned: &[],
-        withdrawn: &[],
-        records: None,
-    };
-    if !trusted.config.keeps_records_in_refs() {
-        return check(inputs, session);
+    if trusted.config.keeps_records_in_refs() {
+        fetch_beside(tree.repository())?;
     }
-    fetch_beside(tree.repository())?;
     let records = merged_records::of_checkout(tree, base, trusted)?;
-    check(CheckInputs { records: Some(&records), ..inputs }, session)
+    let place = RecordPlace::of(records.as_ref());
+    check(CheckInputs { tree, base, trusted, stage: Stage::Open, author: None, place }, session)
 }
 
 /// Checks the pull request or push that is checked out.
@@ -85,17 +79,17 @@ pub fn check(
     inputs: CheckInputs<'_>,
     session: &mut Session<'_>,
 ) -> Result<PullRequestCheck, WorkflowError> {
-    let found = request::check(inputs, &mut Checkout::new(inputs, session)?)?;
+    let found = request::check(inputs, &mut Checkout::new(inputs, session))?;
     Ok(PullRequestCheck { found, number_with_ref: None, plans_folder: plans_folder(session)? })
 }
 
 /// Examines a plan of an earlier push that has new approvals.
-pub fn examine_signed_again(
+pub(crate) fn examine_signed_again(
     name: &str,
     inputs: CheckInputs<'_>,
     session: &mut Session<'_>,
 ) -> Result<Option<ExaminedPlan>, WorkflowError> {
-    request::examine_signed_again(name, inputs, &mut Checkout::new(inputs, session)?)
+    request::examine_signed_again(name, inputs, &mut Checkout::new(inputs, session))
 }
 
 fn plans_folder(session: &Session<'_>) -> Result<PathBuf, WorkflowError> {
@@ -106,37 +100,19 @@ fn plans_folder(session: &Session<'_>) -> Result<PathBuf, WorkflowError> {
 /// The checkout of a command, under the rules of the protected branch.
 struct Checkout<'a, 's> {
     trusted: &'a Trusted,
-    /// The pull request's plans, if some of their records are kept beside the branch.
-    copy: Option<Scratch>,
+    tree: &'a WorkTree,
+    place: RecordPlace<'a>,
     session: &'a mut Session<'s>,
 }
 
 impl<'a, 's> Checkout<'a, 's> {
-    fn new(inputs: CheckInputs<'a>, session: &'a mut Session<'s>) -> Result<Self, WorkflowError> {
+    fn new(inputs: CheckInputs<'a>, session: &'a mut Session<'s>) -> Self {
         // After the merge, a job has the credentials that apply. No code of the repository runs in it.
         if inputs.stage == Stage::Merged {
             builds::skip_commands(session);
         }
-        let copy =
-            inputs.records.map(|records| copy_plans(records, inputs.tree, session)).transpose()?;
-        Ok(Self { trusted: inputs.trusted, copy, session })
+        Self { trusted: inputs.trusted, tree: inputs.tree, place: inputs.place, session }
     }
-}
-
-/// Copies `plans/` of HEAD together with the records, so that the check writes nothing into the checkout.
-fn copy_plans(
-    records: &Records,
-    tree: &WorkTree,
-    session: &Session<'_>,
-) -> Result<Scratch, WorkflowError> {
-    let copy = checkout::temp_folder("base", session)?;
-    let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
-    let mut all = Records::at(tree, &head)?.only(|path| path.starts_with("plans/"));
-    all.join(&records.missing_from(tree, &head)?);
-    for (path, bytes) in all.read(tree)? {
-        copy.write(&path, &bytes)?;
-    }
-    Ok(copy)
 }
 
 impl Surroundings for Checkout<'_, '_> {
@@ -160,11 +136,14 @@ impl Surroundings for Checkout<'_, '_> {
         builds::builds(&self.trusted.config, self.session)
     }
 
-    fn plan_files(&mut self, name: &str) -> Result<PlanFiles, WorkflowError> {
-        let typed = match &self.copy {
-            Some(copy) => copy.path().join("plans").join(name),
-            None => plans_folder(self.session)?.join(name),
-        };
+    fn plan_files(&mut self, name: &str, records: &RecordSet) -> Result<PlanFiles, WorkflowError> {
+        if self.place.is_ref() {
+            let mut files = records.plan_files(name, &self.trusted.config)?;
+            folder::add_approvals(&mut files.attestations, &[], self.session)?;
+            return Ok(files);
+        }
+        // On a branch, plans and signatures count before they are committed.
+        let typed = plans_folder(self.session)?.join(name);
         let limit = self.trusted.config.limits.max_plan_bytes;
         let folder = folder::open(&typed, limit, self.session)?;
         let attestations = folder.attestations(&[], self.session)?;
@@ -194,6 +173,9 @@ impl Surroundings for Checkout<'_, '_> {
         names: ProposalMetadata,
         edits: &TargetEdits,
     ) -> Result<Plan, WorkflowError> {
-        plan::plan_unattended(names, edits, self.trusted, self.session)
+        let after = &self.tree.repository().head()?.ok_or(RequestError::Unborn)?;
+        let surroundings = planner::Surroundings::Checkout;
+        let planner = Planner { rules: self.trusted, after, in_change: None, surroundings };
+        planner.plan_unattended(names, edits, self.session)
     }
 }

@@ -1,7 +1,7 @@
 //! Checks an entry of a merge queue as it will land: alone, on top of the entry ahead of it.
 
 use countersign_change::request::RequestError;
-use countersign_gate::request::CheckInputs;
+use countersign_gate::request::{CheckInputs, RecordPlace};
 use countersign_project::workflow_error::WorkflowError;
 
 use super::check;
@@ -13,7 +13,7 @@ use crate::pull_requests::merged_records;
 ///
 /// # Errors
 /// The refusal of the entry, with the way on.
-pub fn ensure_passes_alone(
+pub(super) fn ensure_passes_alone(
     ahead: &str,
     inputs: CheckInputs<'_>,
     session: &mut Session<'_>,
@@ -26,10 +26,9 @@ pub fn ensure_passes_alone(
     if repository.is_ancestor(base, inputs.base)? {
         return Ok(());
     }
-    let uses_refs = trusted.config.keeps_records_in_refs();
-    let records =
-        uses_refs.then(|| merged_records::of_checkout(tree, base, trusted)).transpose()?;
-    let alone = check(CheckInputs { base, records: records.as_ref(), ..inputs }, session)?;
+    let records = merged_records::of_checkout(tree, base, trusted)?;
+    let place = RecordPlace::of(records.as_ref());
+    let alone = check(CheckInputs { base, place, ..inputs }, session)?;
     let Err(refusal) = alone.verdict() else { return Ok(()) };
     Err(WorkflowError::new(refusal.code(), "the approvals do not fit what this pull request adds to the one ahead in the queue")
 .because(refusal.message())

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::statement::Approval;
 use countersign_core::trust::quorum::QuorumStatus;
 use countersign_gate::Refusal;
 use countersign_gate::request::{
@@ -102,18 +103,7 @@ impl PullRequestCheck {
                     .because_all(broken.causes());
                 broken.hints().iter().cloned().fold(error, WorkflowError::hint)
             }
-            Objection::Rejected(rejections) => {
-                let people: BTreeSet<&str> =
-                    rejections.iter().map(|one| one.principal.as_str()).collect();
-                let message =
-                    format!("{} rejected the pull request", Vec::from_iter(people).join(" and "));
-                let reasons = rejections
-                    .iter()
-                    .map(|one| format!("{}: {}", one.principal, Untrusted::value(&one.reason)));
-                WorkflowError::new(Code::ApprovalInvalid, message).because_all(reasons).hint(
-                    "close it, or the same person withdraws the rejection: `countersign approve --pr BRANCH`",
-                )
-            }
+            Objection::Rejected(rejections) => explain_rejections(rejections),
             Objection::RulesAndTargets => {
                 let message = "the pull request changes both the rules and a target";
                 let rules = self.found.changes.rules.iter();
@@ -203,6 +193,18 @@ impl PullRequestCheck {
         }
         error
     }
+}
+
+/// The refusal of a pull request that people have rejected as a whole.
+pub(crate) fn explain_rejections(rejections: &[Approval]) -> WorkflowError {
+    let people: BTreeSet<&str> = rejections.iter().map(|one| one.principal.as_str()).collect();
+    let message = format!("{} rejected the pull request", Vec::from_iter(people).join(" and "));
+    let reasons = rejections
+        .iter()
+        .map(|one| format!("{}: {}", one.principal, Untrusted::value(&one.reason)));
+    WorkflowError::new(Code::ApprovalInvalid, message).because_all(reasons).hint(
+        "close it, or the same person withdraws the rejection: `countersign approve --pr BRANCH`",
+    )
 }
 
 /// Nobody has a checkout with the plans of a ref, so the next step is about the pull request.

@@ -5,13 +5,11 @@ use std::path::PathBuf;
 
 use countersign_change::request::{
     ChangeSet, OTHER_FILES_TARGET, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree,
-    edit_proposal, object_proposal, protected_tip, removed_plans, taken_names,
+    object_proposal, protected_tip, removed_plans, taken_names,
 };
 use countersign_core::document::ids::{Digest, Label};
 use countersign_gate::observe::{self, PlanError, Preview};
-use countersign_gate::policy::live_text::withhold_live_text;
 use countersign_manifest::document::effect::FileChange;
-use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
@@ -23,7 +21,7 @@ use countersign_review::sanitize::sanitize_prose;
 
 use super::planner::{Planner, Surroundings};
 use super::replacements::plan_with_replacements;
-use super::{PlanRequest, PlanningContext, observe_and_plan};
+use super::{PlanRequest, PlanningContext};
 use crate::Session;
 use crate::session::{builds, checkout};
 use crate::targets::connect::{self, ConnectOptions};
@@ -154,29 +152,6 @@ pub(super) fn is_selected(args: &PlanRequest, environment: &Label, target: &Labe
         && args.target.as_ref().is_none_or(|wanted| wanted == target)
 }
 
-/// Plans the edits of a folder or a cluster with none of a command's options, for a standing approval.
-pub(crate) fn plan_unattended(
-    names: ProposalMetadata,
-    edits: &TargetEdits,
-    trusted: &Trusted,
-    session: &mut Session<'_>,
-) -> Result<Plan, WorkflowError> {
-    let config = &trusted.config;
-    let target =
-        config.target(&edits.environment, &edits.target).map_err(WorkflowError::general)?;
-    if let Some(cluster) = target.as_cluster() {
-        let namespace = cluster.default_namespace();
-        let proposal = object_proposal(names, &edits.files, namespace, &config.limits)?;
-        let (plan, _) = observe_and_plan(proposal, namespace, trusted, session)?;
-        let storable = withhold_live_text(plan, trusted, &session.program);
-        return Ok(storable.map_err(WorkflowError::general)?.plan);
-    }
-    let proposal =
-        edit_proposal(names, &edits.files, Consent::Refused).map_err(WorkflowError::general)?;
-    let plan = plan_folder_edits(proposal, edits.files.clone(), trusted, session)?;
-    super::schema::record_apply_errors(plan, &edits.origin, Consent::Refused)
-}
-
 /// Makes the plan of edited files of a folder. A built one is built from the work tree.
 pub(super) fn plan_folder_edits(
     proposal: Proposal,
@@ -192,7 +167,7 @@ pub(super) fn plan_folder_edits(
 
 /// Makes the plan of edited files among the others that `target` has.
 /// Also returns notes for the review.
-pub(crate) fn plan_observed_edits(
+pub(super) fn plan_observed_edits(
     proposal: Proposal,
     edits: Vec<FileChange>,
     target: &dyn Preview,

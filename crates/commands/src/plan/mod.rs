@@ -32,7 +32,6 @@ pub mod write;
 use std::path::{Path, PathBuf};
 
 use self::edits::EditsToPlan;
-pub(crate) use self::edits::{plan_observed_edits, plan_unattended};
 use self::input::ReadProposal;
 pub(crate) use self::messages::freeze_notice;
 pub use self::messages::{no_edits_message, stray_files_message, unchanged_message};

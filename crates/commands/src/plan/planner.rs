@@ -1,11 +1,13 @@
 //! The one way from a change in Git to its plans. `diff`, `plan`, `ci request` and MCP all call
-//! [`Planner::plan`]. They differ only in how they name a plan and what they do with it.
+//! [`Planner::plan`]. They differ only in how they name a plan and what they do with it. The check and
+//! the publisher use the same planner for the edits that may pass without people.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_change::request::{
     ChangeSet, ProposalMetadata, TargetEdits, TargetName, TextChange, WorkTree, edit_proposal,
+    object_proposal,
 };
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
@@ -13,6 +15,7 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_directory::preview::{RenderedDirectory, is_input_file};
 use countersign_gate::observe::Preview;
+use countersign_gate::policy::live_text::withhold_live_text;
 use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::proposal::{Intent, Proposal};
@@ -25,8 +28,8 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_render::will_not_apply::Origin;
 use countersign_render::{Builds, Manifests};
 
-use super::edits::{plan_objects, plan_observed_edits};
-use super::observation::check_size;
+use super::edits::{plan_folder_edits, plan_objects, plan_observed_edits};
+use super::observation::{check_size, observe_and_plan};
 use super::replacements::plan_with_replacements;
 use super::schema::ProposalInput;
 use super::{PlanningContext, kustomize, schema};
@@ -85,6 +88,8 @@ pub trait Recipient {
 pub(crate) enum Surroundings<'s> {
     /// In the folders and clusters of a project, where the plans will be checked again.
     Project(&'s PlanningContext<'s>),
+    /// In the same places, for a check. That has none of the options of `plan`.
+    Checkout,
     /// In Git alone.
     Git { tree: &'s WorkTree, builds: &'s Builds },
 }
@@ -160,6 +165,41 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Plans edits for an auto-approval rule or `sign-from`. Nobody is there to consent to a replacement.
+    pub(crate) fn plan_unattended(
+        &self,
+        names: ProposalMetadata,
+        edits: &TargetEdits,
+        session: &mut Session<'_>,
+    ) -> Result<Plan, WorkflowError> {
+        let (rules, config) = (self.rules, &self.rules.config);
+        let target =
+            config.target(&edits.environment, &edits.target).map_err(WorkflowError::general)?;
+        let Some(settings) = target.as_directory() else {
+            let namespace = target.as_cluster().and_then(|cluster| cluster.default_namespace());
+            let proposal = object_proposal(names, &edits.files, namespace, &config.limits)?;
+            let (plan, _) = observe_and_plan(proposal, namespace, rules, session)?;
+            let storable = withhold_live_text(plan, rules, &session.program);
+            return Ok(storable.map_err(WorkflowError::general)?.plan);
+        };
+        let proposal =
+            edit_proposal(names, &edits.files, Consent::Refused).map_err(WorkflowError::general)?;
+        let files = edits.files.clone();
+        let plan = match self.surroundings {
+            Surroundings::Git { tree, builds } => {
+                let built = self.manifests_in_git(edits, settings, tree, builds)?;
+                let limits = &config.limits;
+                let objects =
+                    RenderedDirectory { built, target: settings, limits, executes: false };
+                plan_observed_edits(proposal, files, &objects, rules)?.0
+            }
+            Surroundings::Project(_) | Surroundings::Checkout => {
+                plan_folder_edits(proposal, files, rules, session)?
+            }
+        };
+        schema::record_apply_errors(plan, &edits.origin, Consent::Refused)
+    }
+
     /// The diffs that the plan of a part binds. In a change, it also binds those of its whole texts.
     fn sources_of(&self, part: Part<'_>) -> Vec<SourceEdit> {
         let mut sources = match part {
@@ -185,7 +225,7 @@ impl Planner<'_> {
     fn intent(&self) -> Intent {
         match self.surroundings {
             Surroundings::Project(context) => context.args.intent.clone(),
-            Surroundings::Git { .. } => Intent::default(),
+            Surroundings::Checkout | Surroundings::Git { .. } => Intent::default(),
         }
     }
 
@@ -203,12 +243,7 @@ impl Planner<'_> {
                 self.plan_in_project(names, edits, folder, context, session).map(Some)
             }
             (Some(folder), Surroundings::Git { tree, builds }) => {
-                let manifests = if folder.render.is_some() {
-                    let built = builds.build(&self.rules.config, environment, target, self.after);
-                    built.map_err(|error| error.of_target(target))?
-                } else {
-                    Arc::new(self.read_folder(folder, tree)?)
-                };
+                let manifests = self.manifests_in_git(edits, folder, tree, builds)?;
                 plan_in_memory(names, files, origin, manifests, folder, self.rules).map(Some)
             }
             (None, Surroundings::Project(context)) => {
@@ -216,6 +251,10 @@ impl Planner<'_> {
                     return Ok(None);
                 };
                 Ok(Some(Planned::new(plan, notes, input_digest(files), self.rules)))
+            }
+            (_, Surroundings::Checkout) => {
+                let plan = self.plan_unattended(names, edits, session)?;
+                Ok(Some(Planned::new(plan, Vec::new(), input_digest(files), self.rules)))
             }
             (None, Surroundings::Git { .. }) => Err(WorkflowError::new(
                 Code::Error,
@@ -244,6 +283,20 @@ impl Planner<'_> {
             &Folder { settings: folder, objects: &*target, read: &read, origin },
             self.rules,
         )
+    }
+
+    fn manifests_in_git(
+        &self,
+        TargetEdits { environment, target, .. }: &TargetEdits,
+        folder: &DirectoryTarget,
+        tree: &WorkTree,
+        builds: &Builds,
+    ) -> Result<Arc<Manifests>, WorkflowError> {
+        if folder.render.is_none() {
+            return Ok(Arc::new(self.read_folder(folder, tree)?));
+        }
+        let built = builds.build(&self.rules.config, environment, target, self.after);
+        built.map_err(|error| error.of_target(target))
     }
 
     /// The manifests and kustomizations of a folder that nothing builds, by their paths in it.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use countersign_change::request::{
-    ChangeSet, ProposalMetadata, TargetEdits, TargetName, changes_nothing,
+    ChangeSet, ProposalMetadata, Records, TargetEdits, TargetName, changes_nothing, split_plan_path,
 };
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
@@ -14,6 +14,7 @@ use countersign_plan::{Plan, live_text, rebase};
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
+use countersign_verify::records::PLAN_FILE;
 
 use super::edits::{self, EditsToPlan};
 use super::planner::{Part, Planned, Recipient};
@@ -35,8 +36,8 @@ pub struct PullRequestOptions<'r> {
     pub plans_rules: bool,
     /// The targets whose edits have a standing approval, and get no plan.
     pub covered: &'r [TargetName],
-    /// The plans that are in its ref. No author can delete one there, so planning does.
-    pub in_ref: &'r [&'r str],
+    /// The records that are in its ref. No author can delete a plan there, so planning does.
+    pub in_ref: &'r Records,
 }
 
 /// The result of planning a pull request.
@@ -178,7 +179,8 @@ impl Updater<'_> {
     /// Deletes the plans of the ref that this run has neither kept nor written, and returns their names.
     fn delete_left_over(&self) -> Result<Vec<String>, WorkflowError> {
         let mut deleted = Vec::new();
-        for name in self.asked.in_ref {
+        let files = self.asked.in_ref.paths().filter_map(|path| split_plan_path(path));
+        for (name, _) in files.filter(|(_, file)| *file == PLAN_FILE) {
             // It takes a maintainer to plan a root module again, so its plan stays while the module is edited.
             let is_of_edited_module = self.valid.iter().any(|(valid, plan)| {
                 let proposal = &plan.document().proposal;
@@ -191,7 +193,7 @@ impl Updater<'_> {
                 && self.context.root.folder(&format!("plans/{name}")).is_ok()
             {
                 self.context.root.folder("plans")?.remove_folder(name)?;
-                deleted.push((*name).to_owned());
+                deleted.push(name.to_owned());
             }
         }
         Ok(deleted)

@@ -116,6 +116,19 @@ fn folder_by_name(typed: &Path, session: &Session<'_>) -> Option<PathBuf> {
     has_plan(&folder).then(|| shown.to_owned())
 }
 
+/// Adds the approvals in the directories `more`, and in those that count for the whole session.
+pub(crate) fn add_approvals(
+    attestations: &mut Attestations,
+    more: &[PathBuf],
+    session: &Session<'_>,
+) -> Result<(), WorkflowError> {
+    for typed in more.iter().chain(&session.approval_directories) {
+        let folder = files::open_folder(&session.path(typed))?;
+        attestations.add(&folder, &typed.display().to_string()).map_err(WorkflowError::general)?;
+    }
+    Ok(())
+}
+
 impl PlanFolder {
     /// Parses the plan and verifies it by deriving it again.
     pub fn plan(&self) -> Result<Plan, WorkflowError> {
@@ -165,10 +178,7 @@ impl PlanFolder {
     ) -> Result<Attestations, WorkflowError> {
         let mut papers =
             Attestations::read_with_change(&self.folder).map_err(WorkflowError::general)?;
-        for typed in more.iter().chain(&session.approval_directories) {
-            let folder = files::open_folder(&session.path(typed))?;
-            papers.add(&folder, &typed.display().to_string()).map_err(WorkflowError::general)?;
-        }
+        add_approvals(&mut papers, more, session)?;
         Ok(papers)
     }
 

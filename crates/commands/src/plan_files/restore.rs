@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use countersign_change::request::{RemovedPlan, export_change_of, export_path, removed_plans};
+use countersign_change::request::{RecordSet, RemovedPlan, removed_plans};
 use countersign_project::files::Scratch;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -64,8 +64,7 @@ pub(crate) fn restore_if_removed(
     let Some(plan) = find_named(&name, &removed) else { return Ok(None) };
     let (files, place) =
         (checkout::temp_folder("base", session)?, format!("{PLANS}/{}", plan.name));
-    export_path(&tree, &plan.last_commit, &format!("{}{place}", tree.prefix()), &files)?;
-    export_change_of(&plan.name, &plan.last_commit, &tree, &files)?;
+    RecordSet::committed(&tree, &plan.last_commit).export(&plan.name, &files)?;
     Ok(Some(RestoredPlan { path: files.path().join(&place), place, _files: files }))
 }
 

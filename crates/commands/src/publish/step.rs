@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::{Authors, Records, WorkTree, split_plan_path};
+use countersign_change::request::{Authors, RecordSet, Records, WorkTree, split_plan_path};
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file;
 use countersign_plan::Plan;
@@ -11,15 +11,14 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::record::Waiting;
-use super::surroundings::read_plan;
 
 /// A waiting commit. Its paths and plans only choose what is tried; the gate decides.
 pub(super) struct Step<'a> {
     pub(super) waiting: &'a Waiting,
     /// The step before it.
     pub(super) previous: &'a ObjectId,
-    /// The commit, or a tree that also has the records beside the branch. Plans are read from here.
-    pub(super) with_records: ObjectId,
+    /// The records of the commit, and those beside the branch. Plans are read from here.
+    pub(super) with_records: RecordSet,
     /// Who has rejected a waiting pull request up to here, by the paths that it changes.
     pub(super) rejected: BTreeMap<String, Label>,
     /// The plans that it brings or signs.
@@ -76,11 +75,11 @@ impl OpenRecords {
 /// The paths that a plan says it edits, from the repository root; none if it cannot be read.
 pub(super) fn planned_paths(
     name: &str,
-    commit: &ObjectId,
+    records: &RecordSet,
     rules: &Trusted,
     tree: &WorkTree,
 ) -> BTreeSet<String> {
-    let files = read_plan(tree, commit, name, rules).ok();
+    let files = records.plan_files(name, &rules.config).ok();
     let Some(plan) = files.and_then(|files| Plan::open(files.bytes).ok()) else {
         return BTreeSet::new();
     };

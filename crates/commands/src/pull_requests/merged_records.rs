@@ -3,21 +3,23 @@
 //! A ref stays until nobody has to sign there any more: until its plans are applied, and its emergency
 //! is reviewed.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    RecordedMerge, RecordedMerges, Records, RequestError, RequestRef, WorkTree, is_document,
-    merge_result, protected_tip, split_plan_path, taken_names,
+    RecordedMerge, RecordedMerges, Records, RequestError, RequestRef, WorkTree, fetch_beside,
+    fetch_newest_beside, is_document, merge_result, protected_tip, split_plan_path, taken_names,
 };
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Purpose;
 use countersign_core::trust::envelope;
-use countersign_project::git::ObjectId;
+use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::approval;
 use countersign_verify::beside::{EntryFormat, MergeEntry};
 
+use super::authors::fetch_push_records;
 use crate::Session;
 use crate::history::add_late_decisions;
 use crate::ledger::selection::LedgerSelection;
@@ -25,7 +27,8 @@ use crate::plan_files::unapplied::Unapplied;
 use crate::session::keys;
 use crate::status::emergencies;
 
-/// The records of the open pull requests that merging HEAD into `base` would bring.
+/// The records of the open pull requests that merging HEAD into `base` would bring; `None` if the
+/// project keeps records on the branch.
 ///
 /// # Errors
 /// The two cannot be merged, or Git fails.
@@ -33,7 +36,10 @@ pub fn of_checkout(
     tree: &WorkTree,
     base: &ObjectId,
     trusted: &Trusted,
-) -> Result<Records, RequestError> {
+) -> Result<Option<Records>, RequestError> {
+    if !trusted.config.keeps_records_in_refs() {
+        return Ok(None);
+    }
     let repository = tree.repository();
     let merged = merge_result(repository, base, repository.head()?.ok_or(RequestError::Unborn)?)?;
     let differences = repository.differences(base, &merged)?;
@@ -42,11 +48,34 @@ pub fn of_checkout(
     {
         records.join(&request.records);
     }
+    Ok(Some(records))
+}
+
+/// The records of the pull request that has committed a plan, and is merged. Its job `merged` need not
+/// have recorded them yet.
+pub(crate) fn of_merged_plan(name: &str, tree: &WorkTree) -> Result<Records, RequestError> {
+    let recorded = RecordedMerges::read(tree)?;
+    let signs_plan = |records: &Records| records.directory_signing(tree, name).is_some();
+    let mut refs = RequestRef::all(tree)?;
+    // A closed pull request may have used the same name, so the newest comes first.
+    refs.sort_by_key(|request| Reverse(request.id.number()));
+    let Some(merge) = recorded.all().iter().rfind(|merge| signs_plan(&merge.records)) else {
+        return Ok(refs
+            .into_iter()
+            .map(|request| request.records)
+            .find(signs_plan)
+            .unwrap_or_default());
+    };
+    let mut records = merge.records.clone();
+    for request in refs.iter().filter(|request| merge.entry.requests.contains(request.id.as_str()))
+    {
+        add_late_decisions(&mut records, request);
+    }
     Ok(records)
 }
 
-/// Copies the records of the merge from `base` to HEAD to the records branch, and returns them. That does
-/// not say that they approve it.
+/// Fetches the records of the merge from `base` to HEAD, copies them to the records branch, and returns
+/// them. That does not say that they approve it.
 ///
 /// # Errors
 /// There is no applier key, or the branch does not take the commit.
@@ -57,6 +86,8 @@ pub fn record(
     session: &mut Session<'_>,
 ) -> Result<Records, WorkflowError> {
     let last = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    let differences = tree.repository().differences(base, &last)?;
+    fetch_for_merge(&differences, tree, trusted, session)?;
     let recorded = RecordedMerges::read(tree)?;
     let earlier = recorded.ending_at(&last);
     // The rules of the base judge the merge. A key that was removed since must not sign it afterwards.
@@ -69,7 +100,6 @@ pub fn record(
     let mut ids = earlier.map(|merge| merge.entry.requests.clone()).unwrap_or_default();
     // A ref may have been missing or damaged at the last try. That can be mended until an apply has begun.
     if !is_begun(&records, tree, trusted, session)? {
-        let differences = tree.repository().differences(base, &last)?;
         let requests = RequestRef::matching(tree, &differences, &recorded.without(&last), trusted)?;
         if !requests.is_empty() {
             ids = requests.iter().map(|request| request.id.as_str().to_owned()).collect();
@@ -98,6 +128,27 @@ pub fn record(
         push(&entry, &records, tree, trusted, session)?;
     }
     Ok(records)
+}
+
+/// Fetches the records of a merge with these `differences`, and who pushed its edits. Closed pull requests
+/// leave many refs, so the older ones are fetched only if no new one is the whole merge.
+fn fetch_for_merge(
+    differences: &[Difference],
+    tree: &WorkTree,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<(), RequestError> {
+    if fetch_newest_beside(tree)? {
+        let requests =
+            RequestRef::matching(tree, differences, &RecordedMerges::read(tree)?, trusted)?;
+        let now = session.now();
+        if requests.iter().any(|request| request.is_whole_merge(tree, differences, trusted, now)) {
+            return Ok(());
+        }
+        fetch_beside(tree.repository())?;
+    }
+    fetch_push_records(tree, session);
+    Ok(())
 }
 
 fn is_begun(
@@ -202,9 +253,9 @@ pub fn settle(
     let recorded = RecordedMerges::read(tree)?;
     for (request, _) in remaining_refs(tree, &recorded)? {
         record_reviews(&request, tree, trusted)?;
-        let is_applied = unapplied
-            .iter()
-            .all(|plan| !request.records.plan_names().iter().any(|name| plan.path.ends_with(name)));
+        let mut waiting = unapplied.iter().filter_map(|plan| plan.path.file_name()?.to_str());
+        let is_applied =
+            waiting.all(|name| request.records.directory_signing(tree, name).is_none());
         let awaits_review = !signed_for(Purpose::Emergency, &request.records, tree, trusted)?
             .is_empty()
             && !emergencies::unreviewed(trusted, session)?.is_empty();

@@ -1,25 +1,31 @@
 //! What `plan --saved-plan` and `apply --saved-plan` share. They run in the user's own pipeline, on a
 //! pull request's branch, so neither the rules nor the state of its merge come from the checkout.
+//!
+//! The plan is committed wherever the project keeps its records, because that pipeline looks for it in
+//! `plans/`. With records in refs, only its signatures are beside the branch.
 
 use countersign_change::request::{
-    Authors, ChangeSet, RequestError, WorkTree, config_at, editors, merge_result, protected_tip,
-    split_plan_path, target_of_plan,
+    Authors, ChangeSet, RecordSet, Records, RequestError, WorkTree, config_at, editors,
+    fetch_beside, merge_result, protected_tip, split_plan_path, target_of_plan,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::trust::quorum::Editors;
 use countersign_gate::Submission;
-use countersign_gate::request::{CheckInputs, Stage};
+use countersign_gate::request::{CheckInputs, RecordPlace, Stage};
 use countersign_ledger::EarlyApply;
 use countersign_plan::Plan;
+use countersign_project::attestations::Attestations;
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 
+use super::merged_records;
 use crate::Session;
 use crate::check::check;
+use crate::check::refusal::explain_rejections;
 use crate::rules::protected_rules::fetch_tip;
 use crate::session::checkout;
 
@@ -28,6 +34,15 @@ pub(crate) struct RunnerCheckout {
     pub(crate) tree: WorkTree,
     pub(crate) head: ObjectId,
     pub(crate) tip: ObjectId,
+}
+
+/// What the pull request of a saved plan adds to its apply.
+#[derive(Default)]
+pub(crate) struct RunnerSubmission {
+    /// How the plan comes before the gate; `None` if it belongs to no pull request.
+    pub(crate) submission: Option<Submission>,
+    /// The statements about the plan, if they are not all in its directory.
+    pub(crate) attestations: Option<Attestations>,
 }
 
 impl RunnerCheckout {
@@ -87,8 +102,14 @@ impl RunnerCheckout {
         plan: &Plan,
         trusted: &Trusted,
         session: &mut Session<'_>,
-    ) -> Result<Option<Submission>, WorkflowError> {
+    ) -> Result<RunnerSubmission, WorkflowError> {
         let (repository, document) = (self.tree.repository(), plan.document());
+        let name = document.proposal.name.as_str();
+        let uses_refs = trusted.config.keeps_records_in_refs();
+        if uses_refs {
+            fetch_beside(repository)?;
+            merged_records::unpack_unfinished(&self.tree)?;
+        }
         let is_input = |path: &str| {
             document.effect.module().is_some_and(|module| {
                 let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
@@ -104,23 +125,50 @@ impl RunnerCheckout {
             }
             Ok::<_, WorkflowError>(all)
         };
-        let path = self.tree.plan_path(document.proposal.name.as_str());
+        let path = self.tree.plan_path(name);
         let merges = repository.commits_changing(&self.tip, std::slice::from_ref(&path))?;
         if let Some(merge) = first_with(&self.tree, merges, &path, plan.digest())? {
             let before = repository.resolve_revision(&format!("{merge}^"))?;
             let before = before.as_ref().unwrap_or(&merge);
             let authors = Authors::of_merge(repository, before, &merge, trusted)?;
             let editors = with_direct_pushes(editors(&authors, is_input), before)?;
-            return Ok(Some(Submission::Merged { editors }));
+            let mut attestations = None;
+            if uses_refs {
+                let beside = merged_records::of_merged_plan(name, &self.tree)?;
+                attestations = Some(self.merged_attestations(name, &beside, trusted)?);
+            }
+            let submission = Some(Submission::Merged { editors });
+            return Ok(RunnerSubmission { submission, attestations });
         }
         self.ensure_not_behind(plan, trusted)?;
         // The code is on the protected branch already, and no merge is to come.
         if repository.is_ancestor(&self.head, &self.tip)? {
             let editors = with_direct_pushes(Editors::default(), &self.head)?;
-            return Ok((!editors.named.is_empty()).then_some(Submission::Merged { editors }));
+            let submission = (!editors.named.is_empty()).then_some(Submission::Merged { editors });
+            return Ok(RunnerSubmission { submission, attestations: None });
         }
-        let editors = with_direct_pushes(self.check_request(plan, trusted, session)?, &self.tip)?;
-        Ok(Some(Submission::Request { author: None, editors }))
+        let (editors, attestations) = self.check_request(plan, trusted, session)?;
+        let editors = with_direct_pushes(editors, &self.tip)?;
+        let submission = Some(Submission::Request { author: None, editors });
+        Ok(RunnerSubmission { submission, attestations: attestations.filter(|_| uses_refs) })
+    }
+
+    /// The statements about a merged plan, in the checked-out commit and `beside` it.
+    ///
+    /// # Errors
+    /// Somebody has rejected its pull request. That rejection is beside no plan, so the plan would pass.
+    fn merged_attestations(
+        &self,
+        name: &str,
+        beside: &Records,
+        trusted: &Trusted,
+    ) -> Result<Attestations, WorkflowError> {
+        let rejections = Vec::from_iter(beside.rejections(&self.tree, trusted)?.into_values());
+        if !rejections.is_empty() {
+            return Err(explain_rejections(&rejections));
+        }
+        let records = RecordSet::new(&self.tree, &self.head, beside)?;
+        Ok(records.plan_files(name, &trusted.config)?.attestations)
     }
 
     /// Fails if the protected branch has changes of the plan's module that the checkout lacks. The
@@ -146,23 +194,24 @@ impl RunnerCheckout {
     }
 
     /// Runs the required check of the pull request, because the target must not get what the protected
-    /// branch never will. Returns the people who made the plan's edits.
+    /// branch never will. Returns the people who made the plan's edits, and the statements that the check has read.
     fn check_request(
         &self,
         plan: &Plan,
         trusted: &Trusted,
         session: &mut Session<'_>,
-    ) -> Result<Editors, WorkflowError> {
+    ) -> Result<(Editors, Option<Attestations>), WorkflowError> {
         let name = plan.document().proposal.name.to_string();
+        let beside = merged_records::of_checkout(&self.tree, &self.tip, trusted)?;
+        let on_branch =
+            RecordPlace::Branch { planned: std::slice::from_ref(&name), withdrawn: &[] };
         let inputs = CheckInputs {
             tree: &self.tree,
             base: &self.tip,
             trusted,
-            records: None,
             stage: Stage::Open,
             author: None,
-            planned: std::slice::from_ref(&name),
-            withdrawn: &[],
+            place: beside.as_ref().map_or(on_branch, RecordPlace::Ref),
         };
         let checked = check(inputs, session)?;
         // An edit in the runner's checkout also leaves the module uncovered. The stale plan is the cause.
@@ -177,10 +226,11 @@ impl RunnerCheckout {
         let mut examined = checked.found.plans.iter();
         let own =
             examined.find(|examined| examined.plan().map(Plan::digest) == Some(plan.digest()));
-        own.map(|examined| examined.editors().clone()).ok_or_else(|| {
+        let own = own.ok_or_else(|| {
             WorkflowError::new(Code::PlanIntegrity, "the pull request does not have this plan")
                 .hint(format!("apply the plan that it has in plans/{name}"))
-        })
+        })?;
+        Ok((own.editors().clone(), own.checks().map(|checks| checks.attestations().clone())))
     }
 
     /// The authors of each commit up to `tip` that changed the module's files without a plan, since

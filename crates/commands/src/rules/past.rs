@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use countersign_change::request::{
-    RecordedMerges, Records, RequestError, WorkTree, fetch_beside, is_plan_record, protected_tip,
+    RecordedMerges, RequestError, WorkTree, fetch_beside, is_plan_record, protected_tip,
     split_plan_path,
 };
 use countersign_core::collect::CollectMap as _;
@@ -21,7 +21,6 @@ use countersign_project::git::{Commit, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::beside::REQUEST_REFS;
-use countersign_verify::change::Change;
 use countersign_verify::records::{CHANGE_FILE, PLANS};
 
 use crate::session::checkout;
@@ -100,7 +99,7 @@ impl Past {
         let recorded = RecordedMerges::read(tree).ok()?;
         let mut newest_first = recorded.all().iter().rev();
         let (merge, name) = newest_first
-            .find_map(|merge| Some((merge, directory_for(plan, &merge.records, tree)?)))?;
+            .find_map(|merge| Some((merge, merge.records.directory_signing(tree, plan)?)))?;
         let requests = &merge.entry.requests;
         let by_name = requests.iter().find(|number| name.starts_with(&format!("pr-{number}-")));
         by_name.or(requests.first())?.parse().ok()
@@ -167,17 +166,4 @@ impl Past {
         };
         self.tree.as_ref().and_then(|tree| read(tree).ok()).unwrap_or_default()
     }
-}
-
-/// The name under which `records` have the signatures of a plan. A plan that its author has committed
-/// is not among them, but its change is.
-fn directory_for(plan: &str, records: &Records, tree: &WorkTree) -> Option<String> {
-    if records.plan_names().contains(plan) {
-        return Some(plan.to_owned());
-    }
-    let lists_plan =
-        |change: Change| change.content().plans.keys().any(|name| name.as_str() == plan);
-    let changes = records.only(|path| path.ends_with(CHANGE_FILE)).read(tree).ok()?;
-    let (path, _) = changes.iter().find(|(_, bytes)| Change::parse(bytes).is_ok_and(lists_plan))?;
-    Some(split_plan_path(path)?.0.to_owned())
 }

@@ -8,15 +8,15 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    Authors, RULES_TARGET, RecordedMerges, Records, RequestError, TextChange, WorkTree, config_at,
-    editors, export_change_of, export_path,
+    Authors, RULES_TARGET, RecordSet, RecordedMerges, Records, RequestError, TextChange, WorkTree,
+    config_at, editors,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::trust::root::TrustRoot;
 use countersign_gate::{Submission, VerifyInputs, approval};
 use countersign_plan::Plan;
-use countersign_project::attestations::Attestations;
+use countersign_project::attestations::PlanFiles;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -25,8 +25,6 @@ use super::starting_rules;
 use crate::Session;
 use crate::history::{self, ApprovedRules, ChangeJudge, FetchedRecords, History, Step, is_plan_of};
 use crate::ledger::selection::LedgerSelection;
-use crate::plan_files::folder;
-use crate::session::checkout;
 
 /// The trusted side under which a person reviews and signs a plan. If the plan brings the very trust
 /// root of this checkout, that is the one it replaces. The check and the apply never use this.
@@ -232,25 +230,15 @@ impl<'t> Search<'t> {
         submission: &Submission,
         session: &Session<'_>,
     ) -> Result<Option<Digest>, WorkflowError> {
-        let tree = self.tree;
         // Plans are usually merged in the order in which they are needed.
         let merged = self.plans.iter().cycle().skip(self.used.len()).take(self.plans.len());
         for name in merged.chain(std::iter::once_with(|| self.plans_in_refs()).flatten()) {
-            for files in self.versions_of(name, previous, session)? {
-                let copy = checkout::temp_folder("base", session)?;
-                let exported =
-                    export_path(tree, &files, &format!("{}plans/{name}", tree.prefix()), &copy);
-                if exported.and_then(|()| export_change_of(name, &files, tree, &copy)).is_err() {
-                    continue;
-                }
-                let place = copy.path().join("plans").join(name);
-                let Ok(folder) =
-                    folder::open(&place, previous.config.limits.max_plan_bytes, session)
+            for records in self.versions_of(name, previous)? {
+                let Ok(PlanFiles { bytes, attestations }) =
+                    &records.plan_files(name, &previous.config)
                 else {
                     continue;
                 };
-                let attestations =
-                    &Attestations::read_with_change(&folder.folder).unwrap_or_default();
                 // Commit dates prove nothing. The quorum must have been met when one of its members signed.
                 let statements = attestations
                     .approvals
@@ -258,7 +246,7 @@ impl<'t> Search<'t> {
                     .filter_map(|one| approval::read_for_audit(one, &previous.root).ok());
                 for now in statements.map(|one| one.predicate.approved_at) {
                     let inputs = VerifyInputs {
-                        plan: &folder.bytes,
+                        plan: bytes,
                         attestations,
                         trusted: previous,
                         submission,
@@ -290,20 +278,16 @@ impl<'t> Search<'t> {
         })
     }
 
-    /// A commit or tree for each set of signatures that a plan has had, on the branch or beside it.
-    fn versions_of(
-        &self,
-        name: &str,
-        rules: &Trusted,
-        session: &Session<'_>,
-    ) -> Result<Vec<ObjectId>, WorkflowError> {
+    /// The records with each set of signatures that a plan has had, on the branch or beside it.
+    fn versions_of(&self, name: &str, rules: &Trusted) -> Result<Vec<RecordSet>, WorkflowError> {
         let tree = self.tree;
         let mut names = BTreeSet::from([name.to_owned()]);
         for commit in self.commits_changing(&names)? {
-            names.extend(tree.change_listing(&commit, name)?);
+            names.extend(RecordSet::committed(tree, &commit).change_listing(name)?);
         }
         let committed = self.commits_changing(&names)?;
-        let mut versions = committed.clone();
+        let mut versions =
+            Vec::from_iter(committed.iter().map(|commit| RecordSet::committed(tree, commit)));
         for records in &self.records {
             if !records.plan_names().iter().any(|name| names.contains(*name))
                 || !records.rejections(tree, rules).is_ok_and(|rejections| rejections.is_empty())
@@ -313,9 +297,8 @@ impl<'t> Search<'t> {
             // A ref may have only the signatures of a plan that is committed.
             let mut bases = committed.clone();
             bases.push(tree.repository().empty_tree()?);
-            let scratch = checkout::temp_folder("base", session)?;
             versions
-                .extend(bases.iter().filter_map(|base| records.add_to(tree, base, &scratch).ok()));
+                .extend(bases.iter().filter_map(|base| RecordSet::new(tree, base, records).ok()));
         }
         Ok(versions)
     }

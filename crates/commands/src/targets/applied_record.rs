@@ -165,6 +165,7 @@ impl<'h> History<'h> {
     /// The signed record after an apply, whose receipt is not stored yet; `None` if nothing changed.
     pub(crate) fn next(
         &self,
+        signed: Digest,
         (plan, report, receipt): (&Plan, &Report, &Receipt),
         signer: &dyn Sign,
     ) -> Result<Option<AppliedUpdate>, WorkflowError> {
@@ -173,14 +174,14 @@ impl<'h> History<'h> {
             return Ok(None);
         }
         let CurrentRecord { mut record, version, .. } = self.load(Some(&receipt.previous))?;
-        let applied = AppliedPlan::by_receipt(plan.document(), plan.digest(), receipt);
+        let applied = AppliedPlan::by_receipt(plan.document(), signed, receipt);
         record.add(&applied.with_objects(&report.objects))?;
-        let payload = Statement { plan: plan.digest(), predicate: receipt.clone() }
+        let payload = Statement { plan: signed, predicate: receipt.clone() }
             .to_bytes()
             .map_err(WorkflowError::general)?;
         let (receipt, previous) = (Digest::of(&payload), receipt.previous.parse().ok());
         let position = Position { environment, target, receipt, previous };
-        let bytes = record.seal(plan.digest(), position, signer)?;
+        let bytes = record.seal(signed, position, signer)?;
         if bytes.len() > MAX_RECORD_BYTES {
             return Err(WorkflowError::new(Code::Error, "it is too large for a ledger"));
         }

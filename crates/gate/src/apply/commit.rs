@@ -74,12 +74,12 @@ impl CommitBase {
     /// Creates the commit for an apply that wrote all of its files.
     pub(super) fn commit(
         &self,
-        plan: &Plan,
+        plan: &crate::CurrentPlan,
         envelope: &[u8],
         receipt: &Receipt,
         quorum: &QuorumStatus,
     ) -> Result<PendingCommit, GitError> {
-        let files = plan.document().effect.files();
+        let files = plan.fresh().document().effect.files();
         let edits: Result<Vec<Edit>, GitError> = files.iter().map(|file| self.edit(file)).collect();
         let mut edits = edits?;
         edits.push(Edit::Put {
@@ -88,7 +88,7 @@ impl CommitBase {
             executable: false,
         });
         let author = self.author.clone().unwrap_or_else(|| fallback_author(&receipt.principal));
-        let message = commit_message(plan, receipt, quorum);
+        let message = commit_message(plan.signed(), receipt, quorum);
         let new = NewCommit { parent: Some(&self.head), edits, author, message };
         // Commit what was written even after an interrupt.
         let repository = self.repository.uninterruptible();

@@ -18,6 +18,7 @@ use countersign_ledger::{AppliedUpdate, Holder, Ledger, LedgerError, Lock, Spent
 use countersign_manifest::document::receipt::{Outcome, Receipt};
 use countersign_plan::{Plan, check};
 
+use crate::CurrentPlan;
 use crate::observe::{Preview, RiskMonitor};
 use crate::{Authorized, AuthorizedParts};
 use receipt::{ReceiptDetails, sign_receipt};
@@ -38,8 +39,9 @@ pub trait Execute: Preview {
     fn report_abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report;
 }
 
-/// Makes the next record of a target from an apply and its receipt; `None` if there is none.
-pub type Recorder<'a> = dyn Fn(&Plan, &Report, &Receipt) -> Option<AppliedUpdate> + 'a;
+/// Makes the next record of a target from the signed digest, the plan that ran, and its result; `None` if
+/// there is none.
+pub type Recorder<'a> = dyn Fn(Digest, &Plan, &Report, &Receipt) -> Option<AppliedUpdate> + 'a;
 
 /// The external dependencies of an apply.
 #[derive(Clone, Copy)]
@@ -89,7 +91,7 @@ pub struct ApplyResult {
 /// [`ApplyError`] only where no receipt could be made; a failed write is an outcome, not an error.
 pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyResult, ApplyError> {
     let parts = authorized.consume();
-    let watch = RiskMonitor::new(&parts.plan);
+    let watch = RiskMonitor::new(parts.plan.fresh());
     let recheck = |_| ensure_no_risk_increase(&watch, &context);
     let run = ExecuteContext {
         ledger: context.ledger,
@@ -100,7 +102,7 @@ pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyR
         progress: context.progress,
         recheck: &recheck,
     };
-    let report = context.target.execute(&parts.plan, &run);
+    let report = context.target.execute(parts.plan.fresh(), &run);
 
     let AuthorizedParts { plan, mut spent, started_at, applier, policy, trust_version, .. } = parts;
     let said = ReceiptDetails {
@@ -116,8 +118,10 @@ pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyR
         accepted: parts.accepted,
     };
     let (receipt, envelope) =
-        sign_receipt(&plan, &report, said, spent.lock().previous_receipt(), &context)?;
-    if let Some(update) = (context.recorder)(&plan, &report, &receipt) {
+        sign_receipt(plan.signed(), &report, said, spent.lock().previous_receipt(), &context)?;
+    if let Some(update) =
+        (context.recorder)(plan.signed().digest(), plan.fresh(), &report, &receipt)
+    {
         spent.set_applied(update);
     }
     let pushed = finish_attempt(&plan, spent, (&receipt, &envelope), &parts.quorum, &context)?;
@@ -126,7 +130,7 @@ pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyR
         interrupted: matches!(report.stop(), Some(StopReason::Interrupted)),
         snippet: report.snippet,
         pushed,
-        ..result_from_receipt(&plan, receipt, envelope)
+        ..result_from_receipt(plan.signed(), receipt, envelope)
     })
 }
 
@@ -146,7 +150,7 @@ pub fn result_from_receipt(plan: &Plan, receipt: Receipt, envelope: Vec<u8>) -> 
 /// Ends the attempt with its receipt. If a commit was requested and the whole plan was applied,
 /// pushes it atomically with the receipt. A partial change never reaches the branch.
 fn finish_attempt(
-    plan: &Plan,
+    plan: &CurrentPlan,
     spent: Spent,
     (receipt, envelope): (&Receipt, &[u8]),
     quorum: &QuorumStatus,
@@ -217,7 +221,7 @@ pub fn abandon(
     let report = context.target.report_abandoned(plan, &ids, context.ledger);
     let said = giving_up.receipt(open.started_at, open.approvals.iter().cloned().collect());
     let (receipt, envelope) = sign_receipt(plan, &report, said, lock.previous_receipt(), &context)?;
-    if let Some(update) = (context.recorder)(plan, &report, &receipt) {
+    if let Some(update) = (context.recorder)(plan.digest(), plan, &report, &receipt) {
         lock.set_applied(update);
     }
     context.ledger.abandon(lock, &receipt.apply_id, &envelope, now).map_err(receipt_not_stored)?;

@@ -3,26 +3,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::{Authors, ChangeSet, WorkTree, editors, is_plan_record};
+use countersign_change::request::{
+    Authors, ChangeSet, RecordSet, WorkTree, editors, is_plan_record,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::trust::root::TrustRoot;
 use countersign_manifest::document::basis::Basis;
-use countersign_project::attestations::ApprovalFile;
+use countersign_project::attestations::{ApprovalFile, PlanFiles};
 use countersign_project::config::Config;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::check::{CheckInputs, RequestCheck, Stage, check_new_rules, load_new_rules};
+use super::check::{
+    CheckInputs, RecordPlace, RequestCheck, Stage, check_new_rules, load_new_rules,
+};
 use super::examine::{ExaminedPlan, examine_for_publisher};
 use super::judge::{Findings, Judgement, Occasion, judge};
 use super::proof::is_safe_to_build;
 use super::revocations::Revocations;
 use super::standing::{self, Ledgers};
 use super::stop;
-use super::surroundings::{PlanFiles, Surroundings};
+use super::surroundings::Surroundings;
 use crate::{OfflineChecks, Submission, approval};
 
 /// What is judged.
@@ -38,6 +42,8 @@ pub struct AdmissionInputs<'a> {
     pub trusted: &'a Trusted,
     /// The plans that may cover a part of the change.
     pub plans: &'a BTreeSet<String>,
+    /// Where those are read from.
+    pub records: &'a RecordSet,
     /// Who made the edits.
     pub authors: &'a Authors,
     /// Who has rejected a pull request, by the paths that it changes. Its plans are not among `plans`.
@@ -131,7 +137,7 @@ pub fn admit(
     let inputs = AdmissionInputs { trusted: &trusted, ..inputs };
     let mut offered = Vec::new();
     for name in inputs.plans {
-        offered.push((name, surroundings.plan_files(name)?));
+        offered.push((name, surroundings.plan_files(name, inputs.records)?));
     }
     if !changes.not_built.is_empty() {
         let mut plans = offered.clone();
@@ -250,16 +256,13 @@ fn cover_by_standing(
     if let Some(rejection) = stop::added_rejections(changes, &folders, &trusted.root).pop_first() {
         return Ok(vec![format!("{} rejected it", rejection.1.principal)]);
     }
-    let (stage, planned, withdrawn) = (Stage::Merged, &[], &[]);
     let inputs = CheckInputs {
         tree,
         base: before,
         trusted,
-        stage,
+        stage: Stage::Merged,
         author: None,
-        planned,
-        withdrawn,
-        records: None,
+        place: RecordPlace::COMMITTED,
     };
     standing::cover(changes, plans, inputs, Ledgers::Ignored, surroundings)
 }

@@ -1,6 +1,6 @@
 //! Chooses the commit that a job compares with. Its rules are the ones that count.
 
-use countersign_change::request::{RequestError, WorkTree};
+use countersign_change::request::{RequestError, WorkTree, config_at, merge_result};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::trust::root::TrustRoot;
@@ -38,6 +38,44 @@ pub fn choose_base(tree: &WorkTree, named: NamedBase<'_>) -> Result<ObjectId, Wo
         ensure_checked_out(tree, head)?;
     }
     Ok(base)
+}
+
+/// The base for the job of a pull request. A job that runs again gets its old event and its old checkout,
+/// and keys may have been revoked since. So this checks out the merge with the newest commit instead,
+/// if the project keeps records in refs.
+///
+/// # Errors
+/// The `branch` cannot be fetched, or `head` cannot be merged into it.
+pub fn follow_protected_branch(
+    tree: &WorkTree,
+    branch: &str,
+    head: &str,
+    base: ObjectId,
+) -> Result<ObjectId, WorkflowError> {
+    let repository = tree.repository();
+    // The project may have switched since the event.
+    let fetched = repository.resolve_revision(&repository.tracking_ref(branch)?)?;
+    let mut uses_refs = false;
+    for commit in fetched.iter().chain([&base]) {
+        uses_refs |= config_at(tree, commit)?.is_some_and(|config| config.keeps_records_in_refs());
+    }
+    if !uses_refs {
+        return Ok(base);
+    }
+    let named = NamedBase { option: None, request_head: None, branch: Some(branch), commit: None };
+    let tip = choose_base(tree, named)?;
+    if !repository.is_ancestor(&tip, &repository.head()?.ok_or(RequestError::Unborn)?)? {
+        let head: ObjectId = head.parse()?;
+        let merged = merge_result(repository, &tip, head.clone())?;
+        let date = repository.committed_at(&tip)?.max(repository.committed_at(&head)?);
+        repository.switch_to(&repository.commit_of_tree(
+            &merged,
+            &[&tip, &head],
+            "Merge",
+            date,
+        )?)?;
+    }
+    Ok(tip)
 }
 
 /// A request that only repairs broken rules is judged by its own, because there is no quorum to ask.

@@ -2,7 +2,7 @@
 //! checkout is only inspected.
 
 use countersign_change::request::{
-    Authors, ChangeSet, Records, RequestError, WorkTree, editors, export_trusted_side, merge_result,
+    ChangeSet, Records, RequestError, WorkTree, export_trusted_side,
 };
 use countersign_core::trust::quorum::Editors;
 use countersign_project::git::ObjectId;
@@ -14,6 +14,7 @@ use super::base::trust_rollback_error;
 use super::cover::is_made_of_edits;
 use super::examine::{ExaminedPlan, examine_in_request};
 use super::judge::{Findings, Judgement, Occasion, judge};
+use super::pull_request::Request;
 use super::surroundings::Surroundings;
 use super::{standing, stop};
 use crate::policy::check::check_changed_policies;
@@ -44,12 +45,37 @@ pub struct CheckInputs<'a> {
     pub stage: Stage,
     /// Who opened the request, if that is known.
     pub author: Option<&'a Author>,
-    /// Plans that this job has pushed to the request, and that only the checkout may have.
-    pub planned: &'a [String],
-    /// Plans that this job has deleted from the request, and that HEAD may still have.
-    pub withdrawn: &'a [String],
-    /// The records that are kept beside the branch.
-    pub records: Option<&'a Records>,
+    /// Where its plans and decisions are.
+    pub place: RecordPlace<'a>,
+}
+
+/// Where the records of a request are kept.
+#[derive(Clone, Copy, Debug)]
+pub enum RecordPlace<'a> {
+    /// On its branch. They are read from the checkout.
+    Branch {
+        /// Plans that this job has pushed to the request, and that only the checkout may have.
+        planned: &'a [String],
+        /// Plans that this job has deleted from the request, and that HEAD may still have.
+        withdrawn: &'a [String],
+    },
+    /// Beside its branch, apart from those that the branch has committed.
+    Ref(&'a Records),
+}
+
+impl<'a> RecordPlace<'a> {
+    /// On the branch, as HEAD has them.
+    pub const COMMITTED: Self = Self::Branch { planned: &[], withdrawn: &[] };
+
+    /// Beside the branch if there are such records, and else on it.
+    pub fn of(beside: Option<&'a Records>) -> Self {
+        beside.map_or(Self::COMMITTED, Self::Ref)
+    }
+
+    /// Whether they are beside the branch.
+    pub fn is_ref(self) -> bool {
+        matches!(self, Self::Ref(_))
+    }
 }
 
 /// The result of checking a request.
@@ -94,27 +120,21 @@ pub fn check(
     inputs: CheckInputs<'_>,
     surroundings: &mut dyn Surroundings,
 ) -> Result<RequestCheck, WorkflowError> {
-    let CheckInputs { tree, base, trusted, stage, .. } = inputs;
+    let CheckInputs { tree, trusted, stage, .. } = inputs;
     surroundings.progress("comparing the pull request with its base");
     let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
-    let changes = find_changes(inputs, &head, surroundings)?;
-
-    let authors = match stage {
-        Stage::Open => Authors::of_request(tree.repository(), base, &head, trusted)?,
-        Stage::Queued | Stage::Merged => {
-            Authors::of_merge(tree.repository(), base, &head, trusted)?
-        }
-    };
+    let request = read_and_build(inputs, &head, surroundings)?;
     let mut plans = Vec::new();
-    for name in &changes.plans {
-        let files = surroundings.plan_files(name)?;
-        let paths = changes.paths_of_plan(&files.bytes, &trusted.config);
-        let editors = editors(&authors, |path| paths.contains(path));
-        plans.extend(examine_in_request(name, &files, editors, &changes, inputs, surroundings)?);
+    for name in &request.changes.plans {
+        let files = surroundings.plan_files(name, &request.changes.records)?;
+        let editors = request.editors_of(&files.bytes, trusted);
+        let changes = &request.changes;
+        plans.extend(examine_in_request(name, &files, editors, changes, inputs, surroundings)?);
     }
+    let Request { changes, mut rejections, .. } = request;
     // A ref can change after the check, and no diff shows it. So it brings no plan of its own accord, which
     // would be applied without anybody knowing its author.
-    if inputs.records.is_some() {
+    if inputs.place.is_ref() {
         plans.retain(|plan| {
             let documents = tree.document_paths(plan.name());
             changes
@@ -127,10 +147,7 @@ pub fn check(
         });
     }
     let folders = stop::changed_standing(&changes, tree, &surroundings.scratch()?)?;
-    let mut rejections = stop::added_rejections(&changes, &folders, &trusted.root);
-    if let Some(records) = inputs.records {
-        rejections.extend(records.rejections(tree, trusted)?);
-    }
+    rejections.extend(stop::added_rejections(&changes, &folders, &trusted.root));
     // Before the merge, a rejected request keeps its cover, so that withdrawing the rejection is enough.
     let not_standing = if stage == Stage::Merged && !rejections.is_empty() {
         Vec::new()
@@ -177,33 +194,22 @@ pub fn check(
     })
 }
 
-fn find_changes(
+fn read_and_build(
     inputs: CheckInputs<'_>,
     head: &ObjectId,
     surroundings: &mut dyn Surroundings,
-) -> Result<ChangeSet, WorkflowError> {
-    let CheckInputs { tree, base, trusted, stage, planned, withdrawn, .. } = inputs;
-    let repository = tree.repository();
-    if !repository.contains(base)? {
-        return Err(RequestError::NoBase(base.to_string()).into());
-    }
-    let merged = match stage {
-        Stage::Open | Stage::Queued => merge_result(repository, base, head.clone())?,
-        Stage::Merged => head.clone(),
+) -> Result<Request, WorkflowError> {
+    let CheckInputs { tree, base, trusted, stage, place, .. } = inputs;
+    let mut request = match place {
+        RecordPlace::Ref(beside) => Request::read(tree, base, head, stage, beside, trusted)?,
+        RecordPlace::Branch { planned, withdrawn } => {
+            let mut request = Request::read(tree, base, head, stage, &Records::default(), trusted)?;
+            request.changes.plans.retain(|name| !withdrawn.contains(name));
+            request.changes.plans.extend(planned.iter().cloned());
+            request
+        }
     };
-    let mut changes = match inputs.records {
-        Some(records) => ChangeSet::with_records(
-            tree,
-            base,
-            &merged,
-            records,
-            &surroundings.scratch()?,
-            trusted,
-        )?,
-        None => ChangeSet::between(tree, base, &merged, trusted)?,
-    };
-    changes.plans.retain(|name| !withdrawn.contains(name));
-    changes.plans.extend(planned.iter().cloned());
+    let changes = &mut request.changes;
     if !changes.not_built.is_empty() {
         changes.build(tree, &*surroundings.builds()?, trusted, &|_| true)?;
     }
@@ -219,7 +225,7 @@ fn find_changes(
             &trusted.config,
         )?;
     }
-    Ok(changes)
+    Ok(request)
 }
 
 /// The rules after the change, or why they do not load; `None` if they stay as they are.

@@ -2,13 +2,14 @@
 //! has been used.
 
 use countersign_change::request::{
-    Authors, ChangeSet, RecordedMerges, RequestError, editors, target_of_plan,
+    Authors, ChangeSet, RecordSet, RecordedMerges, RequestError, editors, target_of_plan,
 };
 use countersign_core::document::ids::Digest;
 use countersign_core::trust::quorum::Editors;
 use countersign_manifest::document::basis::{Basis, Merge};
 use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
+use countersign_project::attestations::PlanFiles;
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -20,7 +21,7 @@ use super::check::{CheckInputs, Stage};
 use super::early_apply::{self, PastApproval};
 use super::judge::OfferedPlan;
 use super::kept::{KeptChange, find_kept_change, may_keep_change};
-use super::surroundings::{PlanFiles, Surroundings};
+use super::surroundings::Surroundings;
 use crate::verify::verify_unused;
 use crate::{OfflineChecks, Refusal, Submission, VerifyInputs, verify_offline};
 
@@ -277,7 +278,8 @@ pub fn examine_signed_again(
     let authors =
         Authors::of_merge(repository, before.as_ref().unwrap_or(&merge), &merge, trusted)?;
     let mut editors = editors(&authors, |path| tree.is_source(path, &trusted.config));
-    let files = surroundings.plan_files(name)?;
+    let head = repository.head()?.ok_or(RequestError::Unborn)?;
+    let files = surroundings.plan_files(name, &RecordSet::committed(tree, &head))?;
     // A plan that keeps a direct push came without edits. Whoever pushed them does not count.
     if let (Some(before), Ok(plan)) = (&before, Plan::open(files.bytes.clone())) {
         let plan = plan.with_diffs_of(files.attestations.change.as_deref());
@@ -361,12 +363,13 @@ fn is_about_nothing(plan: &Plan, changes: &ChangeSet, trusted: &Trusted) -> bool
 fn is_first_merge(
     name: &str,
     plan: &Plan,
-    CheckInputs { tree, base, records, .. }: CheckInputs<'_>,
+    CheckInputs { tree, base, place, .. }: CheckInputs<'_>,
 ) -> Result<bool, RequestError> {
     let paths = tree.document_paths(name);
     let mut commits = tree.repository().commits_changing(base, &paths)?;
     let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
-    let recorded = records.map(|_| RecordedMerges::read(tree)).transpose()?.unwrap_or_default();
+    let recorded =
+        place.is_ref().then(|| RecordedMerges::read(tree)).transpose()?.unwrap_or_default();
     for merge in recorded.all() {
         if merge.entry.last != head.as_str() && merge.records.documents().contains_key(name) {
             commits.push(merge.commit.clone());

@@ -15,6 +15,7 @@ mod examine;
 mod judge;
 mod kept;
 mod proof;
+mod pull_request;
 mod replacements;
 mod revocations;
 mod signed_sources;
@@ -25,13 +26,17 @@ mod surroundings;
 pub use account::PathState;
 pub use admit::{Admission, AdmissionInputs, admit, ensure_publishable_rules};
 pub use authors::AuthorDoubt;
-pub use base::{NamedBase, choose_base, ensure_repair_keeps_trust, trust_rollback_error};
-pub use check::{CheckInputs, RequestCheck, Stage, check};
+pub use base::{
+    NamedBase, choose_base, ensure_repair_keeps_trust, follow_protected_branch,
+    trust_rollback_error,
+};
+pub use check::{CheckInputs, RecordPlace, RequestCheck, Stage, check};
 pub use cover::{Coverage, CoveredFile, UncoveredFile};
 pub use examine::{ExaminedPlan, PlanObjection, examine_signed_again};
 pub use judge::{Findings, Judgement, Mergeable, Objection, Occasion, OfferedPlan, judge};
 pub use kept::{KeptChange, find_kept_change};
 pub use proof::whole_paths;
+pub use pull_request::Request;
 pub use standing::proposed as proposed_standing;
 pub use stop::{added_rejections, changed_standing};
-pub use surroundings::{PlanFiles, Surroundings};
+pub use surroundings::Surroundings;

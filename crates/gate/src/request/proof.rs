@@ -13,7 +13,7 @@ use countersign_manifest::document::basis::{Basis, StandingUse};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::{Plan, rebase};
-use countersign_project::attestations::Attestations;
+use countersign_project::attestations::{Attestations, PlanFiles};
 use countersign_project::config::Config;
 use countersign_project::trusted::Trusted;
 use countersign_verify::change::Change;
@@ -26,7 +26,6 @@ use countersign_verify::standing::SignedTerms;
 use super::account::PathState;
 use super::cover::{Coverage, UncoveredFile, matches_plan};
 use super::judge::OfferedPlan;
-use super::surroundings::PlanFiles;
 use crate::OfflineChecks;
 use crate::standing::open_signed;
 

@@ -4,26 +4,19 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use countersign_change::request::{ChangeSet, ProposalMetadata, TargetEdits, TargetName};
+use countersign_change::request::{
+    ChangeSet, ProposalMetadata, RecordSet, TargetEdits, TargetName,
+};
 use countersign_core::instant::Instant;
 use countersign_ledger::Ledger;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
-use countersign_project::attestations::Attestations;
+use countersign_project::attestations::PlanFiles;
 use countersign_project::files::Scratch;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::Builds;
 
 use crate::{OfflineChecks, Refusal};
-
-/// The unverified files of a plan's folder.
-#[derive(Clone, Debug)]
-pub struct PlanFiles {
-    /// `plan.json`, with LF line endings.
-    pub bytes: Vec<u8>,
-    /// The planner's statement and the approvals.
-    pub attestations: Attestations,
-}
 
 /// The checkout of a request, and what its trusted configuration names. An error means that an
 /// answer is not to be had, and fails the check.
@@ -43,8 +36,8 @@ pub trait Surroundings {
     /// The builds of this command.
     fn builds(&mut self) -> Result<Arc<Builds>, WorkflowError>;
 
-    /// Reads `plans/NAME` of the checkout.
-    fn plan_files(&mut self, name: &str) -> Result<PlanFiles, WorkflowError>;
+    /// Reads `plans/NAME`, with its change. `records` are those that the change at hand has in Git.
+    fn plan_files(&mut self, name: &str, records: &RecordSet) -> Result<PlanFiles, WorkflowError>;
 
     /// Opens the ledger of a target, or else the project's.
     fn ledger(&mut self, target: Option<TargetName>) -> Result<Arc<Ledger>, WorkflowError>;

@@ -72,18 +72,8 @@ pub(super) fn check_settings(config: &Config) -> Result<(), ConfigError> {
 }
 
 fn check_records(config: &Config) -> Result<(), String> {
-    if !config.keeps_records_in_refs() {
-        return Ok(());
-    }
-    if !config.signs_changes() {
+    if config.keeps_records_in_refs() && !config.signs_changes() {
         return Err("`ref` needs `edition = 2`, without `sign-sources = false`".to_owned());
-    }
-    for (environment, name, target) in config.all_targets() {
-        if target.as_module().is_some_and(|module| module.allows_saved_plan()) {
-            return Err(format!(
-                "{environment}/{name} has `saved-plan`, whose workflows look for plans on the branch; set `records = \"branch\"`"
-            ));
-        }
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceLine};
+use countersign_core::instant::Instant;
 use countersign_project::config::Config;
 use countersign_project::git::Difference;
 use countersign_project::trusted::Trusted;
@@ -95,6 +96,29 @@ impl RequestRef {
         matches.extend(without_duplicates(candidates, &versions));
         Ok(matches)
     }
+
+    /// Whether this pull request alone makes all `differences` and could pass at `now`, so that a search
+    /// among more refs would find nothing better.
+    pub fn is_whole_merge(
+        &self,
+        tree: &WorkTree,
+        differences: &[Difference],
+        trusted: &Trusted,
+        now: Instant,
+    ) -> bool {
+        let edits = self.summary(tree).map(|summary| summary.sources).unwrap_or_default();
+        let candidate = Candidate { request: self.clone(), edits };
+        let may_lack_plans =
+            !trusted.standing.is_empty() || trusted.config.passes_unsigned_changes();
+        candidate.edits.len() == differences.len()
+            && are_diffs_of(&candidate.edits, differences.to_vec(), tree, &trusted.config)
+            && (may_lack_plans || !self.records.documents().is_empty())
+            && self.records.rejections(tree, trusted).is_ok_and(|all| all.is_empty())
+            && self
+                .records
+                .decisions(tree)
+                .is_ok_and(|files| !candidate.lacks_quorum(&files, Some(now), tree, trusted))
+    }
 }
 
 impl Candidate {
@@ -106,7 +130,7 @@ impl Candidate {
         let last_signed = signed.map(|signed| signed.predicate.approved_at.unix_seconds()).max();
         Rank {
             is_rejected: !records.rejections(tree, trusted).is_ok_and(|all| all.is_empty()),
-            lacks_quorum: self.lacks_quorum(&files, tree, trusted),
+            lacks_quorum: self.lacks_quorum(&files, None, tree, trusted),
             has_unsigned_plans: last_signed.is_none() && !records.documents().is_empty(),
             diffs: Reverse(self.edits.len()),
             last_signed: Reverse(last_signed),
@@ -114,14 +138,22 @@ impl Candidate {
         }
     }
 
-    /// Whether a plan lacks approvals. People may have signed the plan itself, or the change that lists it.
-    fn lacks_quorum(&self, decisions: &[ApprovalFile], tree: &WorkTree, trusted: &Trusted) -> bool {
+    /// Whether a plan lacks approvals at a `time`, or else ever. People may have signed the plan itself, or
+    /// the change that lists it.
+    fn lacks_quorum(
+        &self,
+        decisions: &[ApprovalFile],
+        time: Option<Instant>,
+        tree: &WorkTree,
+        trusted: &Trusted,
+    ) -> bool {
         let rules = trusted.for_verifier(tree.prefix());
-        let ever = Circumstances { time: None, is_used: &|_| false };
+        let circumstances = Circumstances { time, is_used: &|_| false };
         let has_quorum = |document: Document| {
             let mut environments = document.environments.keys();
-            environments
-                .all(|environment| document.signers(environment, &trusted.root, ever).is_ok())
+            environments.all(|environment| {
+                document.signers(environment, &trusted.root, circumstances).is_ok()
+            })
         };
         let [changes, plans] = [CHANGE_FILE, PLAN_FILE].map(|file| {
             self.request.records.only(|path| path.ends_with(file)).read(tree).unwrap_or_default()

@@ -1,18 +1,21 @@
-//! The files that are kept beside a branch, and how they join its own.
+//! The files that are kept beside a branch.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::statement::Approval;
-use countersign_project::files::{self, Mode, Scratch};
-use countersign_project::git::{Difference, Edit, Entry, EntryKind, ObjectId};
+use countersign_project::attestations::parse_change;
+use countersign_project::files::{self, Mode};
+use countersign_project::git::{Difference, Edit, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_verify::approval::ApprovalFile;
 use countersign_verify::beside::{REQUESTS, rejection_in};
-use countersign_verify::records::{PLANS, RecordFiles, approval_files, is_record, split_plan_path};
+use countersign_verify::records::{
+    CHANGE_FILE, RecordFiles, approval_files, is_record, split_plan_path,
+};
 
 use super::{MAX_BYTES, SUMMARY_FILE};
-use crate::request::{RequestError, WorkTree, is_document};
+use crate::request::{RecordSet, RequestError, WorkTree, is_document};
 
 /// A longer name might not fit into a file system.
 const MAX_NAME_BYTES: usize = 200;
@@ -21,7 +24,7 @@ const MAX_NAME_BYTES: usize = 200;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Records {
     /// The blobs, by their paths in the project.
-    pub(super) files: BTreeMap<String, ObjectId>,
+    pub(in crate::request) files: BTreeMap<String, ObjectId>,
 }
 
 impl Records {
@@ -114,12 +117,47 @@ impl Records {
     /// # Errors
     /// [`RequestError`].
     pub fn read(&self, tree: &WorkTree) -> Result<BTreeMap<String, Vec<u8>>, RequestError> {
+        self.read_up_to(tree, MAX_BYTES)
+    }
+
+    pub(in crate::request) fn read_up_to(
+        &self,
+        tree: &WorkTree,
+        limit: u64,
+    ) -> Result<BTreeMap<String, Vec<u8>>, RequestError> {
         if self.files.is_empty() {
             return Ok(BTreeMap::new());
         }
         let blobs = Vec::from_iter(self.files.values().cloned());
-        let contents = self.paths().cloned().zip(tree.repository().blobs(&blobs, MAX_BYTES)?);
+        let contents = self.paths().cloned().zip(tree.repository().blobs(&blobs, limit)?);
         Ok(contents.filter_map(|(path, bytes)| Some((path, bytes?))).collect_map())
+    }
+
+    /// The name of the first change here that lists a plan.
+    pub(in crate::request) fn change_listing(
+        &self,
+        tree: &WorkTree,
+        plan: &str,
+    ) -> Result<Option<String>, RequestError> {
+        let Ok(plan) = plan.parse() else { return Ok(None) };
+        let changes = self.only(|path| {
+            split_plan_path(path)
+                .is_some_and(|(name, file)| file == CHANGE_FILE && is_document(name, file))
+        });
+        Ok(changes.read(tree)?.into_iter().find_map(|(path, bytes)| {
+            let (name, _) = split_plan_path(&path)?;
+            let change = parse_change(name, bytes)?;
+            change.content().plans.contains_key(&plan).then(|| name.to_owned())
+        }))
+    }
+
+    /// The name of the directory for the signatures of a plan. A plan that is committed may not be among
+    /// these records, but its change is. Records that cannot be read have none.
+    pub fn directory_signing(&self, tree: &WorkTree, plan: &str) -> Option<String> {
+        if self.plan_names().contains(plan) {
+            return Some(plan.to_owned());
+        }
+        self.change_listing(tree, plan).ok()?
     }
 
     /// The edits that write these files into a commit.
@@ -169,75 +207,14 @@ impl Records {
         Ok(rejections.collect_map())
     }
 
-    /// The files of `plans/` that a commit or tree lacks. What is committed always wins, so that a ref
-    /// cannot hide it from the check. Statements count only beside the document that they were made for.
-    ///
-    /// # Errors
-    /// [`RequestError`].
-    pub fn missing_from(&self, tree: &WorkTree, commit: &ObjectId) -> Result<Self, RequestError> {
-        let mut committed = Self::default();
-        if !self.plan_names().is_empty() {
-            for entry in
-                tree.repository().tree(commit, Some(&format!("{}{PLANS}", tree.prefix())))?
-            {
-                committed.set(
-                    entry.path.strip_prefix(tree.prefix()).unwrap_or_default(),
-                    Some(entry.id),
-                );
-            }
-        }
-        let own_documents = self.documents();
-        let committed_documents = committed.documents();
-        Ok(self.only(|path| {
-            let Some((name, _)) = split_plan_path(path) else { return false };
-            let has_its_document = match (own_documents.get(name), committed_documents.get(name)) {
-                (Some(own), Some(committed)) => own == committed,
-                (own, committed) => own.or(committed).is_some(),
-            };
-            has_its_document && !committed.files.contains_key(path)
-        }))
-    }
-
-    /// An unreferenced tree with the files of `commit`, and the records that it lacks. That is `commit`
-    /// itself if it lacks none.
-    ///
-    /// # Errors
-    /// [`RequestError`].
-    pub fn add_to(
-        &self,
-        tree: &WorkTree,
-        commit: &ObjectId,
-        scratch: &Scratch,
-    ) -> Result<ObjectId, RequestError> {
-        let mut additions = Vec::new();
-        for (path, blob) in self.missing_from(tree, commit)?.files {
-            let after = Some(Entry { kind: EntryKind::File, id: Some(blob) });
-            additions.push(Difference {
-                path: format!("{}{path}", tree.prefix()),
-                before: None,
-                after,
-            });
-        }
-        if additions.is_empty() {
-            return Ok(commit.clone());
-        }
-        let joined = tree.repository().tree_with_differences(commit, &additions, scratch)?;
-        // Git replaces a file that has the name of a new directory, and the other way round.
-        let mut differences = tree.repository().differences(commit, &joined)?.into_iter();
-        match differences.find(|difference| difference.before.is_some()) {
-            Some(replaced) => Err(RequestError::InTheWay(replaced.path)),
-            None => Ok(joined),
-        }
-    }
-
-    /// Writes the records that HEAD lacks into the work tree, as untracked files.
+    /// Writes the records that HEAD lacks into the work tree, for planning or applying there.
     ///
     /// # Errors
     /// [`RequestError`].
     pub fn unpack(&self, tree: &WorkTree) -> Result<(), RequestError> {
         let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
         let top = files::open_folder(tree.top())?;
-        for (path, bytes) in self.missing_from(tree, &head)?.read(tree)? {
+        for (path, bytes) in RecordSet::new(tree, &head, self)?.beside().read(tree)? {
             if let Some((directory, name)) = path.rsplit_once('/') {
                 let directory = top.ensure_folder(&format!("{}{directory}", tree.prefix()))?;
                 directory.replace(name, &bytes, Mode::Open)?;

@@ -10,7 +10,7 @@ mod attempts;
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{Authors, RequestError, WorkTree, is_plan_record};
+use countersign_change::request::{Authors, RecordSet, RequestError, WorkTree, is_plan_record};
 use countersign_core::document::exit_code::Code;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
@@ -178,14 +178,13 @@ impl<'a> AdmittedTree<'a> {
         let previous = previous.ok_or_else(|| RequestError::NoBase(commit.to_string()))?;
         let records = self.backlog.records.get(at).map(Vec::as_slice).unwrap_or_default();
         let folders = self.open_records.add(&brought.differences, records, &self.rules, tree)?;
-        let scratch = self.judge.repositories.scratch()?;
-        let with_records = match self.open_records.records.add_to(tree, commit, &scratch) {
-            Err(RequestError::InTheWay(_)) => commit.clone(),
+        let with_records = match RecordSet::new(tree, commit, &self.open_records.records) {
+            Err(RequestError::InTheWay(_)) => RecordSet::committed(tree, commit),
             added => added?,
         };
         let mut plans = BTreeSet::new();
         for name in &folders {
-            plans.extend(tree.plans_signed_in(&with_records, name)?);
+            plans.extend(with_records.plans_signed_in(name)?);
         }
         let mut paths: BTreeSet<String> =
             brought.differences.iter().map(|file| file.path.clone()).collect();

@@ -9,14 +9,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use countersign_change::request::{
-    Authors, ChangeSet, Destination, Identity, RemoteBranches, RequestError, RequestId, WorkTree,
-    editors, export_change_of, export_path, merge_result, push_commit,
+    ChangeSet, Destination, Identity, RemoteBranches, RequestError, RequestId, WorkTree,
+    push_commit,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Approval;
 use countersign_gate::Submission;
 use countersign_gate::approval::ApprovalError;
-use countersign_gate::request::{Occasion, OfferedPlan, find_kept_change, judge};
+use countersign_gate::request::{Occasion, OfferedPlan, Request, Stage, find_kept_change, judge};
 use countersign_plan::Plan;
 use countersign_project::files::Scratch;
 use countersign_project::git::{Edit, ObjectId, RefName};
@@ -97,31 +97,27 @@ impl Origin {
         session: &Session<'_>,
     ) -> Result<RequestPlans, WorkflowError> {
         let (tree, config) = (&self.tree, &trusted.config);
-        let repository = tree.repository();
-        let base = request.merged_onto.as_ref().unwrap_or(&self.tip);
-        let after = merge_result(repository, base, request.head.clone())?;
+        let (base, stage) = match &request.merged_onto {
+            Some(base) => (base, Stage::Merged),
+            None => (&self.tip, Stage::Open),
+        };
         let records =
             request.beside.as_ref().map(|beside| beside.records.clone()).unwrap_or_default();
-        let files = checkout::temp_folder("base", session)?;
         // Nothing is built, because that would run programs. The check does it.
-        let changes = ChangeSet::with_records(tree, base, &after, &records, &files, trusted)?;
-        let merged = changes.after_with_records.clone();
-        let authors = match request.merged_onto {
-            Some(_) => Authors::of_merge(repository, base, &request.head, trusted)?,
-            None => Authors::of_request(repository, base, &request.head, trusted)?,
-        };
+        let read = Request::read(tree, base, &request.head, stage, &records, trusted)?;
+        let changes = &read.changes;
+        let files = checkout::temp_folder("base", session)?;
         let (mut plans, mut opened) = (Vec::new(), Vec::new());
         for name in changes.plans.union(&changes.signed) {
             let place = format!("plans/{name}");
-            export_path(tree, &merged, &format!("{}{place}", tree.prefix()), &files)?;
-            export_change_of(name, &merged, tree, &files)?;
+            changes.records.export(name, &files)?;
             let folder =
                 folder::open(&files.path().join(&place), config.limits.max_plan_bytes, session)?;
             let folder =
                 PlanFolder { display_path: shell_quote(&place), raw_path: place, ..folder };
             let paths = changes.paths_of_plan(&folder.bytes, config);
+            let mut editors = read.editors_of(&folder.bytes, trusted);
             let trusted = rules_before(&folder.bytes, trusted).into_owned();
-            let mut editors = editors(&authors, |path| paths.contains(path));
             // A plan of rules may be for ones that are merged already.
             let is_offered = |plan: &Plan| {
                 changes.plans.contains(name)
@@ -130,7 +126,7 @@ impl Origin {
             };
             if let Some(plan) = folder.plan().ok().filter(is_offered) {
                 let offered = OfferedPlan::unchecked(name, &plan);
-                match find_kept_change(offered, &changes, tree, &trusted, None)? {
+                match find_kept_change(offered, changes, tree, &trusted, None)? {
                     Some(kept) => editors = kept.editors,
                     None => opened.push((name, plan)),
                 }
@@ -153,7 +149,7 @@ impl Origin {
         }
         let offered: Vec<_> =
             opened.iter().map(|(name, plan)| OfferedPlan::unchecked(name, plan)).collect();
-        let judgement = judge(&changes, &offered, trusted, Occasion::Report);
+        let judgement = judge(changes, &offered, trusted, Occasion::Report);
         let mut unplanned = Vec::new();
         for file in judgement.coverage().uncovered.iter().filter(|file| !file.planned).cloned() {
             let place = file.plan.map(|name| format!("plans/{name}"));
@@ -169,15 +165,14 @@ impl Origin {
                             .hint("wait until CI has planned the newest commit"),
                     );
                 }
-                None if request.merged_onto.is_none() && is_edit_to_plan(&file.path, &changes) => {
+                None if request.merged_onto.is_none() && is_edit_to_plan(&file.path, changes) => {
                     unplanned.push(file.path)
                 }
                 None => {}
             }
         }
-        let standing = RequestStanding::read(&changes, tree, &files, trusted, session.now())?;
-        let rejections = records.rejections(tree, trusted)?;
-        Ok(RequestPlans { plans, unplanned, standing, rejections, files })
+        let standing = RequestStanding::read(changes, tree, &files, trusted, session.now())?;
+        Ok(RequestPlans { plans, unplanned, standing, rejections: read.rejections, files })
     }
 
     /// Whether the protected branch had a plan of this name before the request left it.

@@ -2,21 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use countersign_commands::targets::order::{ApplyOrder, target_name};
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Digest;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::root_module::OUTPUT;
-use countersign_project::trusted::Trusted;
+use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
-use countersign_terminal::output;
-use countersign_terminal::session::Session;
+
+use super::{ApplyRequest, PlanOrigin};
+use crate::targets::order::{ApplyOrder, target_name};
 
 /// A plan that passed the check.
-pub(super) struct ReadyPlan {
-    pub(super) name: String,
+struct ReadyPlan {
+    name: String,
+    digest: Digest,
     target: String,
     changes_outputs: bool,
+    request: ApplyRequest,
 }
 
 /// The plans of a push.
@@ -27,10 +30,33 @@ pub(super) struct ApplyQueue {
     blocked: BTreeSet<String>,
 }
 
+/// What an interface does for the applies of a merge.
+pub trait MergeApplier {
+    /// Applies a plan, and shows its result.
+    ///
+    /// # Errors
+    /// The plan is not applied completely.
+    fn apply(&mut self, request: &ApplyRequest) -> Result<(), WorkflowError>;
+
+    /// Shows a failure after the first, which is the result.
+    fn show_error(&mut self, error: &WorkflowError);
+
+    /// Tells the user something that may need action.
+    fn warn(&mut self, text: &str);
+}
+
 impl ApplyQueue {
-    pub(super) fn add(&mut self, name: String, plan: &PlanDocument) {
-        let changes_outputs = plan.effect.changes.iter().any(|change| change.id.kind == OUTPUT);
-        self.ready.push(ReadyPlan { name, target: target_name(&plan.proposal), changes_outputs });
+    pub(super) fn add(&mut self, name: String, plan: &Plan, request: ApplyRequest) {
+        let PlanDocument { proposal, effect, .. } = plan.document();
+        let changes_outputs = effect.changes.iter().any(|change| change.id.kind == OUTPUT);
+        let target = target_name(proposal);
+        self.ready.push(ReadyPlan {
+            name,
+            digest: plan.digest(),
+            target,
+            changes_outputs,
+            request,
+        });
     }
 
     /// Holds back the dependents of a plan that did not pass the check.
@@ -38,20 +64,18 @@ impl ApplyQueue {
         self.blocked.insert(target_name(&plan.proposal));
     }
 
-    /// Applies the plans. A failure stops only its dependents. The first one goes to `refusal`, and
-    /// later ones are printed.
+    pub(super) fn is_empty(&self) -> bool {
+        self.ready.is_empty()
+    }
+
+    /// Applies the plans. A failure stops only its dependents. The first one goes to `refusal`.
     pub(super) fn run(
         self,
-        trusted: &Trusted,
+        order: &ApplyOrder,
         refusal: &mut Option<WorkflowError>,
-        session: &mut Session<'_, '_>,
-        apply: impl Fn(&ReadyPlan, &mut Session<'_, '_>) -> Result<Code, WorkflowError>,
-    ) -> Result<(), WorkflowError> {
+        applier: &mut dyn MergeApplier,
+    ) {
         let Self { mut ready, mut blocked } = self;
-        if ready.is_empty() {
-            return Ok(());
-        }
-        let order = ApplyOrder::load(trusted, &mut session.workflow())?;
         ready.sort_by_key(|plan| order.rank(&plan.target));
         let mut outdated = BTreeSet::new();
         for plan in &ready {
@@ -64,7 +88,7 @@ impl ApplyQueue {
                     );
                     Err(WorkflowError::new(Code::NotApplyable, message).hint(format!("apply a plan of {other}, then run this job again; the approvals are not used yet")))
                 }
-                None => apply(plan, session),
+                None => plan.apply(applier),
             };
             let Err(mut error) = result else {
                 outdated.extend(
@@ -77,13 +101,20 @@ impl ApplyQueue {
             }
             blocked.insert(plan.target.clone());
             if refusal.is_some() {
-                let format = session.options().output;
-                output::write_error(&error, format, session.process());
+                applier.show_error(&error);
             }
             refusal.get_or_insert(error);
         }
-        outdated.into_iter().for_each(|target| session.warn(&new_plan_hint(target)));
-        Ok(())
+        outdated.into_iter().for_each(|target| applier.warn(&new_plan_hint(target)));
+    }
+}
+
+impl ReadyPlan {
+    fn apply(&self, applier: &mut dyn MergeApplier) -> Result<(), WorkflowError> {
+        applier.apply(&self.request).map_err(|error| match self.request.origin {
+            PlanOrigin::Merge(_) => error.hint(format!("no branch has this plan: run this job again to go on, or get its directory with `countersign ledger restore {}`", self.digest)),
+            PlanOrigin::Folder | PlanOrigin::Request(_) => error,
+        })
     }
 }
 
