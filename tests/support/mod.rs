@@ -13,6 +13,7 @@ pub(crate) mod tcp_server;
 pub(crate) mod keys;
 pub(crate) mod kubelet;
 pub(crate) mod localstack;
+pub(crate) mod moto;
 pub(crate) mod programs;
 pub(crate) mod project;
 pub(crate) mod proposal;

@@ -6,6 +6,7 @@ use super::exact::{edits, last_message, with_model};
 use super::{project, run_git};
 use crate::agents::mcp::Client;
 use crate::cli::shop::Shop;
+use crate::support::moto::Moto;
 
 pub(super) fn need(ids: &[&str]) -> String {
     json!({"need": ids}).to_string()
@@ -212,4 +213,45 @@ fn a_broken_build_leaves_the_files_and_the_commits_of_its_base() {
         .exits(0)
         .prints("break-the-base")
         .prints("Could not be read");
+}
+
+#[test]
+fn a_module_in_aws_has_the_bill_of_its_own_account() {
+    let moto = Moto::start();
+    let spent = json!({"Keys": ["Amazon EC2"], "Metrics": {"UnblendedCost": {"Amount": "41.5", "Unit": "USD"}}});
+    let bill = json!({"results": [{"ResultsByTime": [{"Groups": [spent]}, {"Groups": [spent]}]}]});
+    let address = format!("{}/moto-api/static/ce/cost-and-usage-results", moto.address);
+    let mut curl = std::process::Command::new("curl");
+    curl.args([
+        "--silent",
+        "--fail",
+        "--noproxy",
+        "*",
+        "--header",
+        "Content-Type: application/json",
+    ]);
+    assert!(curl.args(["--data", &bill.to_string(), &address]).status().unwrap().success());
+
+    let shop = project("folder");
+    let state = shop.path("state.json");
+    shop.write(
+        "shop/infra/main.tf",
+        format!("terraform {{\n  backend \"local\" {{ path = {state:?} }}\n}}\n"),
+    );
+    let variables = "['AWS_ENDPOINT_URL', 'AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY']";
+    add_target(&shop, &format!("kind = 'opentofu'\npath = 'infra'\nenvironment = {variables}"));
+    shop.exports("AWS_ENDPOINT_URL", &moto.address);
+    shop.exports("AWS_ACCESS_KEY_ID", "test");
+    shop.exports("AWS_SECRET_ACCESS_KEY", "canary-of-the-key");
+    for (owner, expected) in [
+        ("123456789012", "Amazon EC2: 83.00 USD"),
+        ("999999999999", "the credentials are for account 123456789012"),
+    ] {
+        let attributes = json!({"arn": format!("arn:aws:ec2:us-east-1:{owner}:instance/i-1")});
+        let instance = json!({"mode": "managed", "type": "aws_instance", "name": "web",
+            "provider": "provider[\"terraform.io/builtin/terraform\"]", "instances": [{"attributes": attributes}]});
+        let state = json!({"version": 4, "serial": 1, "lineage": "one", "resources": [instance]});
+        shop.write("state.json", state.to_string());
+        shop.run(&["evidence", "--cost", "--target", "more"]).exits(0).prints(expected);
+    }
 }

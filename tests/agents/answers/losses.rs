@@ -12,13 +12,14 @@ const BANNER: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: banner, 
 
 #[test]
 fn a_model_replaces_or_deletes_only_a_file_that_it_has_seen_whole() {
-    for answer in [
-        edits(&[(FLAGS, "", BANNER)]).to_string(),
-        json!({"delete_files": [FLAGS]}).to_string(),
-        format!("```sh\ncat > {FLAGS} <<END\n{BANNER}END\n```"),
-    ] {
+    let replacement = edits(&[(FLAGS, "", BANNER)]).to_string();
+    let deletion = json!({"delete_files": [FLAGS]}).to_string();
+    let command = format!("```sh\ncat > {FLAGS} <<END\n{BANNER}END\n```");
+    for (unseen, seen) in
+        [(&replacement, &replacement), (&deletion, &deletion), (&command, &replacement)]
+    {
         let [part, whole] = ["#3", ""].map(|line| need(&[&format!("file/{FLAGS}{line}")]));
-        let (shop, server) = with_model("folder", &[part, answer.clone(), whole, answer]);
+        let (shop, server) = with_model("folder", &[part, unseen.clone(), whole, seen.clone()]);
         shop.run(&["ask", "--plan", "tidy up"]).exits(0);
         let requests = server.requests();
         assert!(last_message(&requests[2]).contains("was not shown whole"), "{}", requests[2]);
@@ -78,6 +79,24 @@ fn a_block_that_looks_like_the_whole_file_is_confirmed_if_it_removes_something()
     );
     shop.fed(&["plan", "-f", "-", "--edit"], answer.as_bytes()).exits(1).says(&["=confirm"]);
     assert_eq!(shop.text("shop/infra/main.tf"), code);
+}
+
+#[test]
+fn a_command_that_overwrites_a_file_is_confirmed_if_it_removes_something() {
+    let shop = project("folder");
+    let committed = shop.text(&format!("shop/{FLAGS}"));
+    let overwriting = |text: &str| format!("```sh\ncat > {FLAGS} <<'END'\n{text}END\n```\n");
+    let line = ["plan", "-f", "-", "--edit"];
+    shop.fed(&line, overwriting(BANNER).as_bytes()).exits(1).says(&["=confirm"]);
+    assert_eq!(shop.text(&format!("shop/{FLAGS}")), committed);
+
+    let longer = format!("{committed}---\n{BANNER}");
+    shop.fed(&line, overwriting(&longer).as_bytes()).exits(0);
+    assert_eq!(shop.text(&format!("shop/{FLAGS}")), longer);
+
+    let shop = project("folder");
+    plan(&shop, &overwriting(BANNER), &["--edit"]).exits(0);
+    assert_eq!(shop.text(&format!("shop/{FLAGS}")), BANNER);
 }
 
 #[test]

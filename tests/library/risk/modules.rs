@@ -1,16 +1,15 @@
 //! Applies the labelled changes of root modules to moto with the real AWS provider, and compares
 //! their verdicts with the labels and with the same changes in a stack.
 
-use std::ffi::OsString;
-use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 use serde_json::{Value, json};
 
 use super::corpus::{Repository, Verdict, pairs};
 use crate::library::plan::stack::harness::Trial;
-use crate::support::trust::{python, run};
+use crate::support::moto::Moto;
+use crate::support::trust::run;
 
 const PROVIDER: &str = r#"
 provider "aws" {
@@ -22,37 +21,8 @@ provider "aws" {
 }
 "#;
 
-/// Prints its port, and ends when its standard input closes.
-const MOTO: &str = "
-import sys
-from moto.server import ThreadedMotoServer
-server = ThreadedMotoServer('127.0.0.1', 0, verbose=False)
-server.start()
-print(server.get_host_and_port()[1], flush=True)
-sys.stdin.read()
-";
-
 pub(super) fn providers() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache/env/plugins").canonicalize().unwrap()
-}
-
-/// Starts moto, and returns the variables of a process that uses it.
-fn start_moto() -> (Child, Vec<(OsString, OsString)>) {
-    let mut command = Command::new(python());
-    command.args(["-c", MOTO]).env("MOTO_IAM_LOAD_MANAGED_POLICIES", "true");
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let mut server = command.spawn().unwrap();
-    let port = BufReader::new(server.stdout.as_mut().unwrap()).lines().next();
-    let address = format!("http://127.0.0.1:{}", port.expect("tests/run installs moto").unwrap());
-    let path = std::env::var("PATH").unwrap();
-    let variables = [
-        ("PATH", path.as_str()),
-        ("AWS_ENDPOINT_URL", address.as_str()),
-        ("AWS_ACCESS_KEY_ID", "test"),
-        ("AWS_SECRET_ACCESS_KEY", "test"),
-        ("AWS_EC2_METADATA_DISABLED", "true"),
-    ];
-    (server, variables.map(|(name, value)| (name.into(), value.into())).into())
 }
 
 /// For some pairs, the same change in a stack: type, property, old and new value.
@@ -97,7 +67,8 @@ fn in_stacks() -> Value {
 #[test]
 fn changes_to_modules_are_judged_as_labelled_and_as_in_stacks() {
     let (pairs, providers) = (pairs("opentofu"), providers().display().to_string());
-    let (mut moto, environment) = start_moto();
+    let moto = Moto::start();
+    let environment = moto.environment();
     let settings = format!("kind = 'opentofu'\nproviders = '{providers}'\nenvironment = ['AWS_*']");
     let repository = Repository::new(&settings);
     // All pairs share one root module, because the provider starts slowly.
@@ -120,7 +91,7 @@ fn changes_to_modules_are_judged_as_labelled_and_as_in_stacks() {
         repository.write(&format!("infra/{name}"), [&pair.unchanged, &pair.after]);
     }
     let review = repository.review(&[], environment);
-    moto.wait().unwrap();
+    drop(moto);
 
     let verdict = |name: &str| Verdict::of(&review, &format!("//module.{name}."));
     let mut wrong: Vec<String> =

@@ -5,7 +5,7 @@
 use countersign_manifest::document::effect::FileChange;
 use countersign_snippets::edit::loss::Loss;
 use countersign_snippets::edit::{Standing, yaml};
-use countersign_snippets::{Answer, Change, Snippet};
+use countersign_snippets::{Answer, Change};
 
 use super::losses::lines_only_in;
 use super::question::{Choices, Offer, Question};
@@ -28,13 +28,12 @@ pub(super) fn questions(
 ) -> Vec<Question> {
     let mut questions = Vec::new();
     for step in &answer.steps {
-        let Change::Snippet(snippet) = &step.change else { continue };
         let id = step.line.to_string();
         let own = inferences.iter().filter(|inference| inference.line == step.line);
         let edits: Vec<FileChange> = own.map(|inference| inference.edit.clone()).collect();
         let is_answered = chosen.keys().any(|known| known.split('.').next() == Some(&id));
         if is_answered
-            || edits.iter().all(|edit| is_literal(snippet, edit) && !removes_something(edit))
+            || edits.iter().all(|edit| is_literal(&step.change, edit) && !removes_something(edit))
         {
             continue;
         }
@@ -51,8 +50,9 @@ pub(super) fn questions(
     questions
 }
 
-/// Whether the block is the whole new file, or consists of manifests that the file then has as written.
-fn is_literal(snippet: &Snippet, edit: &FileChange) -> bool {
+/// Whether the step gives the whole new file, or manifests that the file then has as written.
+fn is_literal(change: &Change, edit: &FileChange) -> bool {
+    let Change::Snippet(snippet) = change else { return true };
     let after = edit.after.as_deref().unwrap_or_default();
     let (Some(written), Some(documents)) = (yaml::parse(&snippet.text), yaml::parse_file(after))
     else {

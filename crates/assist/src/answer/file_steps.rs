@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_change::proposal::ensure_complete;
+use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::json::all_strings;
 use countersign_manifest::kustomization::{resolve, split};
 use countersign_manifest::{object, secret_values};
@@ -13,6 +14,7 @@ use countersign_target::editor::update_file_lists;
 use similar::{ChangeTag, TextDiff};
 
 use super::candidates::{Candidate, MAX_FILES};
+use super::confirmation::Inference;
 use super::paths::{list_some, prefer};
 use super::resolver::{LooseFile, Origin, Resolver};
 use super::snippets::Syntax;
@@ -260,10 +262,15 @@ impl Resolver<'_, '_, '_> {
         };
         let current = self.files.read(&path).unwrap_or_default();
         ensure_complete(text, self.line + 1, &current).map_err(|problem| self.problem(problem))?;
-        if !appends {
-            self.ensure_seen(&path)?;
+        if appends {
+            return self.edit_file(&path, Some(current + text));
         }
-        self.edit_file(&path, Some(if appends { current + text } else { text.to_owned() }))
+        self.ensure_seen(&path)?;
+        self.edit_file(&path, Some(text.to_owned()))?;
+        // That the text is the whole file is inferred too: its author may have meant to add it.
+        let edit = FileChange { before: Some(current), after: self.files.read(&path), path };
+        self.inferences.push(Inference { line: self.line, edit });
+        Ok(())
     }
 
     /// Puts files where the kustomizations of the same answer expect them.

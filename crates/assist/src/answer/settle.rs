@@ -93,6 +93,7 @@ impl Resolver<'_, '_, '_> {
             attempt.warnings.iter().for_each(|warning| self.session.warn(warning));
             let is_asked = |id: &&String| {
                 attempt.questions.iter().any(|question| question.id == **id)
+                    || attempt.inferences.iter().any(|inferred| inferred.line.to_string() == **id)
                     || resolved
                         .objects
                         .iter()

@@ -99,7 +99,11 @@ impl Dependents {
     pub fn heading(&self) -> String {
         let caveat =
             if self.complete { "" } else { " There may be more, because not everything was read." };
-        format!("{} objects of the target depend on {}.{caveat}", self.dependents.len(), self.name)
+        format!(
+            "{} objects of the target depend on {}.{caveat} A name in a template, a chart's values or other free text is no reference: search the files for it.",
+            self.dependents.len(),
+            self.name
+        )
     }
 }
 

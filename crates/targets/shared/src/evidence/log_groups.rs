@@ -22,6 +22,10 @@ const ERROR_KEYWORDS: [&str; 12] = [
     "killed",
     "unable",
 ];
+/// In an access log, the HTTP status follows one of these fields, or else the method.
+const STATUS_FIELDS: [&str; 5] =
+    ["status", "status_code", "statuscode", "response_code", "downstreamstatus"];
+const METHODS: [&str; 7] = ["get", "head", "post", "put", "patch", "delete", "options"];
 
 /// Log lines that share a template.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +38,7 @@ pub struct LineGroup {
     pub last: String,
     /// A sample line, complete unless very long: masking may need the end of a secret to detect it.
     pub text: String,
-    /// Whether the line contains an error keyword.
+    /// Whether the line has an error keyword, or an HTTP status from 500 on.
     pub is_error: bool,
 }
 
@@ -115,12 +119,26 @@ impl LogGroups {
         }
         let text = String::from_utf8_lossy(if is_cut { trim_partial_word(text) } else { text });
         let lower = text.to_ascii_lowercase();
-        let is_fault = ERROR_KEYWORDS.iter().any(|word| lower.contains(word));
+        let is_error =
+            ERROR_KEYWORDS.iter().any(|word| lower.contains(word)) || has_server_error(&lower);
         let (first, last) = (time(), time());
-        let group =
-            LineGroup { count: 1, first, last, text: text.into_owned(), is_error: is_fault };
+        let group = LineGroup { count: 1, first, last, text: text.into_owned(), is_error };
         self.groups.insert(self.template.clone(), group);
     }
+}
+
+/// Whether a lowercase line of an access log reports a 5xx status. Sizes and durations come after it.
+fn has_server_error(line: &str) -> bool {
+    let words =
+        Vec::from_iter(line.split([' ', '\t', '"', '\'', ',', ':', '=', '[', ']', '{', '}']));
+    // A structured line names its status, wherever its other numbers are.
+    let named = words.iter().position(|word| STATUS_FIELDS.contains(word));
+    let Some(start) = named.or_else(|| words.iter().position(|word| METHODS.contains(word))) else {
+        return false;
+    };
+    let is_status =
+        |word: &&&str| word.len() == 3 && word.bytes().all(|byte| byte.is_ascii_digit());
+    words.iter().skip(start).find(is_status).is_some_and(|status| status.starts_with('5'))
 }
 
 /// Drops the partial last word of a truncated line: masking cannot recognize half a secret.
@@ -177,15 +195,22 @@ mod tests {
     fn faults_come_first_and_failed_requests_are_told_apart() {
         let log =
             "start\nGET /a 200\nGET /a 200\nGET /a 503\nGET /a 201\nError: no disk\nError: no disk";
-        let texts: Vec<_> = groups(log);
-        let wanted = [(2, "Error: no disk"), (1, "GET /a 503"), (1, "start"), (3, "GET /a 200")];
-        let wanted = wanted.map(|(count, text)| (count, text.to_owned()));
-        assert_eq!(
-            texts.iter().collect::<std::collections::BTreeSet<_>>(),
-            wanted.iter().collect()
-        );
-        assert_eq!(texts[0], wanted[0]);
-        assert_eq!(texts[3], wanted[3]);
+        let wanted = [(1, "GET /a 503"), (2, "Error: no disk"), (1, "start"), (3, "GET /a 200")];
+        assert_eq!(groups(log), wanted.map(|(count, text)| (count, text.to_owned())));
+    }
+
+    #[test]
+    fn a_server_error_is_told_from_sizes_and_durations() {
+        for (line, is_error) in [
+            (r#"10.0.0.1 - - [18/Dec/2026:15:00:00 +0000] "get /a http/1.1" 502 157"#, true),
+            (r#"10.0.0.1 - - [18/Dec/2026:15:00:00 +0000] "get /a http/1.1" 200 512"#, false),
+            (r#"{"method":"post","bytes":200,"status":500}"#, true),
+            ("method=get duration=503 status=200", false),
+            ("get /orders/500 404", false),
+            ("loaded 500 items", false),
+        ] {
+            assert_eq!(has_server_error(line), is_error, "{line}");
+        }
     }
 
     #[test]
