@@ -1,8 +1,10 @@
-//! Divides the history of the protected branch into merges. It follows first parents only, so that no
-//! pull request chooses the rules that it is checked by.
+//! Divides the new commits of the protected branch into merges, for which no entry exists yet. It follows
+//! the same line as the audit and the verifier, and asks the Git host which commits were rebased together.
 
+use countersign_change::request::WorkTree;
+use countersign_commands::line_after;
 use countersign_core::document::exit_code::Code;
-use countersign_project::git::{ObjectId, Repository};
+use countersign_project::git::{Commit, ObjectId};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_setup::host::Api;
@@ -16,14 +18,14 @@ pub(super) struct Merge {
 }
 
 pub(super) struct MergeFinder<'a> {
-    repository: &'a Repository,
-    /// Knows which commits a rebase has merged together. Without it, each commit is a merge.
+    tree: &'a WorkTree,
+    /// Without it, each commit is a merge.
     api: Option<Api>,
 }
 
 impl<'a> MergeFinder<'a> {
-    pub(super) fn new(repository: &'a Repository, api: Option<Api>) -> Self {
-        Self { repository, api }
+    pub(super) fn new(tree: &'a WorkTree, api: Option<Api>) -> Self {
+        Self { tree, api }
     }
 
     /// The merges after `start` up to `end`, the oldest first.
@@ -32,13 +34,11 @@ impl<'a> MergeFinder<'a> {
         start: &ObjectId,
         end: &ObjectId,
     ) -> Result<Vec<Merge>, WorkflowError> {
-        let commits = self.repository.first_parents_after(start, end)?;
+        let mut line = line_after(self.tree, Some(start), end)?;
         let mut merges = Vec::new();
-        let mut last = end.clone();
-        while commits.contains(&last) {
-            let merge = self.ending_at(&last, Some(start))?;
-            last = merge.base.clone();
-            merges.push(merge);
+        while let Some(last) = self.take_last_merge(&mut line)? {
+            let base = line.last().map_or(start, |previous| &previous.id).clone();
+            merges.push(Merge { base, last });
         }
         merges.reverse();
         Ok(merges)
@@ -46,55 +46,41 @@ impl<'a> MergeFinder<'a> {
 
     /// The merge whose last commit has this name, on the branch that ends in `tip`.
     pub(super) fn named(&self, name: &str, tip: &ObjectId) -> Result<Merge, WorkflowError> {
-        if let Some(commit) = self.repository.resolve_revision(name)? {
-            let later = self.repository.first_parents_after(&commit, tip)?;
-            let before_later =
-                later.first().map(|next| self.parent(next, 1)).transpose()?.flatten();
-            if commit == *tip || before_later.as_ref() == Some(&commit) {
-                return self.ending_at(&commit, None);
-            }
-        }
-        let message = format!("{} is no merge into the protected branch", Untrusted::value(name));
-        Err(WorkflowError::new(Code::Error, message)
-            .hint("`git log --first-parent` on that branch lists its merges"))
-    }
-
-    /// The merge whose last commit is `last`. It does not reach back beyond `limit`.
-    pub(super) fn ending_at(
-        &self,
-        last: &ObjectId,
-        limit: Option<&ObjectId>,
-    ) -> Result<Merge, WorkflowError> {
-        let mut base = self.parent(last, 1)?.ok_or_else(|| {
+        let named = self.tree.repository().resolve_revision(name)?;
+        let mut line = line_after(self.tree, None, tip)?;
+        let position = line.iter().position(|commit| Some(&commit.id) == named.as_ref());
+        line.truncate(position.map_or(0, |position| position + 1));
+        let Some(last) = self.take_last_merge(&mut line)? else {
+            let message =
+                format!("{} is no merge into the protected branch", Untrusted::value(name));
+            return Err(WorkflowError::new(Code::Error, message)
+                .hint("`git log --first-parent` on that branch lists its merges"));
+        };
+        let base = line.pop().ok_or_else(|| {
             WorkflowError::new(Code::Error, format!("{last} has no parent in this clone"))
                 .hint("fetch the whole history: `git fetch --unshallow`, or `fetch-depth: 0` in a pipeline")
         })?;
+        Ok(Merge { base: base.id, last })
+    }
+
+    /// Takes the commits of the newest merge off a line, and returns the last of them.
+    fn take_last_merge(&self, line: &mut Vec<Commit>) -> Result<Option<ObjectId>, WorkflowError> {
+        let Some(last) = line.pop() else { return Ok(None) };
+        // The commits of a rebase have one parent each.
+        let may_be_rebased = |commit: &Commit| commit.parents.len() == 1;
         if let Some(api) = &self.api
-            && self.only_parent(last)?.is_some()
+            && may_be_rebased(&last)
+            && line.last().is_some_and(may_be_rebased)
         {
-            let mut own_requests = None;
-            while Some(&base) != limit
-                && let Some(earlier) = self.only_parent(&base)?
+            let requests = api.merged_requests_of(&last.id)?;
+            while let Some(previous) = line.last()
+                && !requests.is_empty()
+                && may_be_rebased(previous)
+                && api.merged_requests_of(&previous.id)? == requests
             {
-                let own = match &own_requests {
-                    Some(known) => known,
-                    None => own_requests.insert(api.merged_requests_of(last)?),
-                };
-                if own.is_empty() || api.merged_requests_of(&base)? != *own {
-                    break;
-                }
-                base = earlier;
+                line.pop();
             }
         }
-        Ok(Merge { base, last: last.clone() })
-    }
-
-    fn parent(&self, commit: &ObjectId, number: u8) -> Result<Option<ObjectId>, WorkflowError> {
-        Ok(self.repository.resolve_revision(&format!("{commit}^{number}"))?)
-    }
-
-    /// The parent of a commit that has exactly one, as those of a rebase have.
-    fn only_parent(&self, commit: &ObjectId) -> Result<Option<ObjectId>, WorkflowError> {
-        if self.parent(commit, 2)?.is_some() { Ok(None) } else { self.parent(commit, 1) }
+        Ok(Some(last.id))
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
     }
     let tree = checkout::open(GIT_TIMEOUT, &session.workflow())?;
     let tip = tree.repository().head()?.ok_or(RequestError::Unborn)?;
-    let finder = MergeFinder::new(tree.repository(), Api::of_job(session.context()));
+    let finder = MergeFinder::new(&tree, Api::of_job(session.context()));
     if let Some(name) = &args.retry {
         return try_merge(&finder.named(name, &tip)?, &tree, args, session);
     }
@@ -91,7 +91,7 @@ impl Job<'_> {
                 session.print_line("No merge is waiting. To try one again, name its commit.");
                 return Ok(Code::Ok);
             }
-            merges.push(self.finder.ending_at(&self.tip, None)?);
+            merges.push(self.finder.named(self.tip.as_str(), &self.tip)?);
         }
 
         for merge in &merges {

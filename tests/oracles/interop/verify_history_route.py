@@ -69,8 +69,10 @@ def find_line(parents: list[list[int]], entries: list[Entry], rules: dict[int, R
     route = follow_goals(parents, entries)
     for detour in route.detours:
         older, (entry, *newer) = entries[: detour.entry], entries[detour.entry :]
-        both = (detour.first_parent, detour.taken_parent)
-        is_valid = all(parent in rules and entry.is_valid(rules[parent]) for parent in both)
+        both = [rules[n] for n in (detour.first_parent, detour.taken_parent) if n in rules]
+        highest = max((each.trust.version for each in both), default=None)
+        newest = [each for each in both if each.trust.version == highest]
+        is_valid = bool(newest) and all(entry.is_valid(each) for each in newest)
         if not is_valid or skipped_by(detour, route, parents) & {each.last for each in older}:
             return find_line(parents, older + newer, rules)
     return route.commits

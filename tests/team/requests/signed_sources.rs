@@ -332,3 +332,22 @@ fn the_plans_of_another_project_need_no_signature() {
     let said = team.says("check", 11, "2 files of the pull request");
     assert!(!said.contains("sibling/plans/one/plan.json"), "{said}");
 }
+
+#[test]
+fn a_rebased_pull_request_may_take_back_an_edit_of_its_own() {
+    let team = shop("");
+    let start = team.ok("git rev-parse main");
+    team.ok("sed -i 's/replicas: 2/replicas: 3/' base/api.yaml base/web.yaml; save
+        git checkout -q main -- base/web.yaml; save
+        check || approve bob; check
+        base=$(git rev-parse main); git switch -q main; git merge -q --ff-only one; git push -q origin main
+        cs ci merged --base $base; git clean -qfd; cs audit");
+    let report = team.verify(start.trim(), None);
+    assert!(report.passed, "{report}");
+
+    // A push and its revert are not among the commits that the next pull request needs.
+    team.ok("sed -i 's/replicas: 2/replicas: 9/' base/web.yaml; save; git revert --no-edit HEAD; git push -q origin main
+        branch two; sed -i 's/replicas: 3/replicas: 4/' base/api.yaml; check || approve bob
+        git switch -q main; git merge -q --ff-only two; git push -q origin main");
+    team.says("cs audit", 11, "2 uncovered");
+}

@@ -110,3 +110,27 @@ fn a_new_rule_reaches_only_the_files_and_keys_of_its_objects() {
     );
     assert!(team.run("cs doctor").1.contains("countersign-verify accepts any word under any key"));
 }
+
+#[test]
+fn a_rebased_pull_request_of_a_batch_is_published_whole() {
+    let team = shop_with_standing_approval();
+    rewrite_rules(&team, r#"printf '\n[requests]\nrecords = "ref"\n' >> countersign.toml"#);
+    let functions = r#"publish() { cs publish --from ../remote --to ../published "$@"; }
+        signed() {
+          check || true; git clean -qfd
+          digests=$(cs -q status --requests -o json | jq -r --arg name "$1" '[.[] | select(.branch == $name).digest] | join(",")')
+          cs -q approve --pr "$1" --key ../bob --digest "$digests" --acknowledge "$ACKNOWLEDGE"
+        }"#;
+    // The rule would admit the first commit alone, and then the signed plan would not fit the second.
+    team.ok(&format!(
+        "{functions}
+        base=$(git rev-parse main); git init -q --bare -b main ../published
+        publish --start $base --trust-digest $(sha256sum trust.json | cut -c 1-64)
+        {NEW_TAG}; save; sed -i 's/replicas: 2/replicas: 3/' base/web.yaml; signed one
+        branch two; sed -i s/one/two/ manifests/a.yaml; signed two
+        git switch -q main; git merge -q --ff-only one; git cherry-pick two; git push -q origin main
+        cs ci merged --base $base"
+    ));
+    team.says(&format!("{functions}\npublish"), 2, "");
+    assert_eq!(team.ok("git -C ../published rev-parse main"), team.ok("git rev-parse main"));
+}

@@ -1,7 +1,6 @@
 //! Follows the branch from its first commit, and keeps the rules that were last approved.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 
 use countersign_change::request::{
     PushRecords, WorkTree, is_plan_record, owners, split_standing_path,
@@ -13,7 +12,6 @@ use countersign_gate::standing::{StandingFolder, TERMS_FILE};
 use countersign_ledger::StoredPlan;
 use countersign_project::attestations::Attestations;
 use countersign_project::git::{AuthoredCommit, Difference};
-use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::Limit;
@@ -22,13 +20,11 @@ use super::plans::{self, Listing};
 use super::receipts::Receipts;
 use super::row::{Kind, Row};
 use crate::Session;
-use crate::history::{self, ApprovedRules, ChangeJudge, History, MAX_COMMITS, Merge, Step};
+use crate::history::{ApprovedRules, ChangeJudge, History, MAX_COMMITS, Merge, Step};
 
 /// How many commits are read from Git at once, and the most that their files may have, in bytes.
 pub(super) const BATCH: usize = 200;
 pub(super) const BATCH_BYTES: u64 = 256 << 20;
-/// How many commits are tried as the last of a rebased pull request.
-const MAX_ENDS: usize = 8;
 
 /// A plan's folder, as a commit left it.
 pub(super) struct Snapshot {
@@ -119,8 +115,10 @@ impl<'w> Auditor<'w> {
 
     /// Judges the merge that begins with a commit.
     fn judge_from(&self, at: usize, session: &mut Session<'_>) -> Result<Judged, WorkflowError> {
+        let alone = Merge::of_commits(at..=at);
+        let Some(rules) = self.rules.in_force() else { return self.judge(&alone, session) };
         let mut refused = None;
-        for merge in self.possible_merges(at) {
+        for merge in self.history.merges_beside(at, rules) {
             let judged = self.judge(&merge, session)?;
             let is_alone = *merge.range.end() == at;
             // Only a plan excuses commits together. An applier's entry alone must not hide a reverted push.
@@ -134,33 +132,18 @@ impl<'w> Auditor<'w> {
         let judged = match refused {
             Some(judged) if judged.is_rejected => return Ok(judged),
             Some(judged) => judged,
-            None => self.judge(&Merge::of_commits(at..=at), session)?,
+            None => self.judge(&alone, session)?,
         };
         if judged.is_uncovered() {
-            for end in self.possible_ends(at) {
-                let whole = self.judge(&Merge::of_commits(at..=end), session)?;
+            let ends_push = |last: &Step| self.has_receipt_of_push(at, last);
+            for merge in self.history.committed_merges(at, rules, ends_push) {
+                let whole = self.judge(&merge, session)?;
                 if !whole.is_uncovered() && !whole.covering.is_empty() {
                     return Ok(whole);
                 }
             }
         }
         Ok(judged)
-    }
-
-    /// The merges from a commit on that have records beside the branch.
-    fn possible_merges(&self, at: usize) -> Vec<Merge> {
-        let Some(rules) = self.rules.in_force() else { return Vec::new() };
-        let mut merges = self.history.recorded_from(at, rules);
-        if merges.iter().any(|merge| merge.seen_at.is_some()) {
-            merges.retain(|merge| merge.seen_at.is_some());
-            return merges;
-        }
-        if !rules.config.keeps_records_in_refs() {
-            return Vec::new();
-        }
-        merges.extend(self.history.unrecorded_from(at, rules));
-        merges.retain(|merge| self.hides_nothing(&merge.range, rules));
-        merges
     }
 
     /// Whether a row at this time and place is reported.
@@ -195,51 +178,13 @@ impl<'w> Auditor<'w> {
         Ok(())
     }
 
-    /// The later commits with which an uncovered one may have been pushed: the last of a rebased request
-    /// brings a signature, and the receipt of a standing approval names its push.
-    fn possible_ends(&self, at: usize) -> Vec<usize> {
-        let Some(rules) = self.rules.in_force() else { return Vec::new() };
-        let is_before =
-            |base: &str| self.history.steps.iter().take(at).any(|step| step.id.as_str() == base);
-        let can_end = |end: &usize| {
-            let steps = self.history.slice(&(at..=*end));
-            let Some(last) = steps.last() else { return false };
-            let merges = self.receipts.standing.get(last.id.as_str());
-            let signs = |one: &Difference| {
-                is_plan_record(self.tree.prefix(), &one.path)
-                    && one.path.contains("/approvals/")
-                    && one.after.is_some()
-            };
-            merges.is_some_and(|all| all.values().any(|merge| is_before(&merge.base)))
-                || (steps.iter().all(|step| !step.is_merge) && last.differences.iter().any(signs))
-        };
-        (at + 1..self.history.steps.len())
-            .take(MAX_COMMITS)
-            .filter(can_end)
-            .take(MAX_ENDS)
-            .take_while(|end| self.hides_nothing(&(at..=*end), rules))
-            .collect()
-    }
-
-    /// Whether no commit takes back what another has changed. Judging them together would hide that.
-    fn hides_nothing(&self, range: &RangeInclusive<usize>, rules: &Trusted) -> bool {
-        let builds = rules
-            .config
-            .environments
-            .values()
-            .flat_map(|one| one.targets.values())
-            .any(|one| one.folder().is_none() && one.source_folder().is_some());
-        let matters = |path: &String| {
-            let is_owned = path
-                .strip_prefix(self.tree.prefix())
-                .is_some_and(|path| !owners(&rules.config, path).is_empty());
-            // A build can read a file that is listed as not deployed.
-            let needs_signature = builds
-                || (rules.config.sign_sources && !rules.config.not_deployed.matches(path, false));
-            !is_plan_record(self.tree.prefix(), path)
-                && (needs_signature || is_owned || self.tree.is_rule(path, &rules.config))
-        };
-        !history::combine(self.history.slice(range)).1.iter().any(matters)
+    /// Whether the receipt of an auto-approval says that a push ended with `last`, and began by `at`.
+    fn has_receipt_of_push(&self, at: usize, last: &Step) -> bool {
+        let earlier = self.history.steps.get(..at).unwrap_or_default();
+        let pushes = self.receipts.standing.get(last.id.as_str()).into_iter().flatten();
+        pushes
+            .map(|(_, push)| &push.base)
+            .any(|base| earlier.iter().any(|step| step.id.as_str() == base))
     }
 
     /// Moves past a change.

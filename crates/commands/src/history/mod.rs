@@ -5,10 +5,11 @@
 //! Nothing here is a verdict. Records count only by their signatures, which the gate verifies.
 
 mod approved_rules;
+mod entries;
+mod find;
 mod line;
-mod merges;
-mod rebased;
 mod records;
+mod runs;
 mod walk;
 
 use std::collections::BTreeMap;
@@ -18,15 +19,14 @@ use std::time::UNIX_EPOCH;
 use countersign_change::request::{RequestError, WorkTree};
 use countersign_core::instant::Instant;
 use countersign_project::git::{Commit, Difference, ObjectId};
+pub(crate) use countersign_verify::history::MAX_COMMITS_PER_MERGE as MAX_COMMITS;
 
 pub(crate) use approved_rules::{ApprovedRules, is_plan_of, needs_approval};
-pub(crate) use line::{find_line, line_after};
-pub(crate) use merges::Merge;
+pub(crate) use find::Merge;
+pub(crate) use line::find_line;
+pub use line::line_after;
 pub(crate) use records::{FetchedRecords, add_late_decisions, fetch_if_used, uses_refs};
 pub(crate) use walk::ChangeJudge;
-
-/// How many commits a rebased pull request may have, unless an entry names them.
-pub(crate) const MAX_COMMITS: usize = 250;
 
 /// One commit of the branch.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ pub(crate) struct History {
     pub(crate) steps: Vec<Step>,
     pub(crate) records: FetchedRecords,
     /// For each commit, the entries that claim it, newest first.
-    entries: Vec<Vec<merges::PlacedEntry>>,
+    entries: Vec<Vec<entries::PlacedEntry>>,
 }
 
 impl History {
@@ -86,7 +86,7 @@ impl History {
             });
         }
         let records = FetchedRecords::read(tree)?;
-        let entries = merges::place_entries(&steps, &records.recorded);
+        let entries = entries::place_entries(&steps, &records.recorded);
         Ok(Self { tree: tree.clone(), steps, records, entries })
     }
 

@@ -177,12 +177,8 @@ impl Publisher<'_> {
             if !self.repositories.is_ancestor(from, to)? {
                 return Ok(false);
             }
-            commits.extend(
-                match crate::history::line_after(&self.repositories.tree, Some(from), to)? {
-                    Some(line) => line.into_iter().map(|commit| commit.id).collect(),
-                    None => self.repositories.repository().first_parents_after(from, to)?,
-                },
-            );
+            let line = crate::history::line_after(&self.repositories.tree, Some(from), to)?;
+            commits.extend(line.into_iter().map(|commit| commit.id));
             from = to;
         }
         if self.record.set_waiting(commits, session.now()) {

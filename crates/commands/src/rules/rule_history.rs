@@ -100,10 +100,7 @@ pub(crate) fn ensure_approved_since(
     paths.push(format!("{}trust.json", tree.prefix()));
     paths.sort();
     paths.dedup();
-    let line = match history::line_after(tree, since, tip)? {
-        Some(line) => line,
-        None => repository.first_parent_line(tip, since)?,
-    };
+    let line = history::line_after(tree, since, tip)?;
     let history = History::of_paths(tree, &Vec::from_iter(&line), &paths, session.now())?;
     let head = repository.head()?.unwrap_or_else(|| tip.clone());
     let mut search = Search::new(tree, &history.records, head)?;

@@ -78,19 +78,6 @@ impl Repository {
         Ok(commits.into_iter().map(|commit| (commit.id.clone(), commit)).collect())
     }
 
-    /// The first parents of `tip`, oldest first and with `tip` itself, but for those that `known` has.
-    ///
-    /// # Errors
-    /// [`GitError`].
-    pub fn first_parent_line(
-        &self,
-        tip: &ObjectId,
-        known: Option<&ObjectId>,
-    ) -> Result<Vec<Commit>, GitError> {
-        let range = known.map_or_else(|| tip.to_string(), |known| format!("{known}..{tip}"));
-        self.list_commits(&["--first-parent", "--reverse", &range])
-    }
-
     /// The commits that some arguments of `git rev-list` select, in its order.
     pub(super) fn list_commits(&self, selection: &[&str]) -> Result<Vec<Commit>, GitError> {
         let format = "--format=%H %T %P%x00%ct%x00%an%x00%ae%x00%at%x00%cn%x00%ce";

@@ -26,7 +26,7 @@ pub(super) struct RecordSet {
 pub(super) struct Recorded {
     /// Only [`Recorded::is_signed`] shows that an applier has said this.
     pub(super) entry: MergeEntry,
-    envelope: Vec<u8>,
+    pub(super) envelope: Vec<u8>,
     /// How many commits of the branch come before it.
     pub(super) position: usize,
     pub(super) records: RecordSet,
@@ -87,7 +87,7 @@ impl FetchedRecords {
 }
 
 impl Recorded {
-    pub(super) fn is_signed(&self, rules: &Rules) -> bool {
+    fn is_signed(&self, rules: &Rules) -> bool {
         MergeEntry::verified(&self.envelope, &rules.settings.name, &rules.root).is_some()
     }
 }

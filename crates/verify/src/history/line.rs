@@ -6,10 +6,16 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::iter::successors;
 
+use countersign_core::document::ids::Label;
+use countersign_core::trust::root::TrustRoot;
+
 use crate::beside::MergeEntry;
 
 /// The parents of each commit, in order.
 pub type Graph<'g> = HashMap<&'g str, Vec<&'g str>>;
+
+/// What an entry claims, and the envelope that may show an applier to have said so.
+pub type ClaimedEntry<'e> = (&'e MergeEntry, &'e [u8]);
 
 /// A step of the line that does not go to the first parent.
 struct Detour<'g> {
@@ -19,32 +25,45 @@ struct Detour<'g> {
     taken_parent: &'g str,
 }
 
-/// The line that ends with `tip`, oldest first. `entries` are oldest first too. `is_signed_at` says whether
-/// the entry at a position is valid by the rules in a commit.
+/// The line that ends with `tip`, oldest first. `claimed` is oldest first too. `trust_at` reads the
+/// project's name and its `trust.json` in a commit.
 pub fn find_line<'g>(
     graph: &Graph<'g>,
     tip: &'g str,
-    entries: &[&MergeEntry],
-    mut is_signed_at: impl FnMut(usize, &str) -> bool,
+    claimed: &[ClaimedEntry<'_>],
+    mut trust_at: impl FnMut(&str) -> Option<(Label, TrustRoot)>,
 ) -> Vec<&'g str> {
-    let mut entries: BTreeMap<usize, &MergeEntry> = entries.iter().copied().enumerate().collect();
+    let mut entries: BTreeMap<usize, &MergeEntry> =
+        claimed.iter().map(|(entry, _)| *entry).enumerate().collect();
     loop {
         let (line, detours) = follow(graph, tip, &entries);
         let on_line: HashSet<&str> = line.iter().copied().collect();
-        // The side that is left must agree. Otherwise an entry could lead to keys that vouch for it, or
-        // around the revocation of its own key.
         let refused = detours.into_iter().find(|detour| {
             let side =
                 successors(Some(detour.first_parent), |commit| graph.get(commit)?.first().copied());
             let skipped: HashSet<&str> =
                 side.take_while(|commit| !on_line.contains(commit)).collect();
+            let parents = [detour.first_parent, detour.taken_parent].map(&mut trust_at);
             entries.range(..detour.entry).any(|(_, older)| skipped.contains(older.last.as_str()))
-                || !is_signed_at(detour.entry, detour.first_parent)
-                || !is_signed_at(detour.entry, detour.taken_parent)
+                || claimed
+                    .get(detour.entry)
+                    .is_none_or(|(_, envelope)| !is_signed_by_newest(envelope, &parents))
         });
         let Some(detour) = refused else { return line };
         entries.remove(&detour.entry);
     }
+}
+
+/// Whether an entry is valid in each parent that has the newest `trust.json`.
+///
+/// So an entry cannot lead around the revocation of its own key. Neither can a merge hide recorded
+/// merges behind a first parent that is older than the key.
+fn is_signed_by_newest(envelope: &[u8], parents: &[Option<(Label, TrustRoot)>]) -> bool {
+    let readable = parents.iter().flatten();
+    let Some(newest) = readable.clone().map(|(_, root)| root.version()).max() else { return false };
+    readable
+        .filter(|(_, root)| root.version() == newest)
+        .all(|(project, root)| MergeEntry::verified(envelope, project, root).is_some())
 }
 
 /// The line that the entries claim, oldest first, and its detours, newest first.

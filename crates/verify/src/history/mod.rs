@@ -115,18 +115,14 @@ fn read_line(
         .collect();
     let mut recorded = Vec::from_iter(fetched.all_recorded());
     recorded.sort_by_key(|recorded| recorded.position);
-    let entries = Vec::from_iter(recorded.iter().map(|recorded| &recorded.entry));
+    let entries = Vec::from_iter(recorded.iter().map(|set| (&set.entry, set.envelope.as_slice())));
 
-    let is_signed_at = |position: usize, commit: &str| {
-        let project = by_id.get(commit).and_then(|commit| {
-            let files = repository.all_files(&commit.tree).ok()?;
-            Project::open(repository, &files, range.prefix).ok()?.ok()
-        });
-        project
-            .zip(recorded.get(position))
-            .is_some_and(|(project, entry)| entry.is_signed(&project.rules))
+    let trust_at = |commit: &str| {
+        let files = repository.all_files(&by_id.get(commit)?.tree).ok()?;
+        let rules = Project::open(repository, &files, range.prefix).ok()?.ok()?.rules;
+        Some((rules.settings.name, rules.root))
     };
-    let mut ids = find_line(&graph, &tip.id, &entries, is_signed_at).into_iter();
+    let mut ids = find_line(&graph, &tip.id, &entries, trust_at).into_iter();
     if !ids.any(|id| id == pinned.id) {
         return Err(HistoryError::NotOnBranch(pinned.id.clone()));
     }

@@ -62,7 +62,41 @@ fn merge_back_to_pinned(history: &mut History) -> usize {
     history.commit_on(&[tip, side])
 }
 
+/// Enrols the applier only after the pinned commit, and then records a signed merge. Returns that merge.
+fn enrol_applier_and_record(history: &mut History) -> usize {
+    let edit = history.add_applier();
+    history.merge(&["prod", "staging"], &[edit], EVERYBODY);
+    let edit = history.scale(STAGING);
+    let change = history.propose("staging", &["staging"], &[edit]);
+    history.approve(&change, DEVELOPER);
+    let records = history.take_records();
+    let recorded = history.commit();
+    history.record_merge(1, &records);
+    recorded
+}
+
 scenarios! {
+    fn a_first_parent_that_is_older_than_the_applier_hides_no_recorded_merge(history) {
+        let recorded = enrol_applier_and_record(history);
+        // It has the files of the pinned commit, which takes both merges back.
+        vec![history.commit_on(&[0, recorded])]
+    }
+
+    fn a_pull_request_that_is_older_than_the_applier_can_be_fast_forwarded(history) {
+        let recorded = enrol_applier_and_record(history);
+        let edit = history.scale(PROD);
+        let topic = history.commit_on(&[0]);
+        let change = history.propose("prod", &["prod"], &[edit]);
+        history.approve(&change, OPERATORS);
+        let records = history.take_records();
+        for (path, file) in history.files.clone() {
+            history.put(&path, Some(file));
+        }
+        let update = history.commit_on(&[topic, recorded]);
+        record(history, "applier", [recorded, update], &records);
+        vec![]
+    }
+
     fn a_fast_forward_after_merging_the_branch_is_signed(history) {
         let records = fast_forward(history, DEVELOPER);
         record(history, "applier", [MAIN, UPDATE], &records);

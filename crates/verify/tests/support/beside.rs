@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_core::document::source_edit::SourceEdit;
 use countersign_core::document::statement::Statement;
 use countersign_core::trust::envelope::{self, Envelope};
 use countersign_verify::beside::{EntryFormat, MergeEntry, request_subject};
@@ -35,10 +36,15 @@ impl Beside {
 impl History {
     /// Begins anew, with the machine `applier` enrolled.
     pub(crate) fn enrol_applier(&mut self) {
+        self.add_applier();
+        self.pin();
+    }
+
+    /// Edits trust.json, and commits nothing.
+    pub(crate) fn add_applier(&mut self) -> SourceEdit {
         let keys = [Key::of("applier").public.to_openssh()];
         let applier = json!({"id": "applier", "keys": keys, "machine": true, "owner": "alice", "roles": ["applier"]});
-        self.edit_trust(|trust| trust["principals"].as_array_mut().unwrap().push(applier));
-        self.pin();
+        self.edit_trust(|trust| trust["principals"].as_array_mut().unwrap().push(applier))
     }
 
     /// Takes out the records that are not committed yet.
