@@ -1,6 +1,8 @@
 //! `countersign drift`
 
-use countersign_commands::{DriftRequest, DriftState, FieldReport, ItemReport, TargetReport};
+use countersign_commands::{
+    DriftRequest, DriftState, FieldReport, ItemReport, TargetReport, outstanding,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_ledger::applied::DriftKind;
 use countersign_project::workflow_error::WorkflowError;
@@ -33,6 +35,14 @@ pub(super) fn run(
             session.note("To restore what was applied, run `countersign drift --plan`. To keep a change, plan and apply it.");
             session.note("If it was pushed past the check: on a new branch, run `countersign plan --base COMMIT` with the commit before that push, and merge the plan with its approvals.");
         }
+    }
+    // The targets were compared with what was last applied, and the branch may be ahead of that.
+    match outstanding::list(&mut session.workflow()) {
+        Ok(plans) => plans.iter().for_each(|plan| session.warn(&plan.to_string())),
+        Err(error) => session.warn(&format!(
+            "Whether every merge is applied is not known: {}",
+            Untrusted::value(error.message())
+        )),
     }
     Ok(match state {
         _ if targets.iter().any(|one| one.plan_error.is_some()) => Code::Error,

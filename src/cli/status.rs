@@ -2,7 +2,7 @@
 
 mod requests;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use countersign_commands::rules::protected_rules;
@@ -10,7 +10,7 @@ use countersign_commands::session::masker;
 use countersign_commands::standing::manage::{self, Ending};
 use countersign_commands::status::applied::MAX_EXAMINED;
 use countersign_commands::status::overview::overview;
-use countersign_commands::{PlanState, PlanStatus};
+use countersign_commands::{PlanState, PlanStatus, outstanding};
 use countersign_core::document::exit_code::Code;
 use countersign_project::trusted::read_settings;
 use countersign_project::workflow_error::WorkflowError;
@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 /// Show what each change does, and whom it waits for
 ///
 /// Without arguments, it has one line for each change. It also lists the open pull requests that wait
-/// for you, and the auto-approval rules that end within two weeks. Name a plan, or pass -v, for
+/// for you, what is merged and not applied, and the auto-approval rules that end within two weeks. Name a plan, or pass -v, for
 /// details.
 ///
 /// Example: countersign status plans/scale-web
@@ -83,6 +83,9 @@ pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Co
         texts.push(overview(&found, quiet, &masker::for_context(session)));
     }
     texts.extend(is_overview.then(|| requests::waiting_for_user(session)).flatten());
+    if is_overview {
+        texts.extend(merged_and_not_applied(&found, session)?);
+    }
     texts.extend(endings);
     match (texts.is_empty(), args.state) {
         (true, Some(state)) => session.print(&format!("No plan is {}.\n", state.label())),
@@ -90,6 +93,19 @@ pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Co
         (false, _) => session.print(&texts.join("\n")),
     }
     Ok(Code::Ok)
+}
+
+/// The merged plans that are left to apply, apart from those that are `shown` from the checkout.
+fn merged_and_not_applied(
+    shown: &[PlanStatus],
+    session: &mut Session<'_, '_>,
+) -> Result<Option<String>, WorkflowError> {
+    let mut plans = outstanding::list(&mut session.workflow())?;
+    plans.retain(|plan| {
+        shown.iter().all(|status| !Path::new(&status.raw_path).ends_with(&plan.name))
+    });
+    let lines: String = plans.iter().map(|plan| format!("  {plan}\n")).collect();
+    Ok((!plans.is_empty()).then(|| format!("Merged, and not applied:\n{lines}")))
 }
 
 /// The JSON output for a plan's status.

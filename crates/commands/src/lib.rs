@@ -27,6 +27,7 @@ mod verify;
 // What several commands share.
 mod history;
 pub mod ledger;
+pub mod outstanding;
 pub mod plan_files;
 pub mod pull_requests;
 pub mod rules;

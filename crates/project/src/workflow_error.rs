@@ -103,6 +103,13 @@ impl WorkflowError {
         self
     }
 
+    /// Drops the next steps, for a caller that knows a better one.
+    #[must_use]
+    pub fn without_hints(mut self) -> Self {
+        self.hints.clear();
+        self
+    }
+
     /// Adds an input diagnostic with its file, line, column and pointer.
     #[must_use]
     pub fn problem<T: Serialize>(mut self, problem: &T) -> Self {

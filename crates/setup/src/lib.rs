@@ -13,6 +13,7 @@ pub mod host;
 pub mod init;
 pub mod pipeline;
 pub mod targets;
+mod usual_order;
 
 use std::time::Duration;
 

@@ -27,6 +27,11 @@ fn modules() -> World {
 }
 
 fn merge(world: &World) -> Run {
+    merge_without_job(world);
+    world.run(&["ci", "merged", "--base", "HEAD^"])
+}
+
+fn merge_without_job(world: &World) {
     world.run(&["plan", "--base", "main"]).exits(0);
     let mut plans = world.shop.names("shop/plans");
     plans.retain(|name| !name.ends_with("-change"));
@@ -34,7 +39,6 @@ fn merge(world: &World) -> Run {
     world.commit();
     world.git(&["switch", "-q", "main"]);
     world.git(&["merge", "-q", "--no-ff", "-m", "Merge", "more"]);
-    world.run(&["ci", "merged", "--base", "HEAD^"])
 }
 
 #[test]
@@ -76,6 +80,54 @@ fn a_dependent_whose_input_changed_gets_a_new_plan() {
     world.commit();
     world.run(&["ci", "merged", "--base", "HEAD^"]).exits(0);
     assert_eq!(world.shelf("order").unwrap(), "net\nweb\napp\n");
+}
+
+/// Staging and prod call one module, whose next version notes each environment that gets it.
+fn environments(check: &str) -> World {
+    let world = World::repository("tofu");
+    world.write("shared/main.tf", "variable \"name\" {}\n");
+    for name in ["staging", "prod"] {
+        let call =
+            format!("module \"app\" {{\n source = \"../../shared\"\n name = \"{name}\"\n}}\n");
+        world.write(&format!("{name}/app/main.tf"), &(world.backend(name) + &call));
+        world.own_in(&format!("{name}/app"), &["init"]);
+        world.own_in(&format!("{name}/app"), &["apply", "-auto-approve"]);
+    }
+    world.adopt(&["staging/app", "prod/app"]);
+    world.git(&["switch", "-qc", "more"]);
+    let command = format!("echo ${{var.name}} >> {}; {check}", world.absolute("shelf/order"));
+    world.write("shared/next.tf", &format!("resource \"terraform_data\" \"a\" {{\n provisioner \"local-exec\" {{ command = \"{command}\" }}\n}}\n"));
+    world
+}
+
+#[test]
+fn production_follows_staging_and_waits_if_that_fails() {
+    let world = environments("true");
+    merge(&world).exits(0);
+    assert_eq!(world.shelf("order").unwrap(), "staging\nprod\n");
+
+    let world = environments("false");
+    merge(&world).exits(21).says(&["is not applied, because it comes after staging/app"]);
+    assert_eq!(world.shelf("order").unwrap(), "staging\n");
+}
+
+#[test]
+fn a_module_that_a_later_merge_has_reverted_is_not_applied() {
+    let world = environments("true");
+    merge_without_job(&world);
+    let merged = world.git(&["rev-parse", "HEAD"]);
+    world.run(&["drift", "--env", "prod"]).says(&["plans/prod is merged, and not applied"]);
+    world.git(&["rm", "-q", "shared/next.tf"]);
+    world.commit();
+    let status = world.run(&["status"]).exits(0);
+    assert!(!status.stdout.contains("countersign apply"), "{status:#?}");
+
+    world.git(&["switch", "-q", "--detach", merged.trim()]);
+    let job = world.run(&["ci", "merged", "--base", "HEAD^"]).exits(0);
+    assert!(!job.stderr.contains("and not applied"), "{job:#?}");
+    job.prints("later merges have changed or reverted all of it");
+    world.run(&["apply", "plans/prod", "--trusted", "."]).exits(13).says(&["is superseded"]);
+    assert_eq!(world.shelf("order"), None);
 }
 
 #[test]

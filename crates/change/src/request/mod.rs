@@ -51,7 +51,7 @@ pub use error::RequestError;
 pub use merge::{merge_result, rules_only_merge};
 pub use module_change::ModuleChange;
 pub use new_entry_points::NewEntryPoint;
-pub use objects::{has_operations, is_planned_as, object_proposal};
+pub use objects::{has_operations, is_planned_as, is_same_object, object_proposal};
 pub use open::{NumberedRequest, RemoteBranches, RequestBranch, request_number};
 pub use other_files::OTHER_FILES_TARGET;
 pub use owner::{Owner, owners};

@@ -86,7 +86,8 @@ pub fn is_planned_as(asked: &Action, planned: &Action) -> bool {
         }
 }
 
-fn is_same_object(asked: &ResourceRef, id: &ResourceId) -> bool {
+/// Whether a manifest names an object. The cluster decides whether that has a namespace.
+pub fn is_same_object(asked: &ResourceRef, id: &ResourceId) -> bool {
     (asked.group(), &asked.kind, &asked.name) == (&id.group, &id.kind, &id.name)
         && (asked.namespace == id.namespace
             || asked.namespace.is_empty()

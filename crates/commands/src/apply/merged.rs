@@ -1,8 +1,9 @@
 //! The job of a merge: checks the merged changes again, and decides which of their plans are applied.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use countersign_change::request::{Records, WorkTree, protected_config};
+use countersign_change::request::{Records, RequestError, WorkTree, protected_config};
 use countersign_core::document::exit_code::Code;
 use countersign_directory::preview::drifted_files;
 use countersign_gate::request::{
@@ -20,17 +21,19 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
-use super::queue::ApplyQueue;
 pub use super::queue::MergeApplier;
+use super::queue::{ApplyQueue, Retry};
 use super::{ApplyRequest, PlanOrigin};
 use crate::Session;
 use crate::check::{PullRequestCheck, check, examine_signed_again};
 use crate::ledger::selection::LedgerSelection;
-use crate::plan_files::unapplied::{self, Unapplied};
+use crate::outstanding::{
+    Merge, ProtectedBranch, State, Supersession, is_written_after_merge, new_plan_hint,
+};
+use crate::plan_files::unapplied::{self, Progress};
 use crate::pull_requests::{authors, merged_records};
 use crate::rules::rule_history;
 use crate::session::checkout;
-use crate::status::BEGUN_IN_PIPELINE;
 use crate::targets::order::ApplyOrder;
 
 /// The job of the merge that is checked out.
@@ -139,13 +142,17 @@ impl MergeJob<'_> {
         }
         let plans = || checked.found.plans.iter().chain(&approved_again);
         for refused in plans().filter(|plan| !plan.passes()).filter_map(ExaminedPlan::plan) {
-            merge.queue.block(refused.document());
-            if let Some(hint) = self.hint_if_ended(refused, session) {
-                merge.add_hint(hint);
+            match self.hint_if_ended(refused, session) {
+                Some(hint) => {
+                    merge.queue.block(refused.document(), Retry::IsUseless);
+                    merge.add_hint(hint);
+                }
+                None => merge.queue.block(refused.document(), Retry::MayHelp),
             }
         }
+        let branch = ProtectedBranch::of_job(self.tree, &self.head()?)?;
         for passed in plans().filter(|plan| plan.passes()) {
-            self.decide(passed, &checked.found, &mut merge, session)?;
+            self.decide(passed, &checked.found, &branch, &mut merge, session)?;
         }
         merge.is_empty = merge.refusal.is_none() && !plans().any(ExaminedPlan::passes);
         if !merge.queue.is_empty() {
@@ -160,27 +167,25 @@ impl MergeJob<'_> {
     /// The plans cannot be listed.
     pub fn settle(&self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
         let Self { tree, trusted, .. } = *self;
-        let uses_refs = trusted.config.keeps_records_in_refs();
-        let mut unapplied = unapplied::plans(trusted, session)?;
-        merged_records::retain_merged(&mut unapplied, tree)?;
-        if uses_refs && let Err(error) = merged_records::settle(tree, &unapplied, trusted, session)
+        let head = self.head()?;
+        let outstanding =
+            ProtectedBranch::of_job(tree, &head)?.outstanding(&head, trusted, session)?;
+        if trusted.config.keeps_records_in_refs()
+            && let Err(error) = merged_records::settle(tree, &outstanding, trusted, session)
         {
             session.warn(&format!(
                 "The refs of merged pull requests stay for now: {}",
                 error.message()
             ));
         }
-        for Unapplied { path, is_begun } in unapplied {
-            let plan = shell_quote(&path.display().to_string());
-            session.warn(&if is_begun {
-                format!("{plan} is begun, and not finished. {BEGUN_IN_PIPELINE}")
-            } else if uses_refs {
-                format!("{plan} is merged, and not applied: see `countersign status --requests`, approve its pull request again if it waits, and run its job again")
-            } else {
-                format!("{plan} is merged, and not applied: merge a new approval, or see `countersign status {plan}`")
-            });
+        for plan in outstanding.iter().filter(|plan| plan.state != State::Superseded) {
+            session.warn(&plan.to_string());
         }
         Ok(())
+    }
+
+    fn head(&self) -> Result<ObjectId, RequestError> {
+        self.tree.repository().head()?.ok_or(RequestError::Unborn)
     }
 
     fn inputs<'i>(&'i self, place: RecordPlace<'i>) -> CheckInputs<'i> {
@@ -224,6 +229,7 @@ impl MergeJob<'_> {
         &self,
         passed: &ExaminedPlan,
         found: &RequestCheck,
+        branch: &ProtectedBranch,
         merge: &mut CheckedMerge,
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
@@ -241,7 +247,7 @@ impl MergeJob<'_> {
                 "{shown} is approved, and left to your own runner: `countersign apply --saved-plan`."
             ));
         } else if let Some(frozen) = self.later_freeze(checks, session)? {
-            merge.queue.block(document);
+            merge.queue.block(document, Retry::MayHelp);
             merge.refusal.get_or_insert(frozen.to_error(&shown));
         } else if !passed.has_ledger() || root.is_expired(session.now()) {
             merge
@@ -249,7 +255,7 @@ impl MergeJob<'_> {
                 .push(format!("{shown} is approved. The previous rules allow no receipt for it."));
         } else if has_unplanned && is_built_folder(document, config) {
             // The audit takes such a receipt for the statement that all builds were as planned.
-            merge.queue.block(document);
+            merge.queue.block(document, Retry::MayHelp);
             merge.skipped.push(format!(
                 "{shown} gets no receipt, because the push has changes that no plan covers."
             ));
@@ -261,9 +267,54 @@ impl MergeJob<'_> {
             || coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name))
             || !found.changes.plans.contains(name)
         {
-            let request = self.apply_request(passed, checks, &merge.copies, session)?;
-            merge.queue.add(name.to_owned(), checks.plan(), request);
+            self.enqueue_unless_superseded(passed, found, branch, merge, session)?;
         }
+        Ok(())
+    }
+
+    /// A job can run late or again. It must not write what later merges have changed or reverted.
+    fn enqueue_unless_superseded(
+        &self,
+        passed: &ExaminedPlan,
+        found: &RequestCheck,
+        branch: &ProtectedBranch,
+        merge: &mut CheckedMerge,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        let Some(checks) = passed.checks() else { return Ok(()) };
+        let (name, plan) = (passed.name(), checks.plan());
+        let document = plan.document();
+        let is_signed_again =
+            found.changes.signed.contains(name) && !found.changes.plans.contains(name);
+        let earlier = if is_signed_again { branch.merge_of(plan)? } else { None };
+        let own =
+            Merge { base: Some(self.base.clone()), last: self.head()?, requests: BTreeSet::new() };
+        let origin = earlier.unwrap_or(own);
+
+        let mut request = self.apply_request(passed, checks, &merge.copies, session)?;
+        let supersession = branch.supersession(document, &origin, self.trusted, session);
+        if matches!(supersession, Ok(Supersession::Whole)) {
+            merge.queue.block(document, Retry::IsUseless);
+            merge.skipped.push(format!(
+                "plans/{} is not applied: later merges have changed or reverted all of it.",
+                shell_quote(name)
+            ));
+            if unapplied::progress(plan.bytes(), self.trusted, session) != Progress::Begun {
+                return Ok(());
+            }
+            // Its lock would keep the plans of those merges out.
+            request.abandon = true;
+            request.reason = Some("superseded by a later merge".to_owned());
+        } else if let Err(error) = supersession.and_then(|part| part.refuse(document, &origin)) {
+            merge.queue.block(document, Retry::IsUseless);
+            merge.refusal.get_or_insert(error);
+            return Ok(());
+        }
+        let mut covered = found.judgement.coverage().covered.iter();
+        let is_made_of_edits = covered.any(|file| file.plan.as_deref() == Some(name))
+            && is_written_after_merge(document, &self.trusted.config);
+        let hint = is_made_of_edits.then(|| new_plan_hint(document, &origin));
+        merge.queue.add(name, checks, request, hint);
         Ok(())
     }
 

@@ -29,6 +29,7 @@ use countersign_review::shell_quote;
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::ledger::stored_plans;
+use crate::outstanding::ProtectedBranch;
 use crate::plan_files::folder::{self, PlanFolder};
 use crate::pull_requests::own_runner::{self, RunnerCheckout, RunnerSubmission};
 use crate::session::keys;
@@ -259,6 +260,13 @@ fn apply_once(
             crate::plan_files::unapplied::carried_along(&examined, &trusted, session)
     {
         return Err(refusal.to_error(&shown));
+    }
+    // The job of a merge has asked that already.
+    if !args.is_job_of_merge()
+        && runner.is_none()
+        && let Some(branch) = ProtectedBranch::open(session)?
+    {
+        branch.ensure_not_superseded(examined.plan(), &trusted, session)?;
     }
     // Free the bytes: they can be large, and the verified plan has its own copy.
     folder.bytes = Vec::new();

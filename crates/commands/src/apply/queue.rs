@@ -1,12 +1,13 @@
 //! Applies the plans of a push so that each comes after those that it depends on.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_gate::OfflineChecks;
+use countersign_manifest::document::basis::Basis;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::root_module::OUTPUT;
-use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
@@ -20,6 +21,18 @@ struct ReadyPlan {
     target: String,
     changes_outputs: bool,
     request: ApplyRequest,
+    /// Whether it is held back if a plan before it is not applied.
+    waits: bool,
+    /// How to plan it again, if it was made from the edits of a merge.
+    new_plan_hint: Option<String>,
+}
+
+/// Whether running the job again can get a plan applied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Retry {
+    MayHelp,
+    /// The plan is over, stale or superseded.
+    IsUseless,
 }
 
 /// The plans of a push.
@@ -27,7 +40,7 @@ struct ReadyPlan {
 pub(super) struct ApplyQueue {
     ready: Vec<ReadyPlan>,
     /// The targets with a plan that is not applied.
-    blocked: BTreeSet<String>,
+    blocked: BTreeMap<String, Retry>,
 }
 
 /// What an interface does for the applies of a merge.
@@ -46,22 +59,33 @@ pub trait MergeApplier {
 }
 
 impl ApplyQueue {
-    pub(super) fn add(&mut self, name: String, plan: &Plan, request: ApplyRequest) {
-        let PlanDocument { proposal, effect, .. } = plan.document();
-        let changes_outputs = effect.changes.iter().any(|change| change.id.kind == OUTPUT);
-        let target = target_name(proposal);
+    pub(super) fn add(
+        &mut self,
+        name: &str,
+        checks: &OfflineChecks,
+        request: ApplyRequest,
+        new_plan_hint: Option<String>,
+    ) {
+        let PlanDocument { proposal, effect, .. } = checks.plan().document();
+        // A directory is changed by the merge itself, unless this job commits it.
+        let only_records = effect.target.source_scope().is_some()
+            || (effect.target.folder().is_some() && !request.commit);
+        let is_emergency = matches!(checks.basis(), Some(Basis::Emergency(_)));
         self.ready.push(ReadyPlan {
-            name,
-            digest: plan.digest(),
-            target,
-            changes_outputs,
+            name: name.to_owned(),
+            digest: checks.plan().digest(),
+            target: target_name(proposal),
+            changes_outputs: !request.abandon
+                && effect.changes.iter().any(|change| change.id.kind == OUTPUT),
+            waits: !(only_records || is_emergency || request.abandon),
             request,
+            new_plan_hint,
         });
     }
 
-    /// Holds back the dependents of a plan that did not pass the check.
-    pub(super) fn block(&mut self, plan: &PlanDocument) {
-        self.blocked.insert(target_name(&plan.proposal));
+    /// Holds back the dependents of a plan that is not applied.
+    pub(super) fn block(&mut self, plan: &PlanDocument, retry: Retry) {
+        self.blocked.insert(target_name(&plan.proposal), retry);
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -80,45 +104,64 @@ impl ApplyQueue {
         let mut outdated = BTreeSet::new();
         for plan in &ready {
             let has_new_inputs = outdated.remove(plan.target.as_str());
-            let result = match blocked.iter().find(|other| order.depends_on(&plan.target, other)) {
-                Some(other) => {
-                    let message = format!(
-                        "plans/{} is not applied, because it comes after {other}",
-                        shell_quote(&plan.name)
-                    );
-                    Err(WorkflowError::new(Code::NotApplyable, message).hint(format!("apply a plan of {other}, then run this job again; the approvals are not used yet")))
-                }
+            let obstacles =
+                blocked.iter().filter(|(other, _)| order.depends_on(&plan.target, other));
+            let obstacle = obstacles.max_by_key(|(_, retry)| **retry == Retry::IsUseless);
+            let result = match obstacle.filter(|_| plan.waits) {
+                Some((other, retry)) => Err(plan.waiting_error(other, *retry)),
                 None => plan.apply(applier),
             };
             let Err(mut error) = result else {
-                outdated.extend(
-                    order.dependents(&plan.target).into_iter().filter(|_| plan.changes_outputs),
-                );
+                if plan.changes_outputs {
+                    outdated.extend(order.readers(&plan.target));
+                }
                 continue;
             };
             if has_new_inputs && error.code() == Code::PlanStale {
-                error = error.hint(new_plan_hint(&plan.target));
+                error = error.without_hints().hint(new_inputs_hint(&plan.target));
             }
-            blocked.insert(plan.target.clone());
+            let is_over =
+                matches!(error.code(), Code::PlanStale | Code::AppliedNotReady | Code::RolledBack);
+            let retry = if is_over { Retry::IsUseless } else { Retry::MayHelp };
+            blocked.insert(plan.target.clone(), retry);
             if refusal.is_some() {
                 applier.show_error(&error);
             }
             refusal.get_or_insert(error);
         }
-        outdated.into_iter().for_each(|target| applier.warn(&new_plan_hint(target)));
+        outdated.into_iter().for_each(|target| applier.warn(&new_inputs_hint(target)));
     }
 }
 
 impl ReadyPlan {
     fn apply(&self, applier: &mut dyn MergeApplier) -> Result<(), WorkflowError> {
-        applier.apply(&self.request).map_err(|error| match self.request.origin {
-            PlanOrigin::Merge(_) => error.hint(format!("no branch has this plan: run this job again to go on, or get its directory with `countersign ledger restore {}`", self.digest)),
-            PlanOrigin::Folder | PlanOrigin::Request(_) => error,
+        applier.apply(&self.request).map_err(|error| match (&self.new_plan_hint, &self.request.origin) {
+            (Some(hint), _) if error.code() == Code::PlanStale => error.without_hints().hint(hint),
+            (_, PlanOrigin::Merge(_)) => error.hint(format!("no branch has this plan: run this job again to go on, or get its directory with `countersign ledger restore {}`", self.digest)),
+            (_, PlanOrigin::Folder | PlanOrigin::Request(_)) => error,
         })
+    }
+
+    fn waiting_error(&self, earlier: &str, retry: Retry) -> WorkflowError {
+        let name = shell_quote(&self.name);
+        let hint = match &self.new_plan_hint {
+            Some(hint) if retry == Retry::IsUseless => {
+                format!(
+                    "that needs another plan; once {earlier} is right, plan this one again: {hint}"
+                )
+            }
+            Some(_) | None => {
+                format!(
+                    "apply a plan of {earlier}, then run this job again; the approvals are not used yet"
+                )
+            }
+        };
+        let message = format!("plans/{name} is not applied, because it comes after {earlier}");
+        WorkflowError::new(Code::NotApplyable, message).hint(hint)
     }
 }
 
-fn new_plan_hint(target: &str) -> String {
+fn new_inputs_hint(target: &str) -> String {
     let selection = target.replacen('/', " --target ", 1);
     format!(
         "{target} depends on outputs that this push changed: run `countersign plan --env {selection}`, and merge the new plan with its approvals"

@@ -1,4 +1,4 @@
-//! Finds the plans on the protected branch that were merged and not applied.
+//! Finds the plans of the checkout that are not applied.
 
 use std::path::PathBuf;
 
@@ -7,6 +7,7 @@ use countersign_core::document::ids::Digest;
 use countersign_gate::{OfflineChecks, Refusal, freeze, target_key};
 use countersign_manifest::document::basis::Basis;
 use countersign_manifest::document::receipt::Outcome;
+use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -15,18 +16,28 @@ use crate::ledger::selection::LedgerSelection;
 use crate::{Session, status};
 
 /// A plan that is not applied.
-pub struct Unapplied {
+pub(crate) struct Unapplied {
     /// Its folder.
-    pub path: PathBuf,
-    /// Whether an apply of it has stopped half-way, or is running.
-    pub is_begun: bool,
+    pub(crate) path: PathBuf,
+    pub(crate) progress: Progress,
+}
+
+/// How far the applies of a plan have come.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// Nothing is known to be written.
+    None,
+    /// One has stopped half-way, or is running.
+    Begun,
+    /// It is applied or given up, or needs no apply.
+    Over,
 }
 
 /// The plans of the checkout for which neither a receipt nor a ledger shows a completed apply.
 ///
 /// # Errors
 /// The folder of plans cannot be listed.
-pub fn plans(
+pub(crate) fn plans(
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Vec<Unapplied>, WorkflowError> {
@@ -63,24 +74,39 @@ pub(crate) fn carried_along(
 
 fn examine(path: PathBuf, trusted: &Trusted, session: &mut Session<'_>) -> Option<Unapplied> {
     let Ok(folder) = folder::open(&path, trusted.config.limits.max_plan_bytes, session) else {
-        return Some(Unapplied { path, is_begun: false });
+        return Some(Unapplied { path, progress: Progress::None });
     };
-    let (digest, selection) = (Digest::of(&folder.bytes), LedgerSelection::for_plan(&folder.bytes));
-    // Rules take effect by their merge.
-    let is_rules = selection.target.as_ref().is_some_and(|name| name.as_str() == RULES_TARGET);
-    if is_rules && folder.plan().is_ok_and(|plan| plan.document().effect.target.is_rules()) {
-        return None;
-    }
-    let is_over =
-        |outcome| matches!(outcome, Outcome::Applied | Outcome::NotReady | Outcome::Abandoned);
-    let newest = receipts::read_receipts(&folder, digest, &trusted.root).newest;
+    let newest = receipts::read_receipts(&folder, Digest::of(&folder.bytes), &trusted.root).newest;
     if newest.is_some_and(|receipt| is_over(receipt.outcome)) {
         return None;
     }
-    let ledger = selection.open_if_available(trusted, session).ok().flatten();
-    if ledger.as_ref().and_then(|ledger| ledger.outcome(digest)).is_some_and(is_over) {
-        return None;
+    let progress = progress(&folder.bytes, trusted, session);
+    (progress != Progress::Over).then_some(Unapplied { path, progress })
+}
+
+/// What the ledger says about a plan, or about a change that signs paths outside its plans.
+pub(crate) fn progress(document: &[u8], trusted: &Trusted, session: &mut Session<'_>) -> Progress {
+    let (digest, selection) = (Digest::of(document), LedgerSelection::for_plan(document));
+    // Rules take effect by their merge.
+    if selection.target.as_ref().is_some_and(|name| name.as_str() == RULES_TARGET)
+        && Plan::open(document.to_vec()).is_ok_and(|plan| plan.document().effect.target.is_rules())
+    {
+        return Progress::Over;
     }
-    let last = ledger.and_then(|ledger| ledger.attempts(digest).ok()?.pop());
-    Some(Unapplied { path, is_begun: last.is_some_and(|last| last.state.may_be_partial()) })
+    let Ok(Some(ledger)) = selection.open_if_available(trusted, session) else {
+        return Progress::None;
+    };
+    if ledger.outcome(digest).is_some_and(is_over) {
+        return Progress::Over;
+    }
+    let last = ledger.attempts(digest).ok().and_then(|mut attempts| attempts.pop());
+    if last.is_some_and(|last| last.state.may_be_partial()) {
+        Progress::Begun
+    } else {
+        Progress::None
+    }
+}
+
+fn is_over(outcome: Outcome) -> bool {
+    matches!(outcome, Outcome::Applied | Outcome::NotReady | Outcome::Abandoned)
 }

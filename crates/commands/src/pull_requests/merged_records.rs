@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use countersign_change::request::{
     RecordedMerge, RecordedMerges, Records, RequestError, RequestRef, WorkTree, fetch_beside,
-    fetch_newest_beside, is_document, merge_result, protected_tip, split_plan_path, taken_names,
+    fetch_newest_beside, is_document, merge_result, protected_tip, split_plan_path,
 };
 use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::Purpose;
@@ -23,7 +23,7 @@ use super::authors::fetch_push_records;
 use crate::Session;
 use crate::history::add_late_decisions;
 use crate::ledger::selection::LedgerSelection;
-use crate::plan_files::unapplied::Unapplied;
+use crate::outstanding::{OutstandingPlan, State};
 use crate::session::keys;
 use crate::status::emergencies;
 
@@ -107,7 +107,7 @@ pub fn record(
             requests.iter().for_each(|request| records.join(&request.records));
         }
     }
-    for (request, merge) in remaining_refs(tree, &recorded)? {
+    for (request, merge) in remaining_refs(tree, &recorded, &last)? {
         if merge.entry.last == last.as_str() && ids.contains(request.id.as_str()) {
             add_late_decisions(&mut records, &request);
         }
@@ -191,13 +191,13 @@ fn push(
     Ok(RecordedMerges::push(tree, &entry.last, envelope, records)?)
 }
 
-/// The refs of the pull requests that HEAD has merged, each with its merge.
-fn remaining_refs<'r>(
+/// The refs of the pull requests that `head` has merged, each with its merge.
+pub(crate) fn remaining_refs<'r>(
     tree: &WorkTree,
     recorded: &'r RecordedMerges,
+    head: &ObjectId,
 ) -> Result<Vec<(RequestRef, &'r RecordedMerge)>, RequestError> {
     let repository = tree.repository();
-    let head = repository.head()?.ok_or(RequestError::Unborn)?;
     let mut remaining = Vec::new();
     let ids: BTreeSet<&str> =
         recorded.all().iter().flat_map(|merge| &merge.entry.requests).map(String::as_str).collect();
@@ -205,7 +205,7 @@ fn remaining_refs<'r>(
         if let Some(merge) = recorded.of_request(&request)
             && let Ok(last) = merge.entry.last.parse()
             && repository.contains(&last)?
-            && repository.is_ancestor(&last, &head)?
+            && repository.is_ancestor(&last, head)?
         {
             remaining.push((request, merge));
         }
@@ -220,23 +220,11 @@ fn remaining_refs<'r>(
 /// [`RequestError`].
 pub fn unpack_unfinished(tree: &WorkTree) -> Result<(), RequestError> {
     let recorded = RecordedMerges::read(tree)?;
-    for (_, merge) in remaining_refs(tree, &recorded)? {
+    let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    for (_, merge) in remaining_refs(tree, &recorded, &head)? {
         // What cannot be unpacked has never been applied, and must not stop other pull requests.
         let _not_applicable = merge.records.unpack(tree);
     }
-    Ok(())
-}
-
-/// Leaves out the plans that the check of an open pull request has left in the same work tree.
-///
-/// # Errors
-/// [`RequestError`].
-pub fn retain_merged(plans: &mut Vec<Unapplied>, tree: &WorkTree) -> Result<(), RequestError> {
-    let mut merged = taken_names(tree, Some("HEAD"))?;
-    for merge in RecordedMerges::read(tree)?.all() {
-        merged.extend(merge.records.plan_names().into_iter().map(str::to_owned));
-    }
-    plans.retain(|plan| plan.is_begun || merged.iter().any(|name| plan.path.ends_with(name)));
     Ok(())
 }
 
@@ -246,16 +234,17 @@ pub fn retain_merged(plans: &mut Vec<Unapplied>, tree: &WorkTree) -> Result<(), 
 /// A push fails. The next job tries again.
 pub fn settle(
     tree: &WorkTree,
-    unapplied: &[Unapplied],
+    outstanding: &[OutstandingPlan],
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
     let recorded = RecordedMerges::read(tree)?;
-    for (request, _) in remaining_refs(tree, &recorded)? {
+    let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
+    for (request, _) in remaining_refs(tree, &recorded, &head)? {
         record_reviews(&request, tree, trusted)?;
-        let mut waiting = unapplied.iter().filter_map(|plan| plan.path.file_name()?.to_str());
+        let mut waiting = outstanding.iter().filter(|plan| plan.state != State::Superseded);
         let is_applied =
-            waiting.all(|name| request.records.directory_signing(tree, name).is_none());
+            waiting.all(|plan| request.records.directory_signing(tree, &plan.name).is_none());
         let awaits_review = !signed_for(Purpose::Emergency, &request.records, tree, trusted)?
             .is_empty()
             && !emergencies::unreviewed(trusted, session)?.is_empty();

@@ -24,6 +24,7 @@ use serde::Serialize;
 
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
+use crate::outstanding::ProtectedBranch;
 use crate::plan_files::receipts::{self, Receipts};
 use crate::plan_files::restore::open_even_if_recorded;
 use crate::plan_files::{changed_files, folder};
@@ -210,8 +211,32 @@ pub fn status(
                 one.merged_unapplied = is_merged;
             }
         }
+        if let Some(branch) = ProtectedBranch::open(session)? {
+            for status in found.iter_mut().filter(|status| is_open(status)) {
+                mark_if_superseded(status, &branch, &trusted, session);
+            }
+        }
     }
     Ok(found)
+}
+
+/// Nobody is told to approve or apply what later merges have changed.
+fn mark_if_superseded(
+    status: &mut PlanStatus,
+    branch: &ProtectedBranch,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) {
+    if let Some(examined) = &status.examined
+        && status.state != PlanState::Begun
+        && let Err(refusal) = branch.ensure_not_superseded(examined.plan(), trusted, session)
+        && refusal.code() == Code::PlanStale
+    {
+        status.state = PlanState::Stale;
+        status.merged_unapplied = false;
+        status.next = refusal.hints().join("; ");
+        status.refusals.insert(0, refusal);
+    }
 }
 
 /// Folders beneath `plans/` that hold a plan, or a change that signs paths outside its plans.

@@ -1,4 +1,5 @@
-//! The order in which targets are applied: each after those whose state it reads.
+//! The order in which targets are applied: each after those that `after` names, and those whose
+//! state it reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +17,8 @@ use crate::plan::{PlanRequest, modules};
 pub struct ApplyOrder {
     /// Each target's direct and indirect dependencies.
     upstream: BTreeMap<String, BTreeSet<String>>,
+    /// The later targets that read each target's state.
+    readers: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// The name of a proposal's target in an [`ApplyOrder`].
@@ -32,26 +35,33 @@ impl ApplyOrder {
             let target = connect::open_files(&proposal, (&project, trusted), session)?;
             links.insert(target_name(&proposal), target.state_links());
         }
-        Ok(Self::from_links(&links))
+        let mut order = Self::default();
+        for (environment, name, target) in trusted.config.all_targets() {
+            let later = format!("{environment}/{name}");
+            for earlier in trusted.config.applied_before(environment, target) {
+                order.add(&later, &earlier);
+            }
+        }
+        order.add_reads(&links);
+        Ok(order)
     }
 
     /// Modules can read each other's states. Then `after` wins, and a certain read over a possible one.
-    fn from_links(links: &BTreeMap<String, StateLinks>) -> Self {
-        let mut order = Self::default();
-        for (name, own) in links {
-            own.after.iter().for_each(|earlier| order.add(name, earlier));
-        }
+    fn add_reads(&mut self, links: &BTreeMap<String, StateLinks>) {
         for reads in [StateLinks::reads_from, StateLinks::may_read_from] {
             for (name, own) in links {
-                let earlier = links.iter().filter(|(_, other)| reads(own, other));
-                earlier.for_each(|(earlier, _)| order.add(name, earlier));
+                for (earlier, _) in links.iter().filter(|(_, other)| reads(own, other)) {
+                    self.add(name, earlier);
+                    if self.depends_on(name, earlier) {
+                        self.readers.entry(earlier.clone()).or_default().insert(name.clone());
+                    }
+                }
             }
         }
-        order
     }
 
     fn add(&mut self, later: &str, earlier: &str) {
-        if later == earlier || self.depends_on(earlier, later) {
+        if later == earlier || self.depends_on(earlier, later) || self.depends_on(later, earlier) {
             return;
         }
         let mut added = self.upstream.get(earlier).cloned().unwrap_or_default();
@@ -74,13 +84,9 @@ impl ApplyOrder {
         self.upstream.get(target).map_or(0, BTreeSet::len)
     }
 
-    /// The targets that must be applied after this one.
-    pub fn dependents(&self, target: &str) -> Vec<&str> {
-        self.upstream
-            .keys()
-            .map(String::as_str)
-            .filter(|one| self.depends_on(one, target))
-            .collect()
+    /// The targets that may read the outputs of this one.
+    pub fn readers(&self, target: &str) -> impl Iterator<Item = &str> {
+        self.readers.get(target).into_iter().flatten().map(String::as_str)
     }
 }
 
@@ -90,20 +96,22 @@ mod tests {
 
     #[test]
     fn dependencies_are_transitive_and_after_breaks_a_cycle() {
-        let links = |name: &str, reads: &str, after: Option<&str>| {
+        let links = |name: &str, reads: &str| {
             let state = |key: &str| [vec!["s3".to_owned(), key.to_owned()]].into();
-            let after = after.map(str::to_owned).into_iter().collect();
-            (name.to_owned(), StateLinks { provides: state(name), reads: state(reads), after })
+            (name.to_owned(), StateLinks { provides: state(name), reads: state(reads) })
         };
         let all = [
-            links("app", "*b", None),
-            links("db", "net", None),
-            links("net", "db", Some("db")),
-            links("web", "app", None),
-            links("dns", "other", None),
+            links("app", "*b"),
+            links("db", "net"),
+            links("net", "db"),
+            links("web", "app"),
+            links("dns", "other"),
         ];
-        let order = ApplyOrder::from_links(&all.into());
-        assert_eq!(order.dependents("db"), ["app", "net", "web"]);
+        let mut order = ApplyOrder::default();
+        order.add("net", "db");
+        order.add_reads(&all.into());
+        assert!(["app", "net", "web"].iter().all(|later| order.depends_on(later, "db")));
+        assert_eq!(Vec::from_iter(order.readers("db")), ["app", "net"]);
         assert_eq!(["db", "dns", "net", "app", "web"].map(|one| order.rank(one)), [0, 0, 1, 1, 2]);
     }
 }

@@ -39,6 +39,9 @@ pub struct CloudformationTarget {
     /// Template property and variable names that look like secrets but are not.
     #[serde(default)]
     pub not_secret: BTreeSet<String>,
+    /// Targets that are applied first, as `TARGET` or `ENVIRONMENT/TARGET`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
     /// Overrides the ledger for this target.
     pub ledger: Option<Ledger>,
 }

@@ -40,6 +40,9 @@ pub struct DirectoryTarget {
     pub namespaces: Option<Vec<Label>>,
     /// Whether cluster-scoped objects are in scope. Default: only if `namespaces` is omitted.
     pub cluster_scoped: Option<bool>,
+    /// Targets that are applied first, as `TARGET` or `ENVIRONMENT/TARGET`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
     /// Overrides the ledger for this target.
     pub ledger: Option<Ledger>,
     /// Policy folders, which never belong to a target.
@@ -62,6 +65,7 @@ impl DirectoryTarget {
             exclude: Exclude::default(),
             namespaces: None,
             cluster_scoped: None,
+            after: Vec::new(),
             ledger: None,
             policies: Vec::new(),
         }

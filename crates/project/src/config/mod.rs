@@ -13,6 +13,7 @@ mod limits;
 mod model;
 mod opentofu;
 mod external_access;
+mod order;
 mod overlap;
 mod path;
 mod parse_error;
@@ -210,6 +211,9 @@ pub struct Environment {
     /// with the Git host's review alone. By default every change needs signatures.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sign_from: Option<Class>,
+    /// Environments whose plans `ci merged` applies first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<Label>,
     /// Overrides the ledger for this environment.
     pub ledger: Option<Ledger>,
     /// Overrides `acceptable-denials` for this environment.
@@ -284,6 +288,9 @@ pub struct KubernetesTarget {
     /// Names of fields and variables that look like secrets but are not.
     #[serde(default)]
     pub not_secret: BTreeSet<String>,
+    /// Targets that are applied first, as `TARGET` or `ENVIRONMENT/TARGET`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
     /// Overrides the ledger for this target.
     pub ledger: Option<Ledger>,
 }

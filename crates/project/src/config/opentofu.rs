@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Config, Ledger, Target, TargetPath};
+use super::{Ledger, TargetPath};
 
 /// The program that plans and applies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -179,14 +179,6 @@ impl OpentofuTarget {
         self.variable_files.iter().chain(&self.backend_files).chain(&self.files)
     }
 
-    /// The entries of `after`, each as `ENVIRONMENT/TARGET`.
-    pub fn applied_after(&self, environment: &Label) -> Vec<String> {
-        let whole = |name: &String| {
-            if name.contains('/') { name.clone() } else { format!("{environment}/{name}") }
-        };
-        self.after.iter().map(whole).collect()
-    }
-
     /// Whether an environment variable is passed to the program.
     pub fn passes_env_var(&self, name: &str) -> bool {
         let own = (name.starts_with("TF_")
@@ -280,32 +272,6 @@ pub(super) fn validate_target(target: &OpentofuTarget) -> Result<(), String> {
         Some(name) => Err(format!("{name:?} is not a valid variable name")),
         None => Ok(()),
     }
-}
-
-/// Checks that a target's `after` names existing targets and does not lead back to it.
-pub(super) fn validate_order(
-    config: &Config,
-    environment: &Label,
-    name: &Label,
-) -> Result<(), String> {
-    let start = format!("{environment}/{name}");
-    let (mut pending, mut seen) = (vec![start.clone()], BTreeSet::new());
-    while let Some(next) = pending.pop() {
-        let found = next.split_once('/').and_then(|(environment, name)| {
-            let environment: Label = environment.parse().ok()?;
-            Some((config.target(&environment, &name.parse().ok()?).ok()?, environment))
-        });
-        let (target, environment) =
-            found.ok_or_else(|| format!("`after` leads to {next}, which is not a target"))?;
-        let Target::Opentofu(target) = target else { continue };
-        for earlier in target.applied_after(&environment) {
-            if earlier == start {
-                return Err(format!("`after` forms a cycle through {next}"));
-            }
-            pending.extend(seen.insert(earlier.clone()).then_some(earlier));
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

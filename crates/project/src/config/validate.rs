@@ -40,13 +40,16 @@ pub(super) fn check_settings(config: &Config) -> Result<(), ConfigError> {
             let message = "it needs `records = \"ref\"` under `[requests]`, which `countersign ci setup` sets for a new pipeline";
             return wrong(format!("environments.{name}.sign-from"), message.to_owned());
         }
+        if let Err(message) = super::order::validate_environment(config, name) {
+            return wrong(format!("environments.{name}"), message);
+        }
         if let Err(message) = environment.freezes.iter().try_for_each(super::Freeze::validate) {
             return wrong(format!("environments.{name}.freezes"), message);
         }
     }
     for (environment, name, target) in config.all_targets() {
         let part = format!("environments.{environment}.targets.{name}");
-        let order = super::opentofu::validate_order(config, environment, name);
+        let order = super::order::validate_target(config, environment, name);
         if let Err(message) = check_target(target).and(order) {
             return wrong(part, message);
         }

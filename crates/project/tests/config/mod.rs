@@ -438,3 +438,26 @@ fn a_bundle_is_a_folder_or_a_table() {
     let folder = format!("{TARGET}path = \"policy/x\"\n\n[policy]\nbundles = [{table}]\n");
     assert!(Config::parse(&folder).is_err());
 }
+
+#[test]
+fn after_orders_environments_and_targets_of_every_kind() {
+    let parse = |dev: &str, prod: &str, target: &str| {
+        Config::parse(&format!(
+            "{TARGET}path = 'prod'\n[environments.prod]\nafter = [{prod}]\n[environments.staging]\nafter = ['dev']\n\
+             [environments.dev]\nafter = [{dev}]\n[environments.dev.targets.web]\nkind = 'directory'\npath = 'dev'\nafter = [{target}]\n"
+        ))
+    };
+    // An environment without targets passes the order on.
+    let config = parse("", "'staging'", "").unwrap();
+    let (environment, _, target) = config.all_targets().last().unwrap();
+    assert_eq!(config.applied_before(environment, target), ["dev/web"]);
+    for (dev, prod, target, problem) in [
+        ("'prod'", "'staging'", "", "forms a cycle"),
+        ("", "'stagin'", "", "stagin, which is not an environment"),
+        ("", "'staging'", "'prod/manifests'", "forms a cycle"),
+        ("", "", "'api'", "dev/api, which is not a target"),
+    ] {
+        let error = parse(dev, prod, target).unwrap_err().to_string();
+        assert!(error.contains(problem), "{error}");
+    }
+}

@@ -10,8 +10,6 @@ pub struct StateLinks {
     pub provides: BTreeSet<Vec<String>>,
     /// The states that it reads.
     pub reads: BTreeSet<Vec<String>>,
-    /// The targets that the configuration puts first, as `ENVIRONMENT/TARGET`.
-    pub after: Vec<String>,
 }
 
 impl StateLinks {

@@ -13,6 +13,7 @@ use countersign_project::config::{Config, Edition};
 use countersign_project::trusted::Trusted;
 
 use super::{Findings, State};
+use crate::usual_order::usually_before;
 
 /// From Friday evening to Monday morning.
 const WEEKEND_HOURS: u32 = 64;
@@ -64,6 +65,7 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         }
     }
     check_edition(config, findings);
+    check_order(config, findings);
     findings.advise(
         config.approve_rule_changes,
         "changes of the rules (countersign.toml, trust.json, policies, CI) need approval",
@@ -148,6 +150,29 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
                 format!("{name} can be read"),
                 format!("{name} cannot be read"),
                 selection.open(trusted, session),
+            );
+        }
+    }
+}
+
+/// Suggests the usual order to a project that has none. It matters only where the pipeline applies.
+fn check_order(config: &Config, findings: &mut Findings) {
+    if config.environments.values().any(|environment| !environment.after.is_empty()) {
+        return;
+    }
+    for (name, environment) in &config.environments {
+        let earlier = usually_before(name, config);
+        let is_applied = environment.targets.values().any(|target| target.as_directory().is_none());
+        if is_applied && !earlier.is_empty() {
+            findings.add(
+                State::Advice,
+                format!(
+                    "{name} is applied even if the same merge fails in {}",
+                    earlier.join(" or ")
+                ),
+                format!(
+                    "put `after = {earlier:?}` under `[environments.{name}]` in countersign.toml"
+                ),
             );
         }
     }

@@ -4,7 +4,7 @@ mod agent;
 mod attributes;
 mod detect;
 mod discovered;
-mod environment_paths;
+mod environments;
 mod generators;
 mod join;
 mod newcomer;
@@ -166,7 +166,7 @@ pub fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, Workf
     let draft = scaffold::toml(&project, &id, &targets, &[], policies.folder);
     let draft = Config::parse(&draft).map_err(WorkflowError::general)?;
     let not_deployed = propose_not_deployed(&draft, &files);
-    let targets = environment_paths::add_to(targets, &draft, &files);
+    let targets = environments::add_to(targets, &draft, &files);
     let toml = scaffold::toml(&project, &id, &targets, &not_deployed.toml_lines(), policies.folder);
     // Validate the generated configuration, which also determines the ledger's name.
     let config = Config::parse(&toml).map_err(WorkflowError::general)?;

@@ -184,8 +184,7 @@ impl Preview for ModuleTarget<'_> {
         let found = self.sources().map(|Sources { code, checkout, .. }| {
             code.state_links(self.target, checkout, &checkout.storage.top)
         });
-        let after = self.target.applied_after(&self.proposal.environment);
-        StateLinks { after, ..found.unwrap_or_default() }
+        found.unwrap_or_default()
     }
 
     fn drift(

@@ -1,5 +1,5 @@
-//! Proposes `environments.ENV.paths`, which tells the verifier whose quorum a file needs. A file that no
-//! pattern matches needs all of them, so only what clearly belongs to one environment is listed.
+//! Proposes the table of each environment: its place in the order of applies, and `paths`, which tells
+//! the verifier whose quorum a file needs.
 
 use std::collections::BTreeSet;
 
@@ -9,25 +9,39 @@ use countersign_project::config::{Config, TargetPath};
 use countersign_render::discovery::repository::RepositoryFiles;
 
 use crate::targets::init::not_deployed::escape;
+use crate::usual_order::usually_before;
 
-/// Puts a table with `paths` before the targets of each environment, if there are several.
+/// Puts a table before the targets of each environment, if there are several.
 pub(super) fn add_to(mut targets: String, config: &Config, files: &RepositoryFiles) -> String {
     if config.environments.len() < 2 {
         return targets;
     }
     for name in config.environments.keys() {
+        let mut lines = String::new();
         let patterns = patterns_of(name, config, files);
-        let first_target = targets.find(&format!("[environments.{name}.targets."));
-        let Some(start) = first_target.filter(|_| !patterns.is_empty()) else { continue };
-        let list = serde_json::Value::from(patterns).to_string().replace("\",\"", "\", \"");
-        let table = format!(
-            "[environments.{name}]\n# Other files need the approvers of every environment.\npaths = {list}\n\n"
-        );
-        targets.insert_str(start, &table);
+        if !patterns.is_empty() {
+            lines += "# Other files need the approvers of every environment.\n";
+            lines += &format!("paths = {}\n", toml_list(patterns));
+        }
+        let earlier = usually_before(name, config);
+        if !earlier.is_empty() {
+            lines += "# `ci merged` applies those first. This does not order Flux or Argo CD.\n";
+            lines += &format!("after = {}\n", toml_list(earlier));
+        }
+        if let Some(start) = targets.find(&format!("[environments.{name}.targets."))
+            && !lines.is_empty()
+        {
+            targets.insert_str(start, &format!("[environments.{name}]\n{lines}\n"));
+        }
     }
     targets
 }
 
+fn toml_list(texts: impl Into<serde_json::Value>) -> String {
+    texts.into().to_string().replace("\",\"", "\", \"")
+}
+
+/// A file that no pattern matches needs all quorums, so only what clearly belongs to one environment is listed.
 fn patterns_of(environment: &Label, config: &Config, files: &RepositoryFiles) -> Vec<String> {
     let others = config.environments.keys().filter(|other| *other != environment);
     let of_others: BTreeSet<String> =

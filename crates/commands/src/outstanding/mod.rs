@@ -1,0 +1,225 @@
+//! Lists what is merged and not applied, for `ci merged`, `apply`, `status` and `drift`. It reads the
+//! protected branch, its records and the ledgers, and needs no credentials of a target.
+
+mod branch;
+mod superseded;
+
+use std::fmt;
+
+use countersign_change::request::RecordedMerge;
+use countersign_core::document::exit_code::Code;
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::Plan;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::{Untrusted, shell_quote};
+use countersign_verify::change::Change;
+
+pub use self::branch::Merge;
+pub(crate) use self::branch::ProtectedBranch;
+pub(crate) use self::superseded::{Supersession, is_written_after_merge};
+use crate::Session;
+use crate::plan_files::folder;
+use crate::plan_files::unapplied::{self, Progress};
+use crate::pull_requests::merged_records::remaining_refs;
+use crate::status::BEGUN_IN_PIPELINE;
+
+/// A merged plan that has no complete receipt.
+#[derive(Debug)]
+pub struct OutstandingPlan {
+    /// The name of its directory in `plans/`.
+    pub name: String,
+    /// What has brought it.
+    pub merge: Merge,
+    /// What is left to do.
+    pub state: State,
+}
+
+/// What is left to do about a merged plan.
+#[derive(Debug, PartialEq, Eq)]
+pub enum State {
+    /// No apply has written anything.
+    Unapplied,
+    /// An apply has stopped half-way, or is running.
+    Begun,
+    /// Later merges have changed or reverted all of it, so nothing is left.
+    Superseded,
+    /// They have changed a part of it. The text says how to plan the rest.
+    NeedsNewPlan(String),
+}
+
+impl ProtectedBranch {
+    /// The plans that the history of `head` has merged, and that are not applied.
+    ///
+    /// # Errors
+    /// Git fails, or the directory of plans cannot be listed.
+    pub(crate) fn outstanding(
+        &self,
+        head: &ObjectId,
+        trusted: &Trusted,
+        session: &mut Session<'_>,
+    ) -> Result<Vec<OutstandingPlan>, WorkflowError> {
+        let mut found = Vec::new();
+        for (_, recorded) in remaining_refs(&self.tree, &self.recorded, head)? {
+            let merge = Merge::of_entry(&recorded.entry)?;
+            for (name, bytes) in self.documents_to_apply(recorded)? {
+                let progress = unapplied::progress(&bytes, trusted, session);
+                if progress != Progress::Over {
+                    let state = self.state_of(bytes, &merge, progress, trusted, session);
+                    found.push(OutstandingPlan { name, merge: merge.clone(), state });
+                }
+            }
+        }
+        for unapplied::Unapplied { path, progress } in unapplied::plans(trusted, session)? {
+            let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+            if found.iter().any(|recorded| recorded.name == name) {
+                continue;
+            }
+            let Some(merge) = self.merge_that_commits(&name, head)? else { continue };
+            let folder = folder::open(&path, trusted.config.limits.max_plan_bytes, session);
+            let bytes = folder.map(|folder| folder.bytes).unwrap_or_default();
+            let state = self.state_of(bytes, &merge, progress, trusted, session);
+            found.push(OutstandingPlan { name, merge, state });
+        }
+        Ok(found)
+    }
+
+    /// The plans of a merge, and its change if that signs paths outside them. Each has its name.
+    fn documents_to_apply(
+        &self,
+        merge: &RecordedMerge,
+    ) -> Result<Vec<(String, Vec<u8>)>, WorkflowError> {
+        let (names, blobs): (Vec<&str>, Vec<&ObjectId>) =
+            merge.records.documents().into_iter().unzip();
+        let blobs = Vec::from_iter(blobs.into_iter().cloned());
+        let mut documents = Vec::new();
+        for (name, bytes) in names.into_iter().zip(self.tree.repository().blobs(&blobs, u64::MAX)?)
+        {
+            let bytes = bytes.unwrap_or_default();
+            if Change::parse(&bytes).ok().is_none_or(|change| change.has_other_paths()) {
+                documents.push((name.to_owned(), bytes));
+            }
+        }
+        Ok(documents)
+    }
+
+    fn state_of(
+        &self,
+        plan: Vec<u8>,
+        merge: &Merge,
+        progress: Progress,
+        trusted: &Trusted,
+        session: &mut Session<'_>,
+    ) -> State {
+        // Its lock stays until a job ends it.
+        if progress == Progress::Begun {
+            return State::Begun;
+        }
+        // The job reports what cannot be opened or compared.
+        let Ok(plan) = Plan::open(plan) else { return State::Unapplied };
+        match self.supersession(plan.document(), merge, trusted, session) {
+            Ok(Supersession::Whole) => State::Superseded,
+            Ok(Supersession::Part(_)) => State::NeedsNewPlan(new_plan_hint(plan.document(), merge)),
+            Ok(Supersession::None) | Err(_) => State::Unapplied,
+        }
+    }
+
+    /// Refuses a merged plan that would write what later merges have changed or reverted.
+    ///
+    /// # Errors
+    /// That refusal; or the later merges cannot be compared with the plan.
+    pub(crate) fn ensure_not_superseded(
+        &self,
+        plan: &Plan,
+        trusted: &Trusted,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        if !is_written_after_merge(plan.document(), &trusted.config) {
+            return Ok(());
+        }
+        let Some(merge) = self.merge_of(plan)? else { return Ok(()) };
+        self.supersession(plan.document(), &merge, trusted, session)?
+            .refuse(plan.document(), &merge)
+    }
+}
+
+impl Supersession {
+    /// An error, unless the plan is still true.
+    ///
+    /// # Errors
+    /// Later merges have changed some or all of it.
+    pub(crate) fn refuse(&self, plan: &PlanDocument, merge: &Merge) -> Result<(), WorkflowError> {
+        let name = &plan.proposal.name;
+        match self {
+            Self::None => Ok(()),
+            Self::Whole => Err(WorkflowError::new(
+                Code::PlanStale,
+                format!(
+                    "plans/{name} is superseded: later merges have changed or reverted all of it"
+                ),
+            )
+            .hint("nothing is left to apply; to bring the change back, open a new pull request")),
+            Self::Part(objects) => Err(WorkflowError::new(
+                Code::PlanStale,
+                format!("plans/{name} needs a new plan: later merges have changed a part of it"),
+            )
+            .because_all(objects.iter().map(|object| format!("{object} has changed since")))
+            .hint(new_plan_hint(plan, merge))),
+        }
+    }
+}
+
+/// How to plan what a merged plan has left undone.
+pub(crate) fn new_plan_hint(plan: &PlanDocument, merge: &Merge) -> String {
+    let selection =
+        format!("--env {} --target {}", plan.proposal.environment, plan.proposal.target);
+    let command = match &merge.base {
+        // A module is always planned as a whole.
+        _ if plan.effect.module().is_some() => format!("`countersign plan {selection}`"),
+        Some(base) => format!("`countersign plan --base {base} {selection}`"),
+        None => format!(
+            "`countersign plan --base COMMIT {selection}` with the commit before the pull request of {}",
+            merge.last
+        ),
+    };
+    format!("on a new branch, run {command}, and merge that plan with its approvals")
+}
+
+/// The plan, its merge and the next step, in one line.
+impl fmt::Display for OutstandingPlan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let plan = shell_quote(&format!("plans/{}", self.name));
+        match &self.state {
+            State::Begun => write!(f, "{plan} is begun, and not finished. {BEGUN_IN_PIPELINE}"),
+            State::Superseded => write!(f, "{plan} is superseded by later merges."),
+            State::NeedsNewPlan(hint) => {
+                write!(f, "{plan} is merged, and later merges have changed a part of it: {hint}.")
+            }
+            State::Unapplied if self.merge.requests.is_empty() => write!(
+                f,
+                "{plan} is merged, and not applied: merge a new approval, or see `countersign status {plan}`."
+            ),
+            State::Unapplied => write!(
+                f,
+                "{plan} is merged, and not applied: see `countersign status --requests`, approve its pull request again if it waits, and run its job again."
+            ),
+        }?;
+        write!(f, " Merge: {:.12}", self.merge.last.as_str())?;
+        for request in &self.merge.requests {
+            write!(f, ", pull request {}", Untrusted::name(request))?;
+        }
+        f.write_str(".")
+    }
+}
+
+/// What is left to do on the protected branch, as far as this clone has fetched it. Empty outside Git.
+///
+/// # Errors
+/// Git fails, or the directory of plans cannot be listed.
+pub fn list(session: &mut Session<'_>) -> Result<Vec<OutstandingPlan>, WorkflowError> {
+    let Some(branch) = ProtectedBranch::open(session)? else { return Ok(Vec::new()) };
+    let mut plans = branch.outstanding(&branch.tip, &session.trusted(false)?, session)?;
+    plans.retain(|plan| plan.state != State::Superseded);
+    Ok(plans)
+}
