@@ -112,6 +112,15 @@ fn production_follows_staging_and_waits_if_that_fails() {
 }
 
 #[test]
+fn a_failed_postcondition_is_not_ready_and_holds_production_back() {
+    let world = environments("true");
+    let condition = "input = \"two\"\n lifecycle {\n postcondition {\n condition = self.output != \"two\"\n error_message = \"Not healthy.\"\n }\n }\n provisioner";
+    world.edit("shared/next.tf", "provisioner", condition);
+    merge(&world).exits(22).says(&["Not healthy.", "because it comes after staging/app"]);
+    assert_eq!(world.shelf("order").unwrap(), "staging\n");
+}
+
+#[test]
 fn a_module_that_a_later_merge_has_reverted_is_not_applied() {
     let world = environments("true");
     merge_without_job(&world);

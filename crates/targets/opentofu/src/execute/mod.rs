@@ -18,7 +18,7 @@ use countersign_gate::apply::{Execute, ExecuteContext, Report, StopReason};
 use countersign_gate::observe;
 use countersign_ledger::Ledger;
 use countersign_manifest::document::effect::Change;
-use countersign_manifest::document::receipt::Fate;
+use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_manifest::document::root_module::{CHECK, EXTERNAL, OUTPUT};
 use countersign_plan::Plan;
 use countersign_project::{config, files};
@@ -229,6 +229,12 @@ impl ModuleExecutor<'_> {
         if followed.any_started() && !followed.any_completed() && self.is_plan_unchanged() {
             // The failure changed nothing, so the whole approved plan still applies.
             *report = initial_report(self.plan);
+        }
+        // A postcondition fails only after its resource is written.
+        if let Some((last, _)) = open.last()
+            && report.outcome() == Outcome::Applied
+        {
+            report.mark_not_ready(*last, "the program reported an error after its last change");
         }
         Err(module_error(ModuleError::Failed(failure)))
     }
