@@ -48,6 +48,15 @@ pub(crate) enum NeedsSignature {
     /// No rule knows what a change does, or a file cannot be read.
     #[error("the effect of {0} is not fully known")]
     Unknown(String),
+    /// The build is the same without the edit of a file.
+    #[error("the edit of {0} changes no object")]
+    NoEffect(String),
+    /// The deployer may not read the new file.
+    #[error("{0} moves to another file")]
+    Moved(String),
+    /// Trying each file by itself would take too long.
+    #[error("more than {0} files are edited")]
+    TooManyFiles(usize),
 }
 
 fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), NeedsSignature> {

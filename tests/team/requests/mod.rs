@@ -14,6 +14,7 @@ mod github;
 mod guards;
 mod kept;
 mod key_recovery;
+mod unsigned;
 mod untrusted_endpoints;
 pub(crate) mod pipeline;
 mod planned;

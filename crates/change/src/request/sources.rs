@@ -84,6 +84,30 @@ impl ChangeSet {
         self.sources.values().filter(|source| source.readers.contains(target))
     }
 
+    /// Whether an edit leaves the objects of an environment as they are: all its targets are rendered or
+    /// plain manifests, and those that read the path come out the same. A target that was not built says
+    /// nothing against that.
+    pub fn leaves_unchanged(
+        &self,
+        environment: &Label,
+        source: &ChangedSource,
+        config: &Config,
+    ) -> bool {
+        let is_unchanged = |name: &Label, target: &Target| {
+            let name = (environment.clone(), name.clone());
+            let has_objects = (target.as_directory().is_some() || target.as_cluster().is_some())
+                && target.render_command().is_none()
+                && !target.is_release();
+            let is_same = self.built.get(&name).is_some_and(|built| built.files.is_empty());
+            has_objects && !self.is_unbuilt(&name) && (is_same || !source.readers.contains(&name))
+        };
+        let targets = config.environments.get(environment).map(|known| &known.targets);
+        !source.has_unknown_effect
+            && !source.folders.contains(environment)
+            && targets
+                .is_some_and(|all| all.iter().all(|(name, target)| is_unchanged(name, target)))
+    }
+
     /// Whether `plans` together have the diffs of the paths of `wanted`, and only diffs that fit. Their
     /// hunks may differ from those, if they were planned on another base.
     pub fn have_same_sources(&self, plans: &[&PlanDocument], wanted: &[SourceEdit]) -> bool {

@@ -7,6 +7,7 @@ use countersign_change::request::{ChangeSet, ChangedSource};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::SourceEdit;
+use countersign_manifest::document::basis::Basis;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::object::display_id;
@@ -70,6 +71,11 @@ pub(super) fn account(
             let is_other_file = (other_files.iter())
                 .any(|text| text.environment == *environment && text.paths.contains(path));
             let binding = signed.binding(source, environment, changes);
+            if matches!(binding, Binding::Missing)
+                && needs_nobody(path, environment, changes, plans, config)
+            {
+                continue;
+            }
             if is_other_file || !told.contains(path) {
                 let missing = signed.why_missing(source, environment);
                 record(coverage, changes, path, binding, missing, is_other_file);
@@ -91,6 +97,13 @@ pub(super) fn account(
     // Policies have judged the objects of a plan, so it must not have left any out.
     for text in other_files.iter().filter(|_| changes.not_built.is_empty()) {
         let Some(signed) = signed.get(&text.environment) else { continue };
+        if text
+            .paths
+            .iter()
+            .all(|path| needs_nobody(path, &text.environment, changes, plans, config))
+        {
+            continue;
+        }
         let documents: Vec<_> = signed.plans.iter().map(|one| one.plan.document()).collect();
         // A path that a plan binds by its whole text has no diff either, and is no reason to refuse.
         let is_reported = text.paths.iter().any(|path| {
@@ -110,6 +123,30 @@ pub(super) fn account(
             planned: false,
         });
     }
+}
+
+/// Whether an environment with `sign-from` stays as it is, while the edit of a path shows in a plan of
+/// another that passes unsigned. It may override the edited value, or not read the path.
+fn needs_nobody(
+    path: &str,
+    environment: &Label,
+    changes: &ChangeSet,
+    plans: &[OfferedPlan<'_>],
+    config: &Config,
+) -> bool {
+    let passes_unsigned = |offered: &OfferedPlan<'_>| {
+        offered.approved
+            && offered
+                .checks
+                .is_some_and(|checks| matches!(checks.basis(), Some(Basis::Unsigned(_))))
+            && offered.plan.document().proposal.sources.iter().any(|edit| edit.path == path)
+    };
+    config.sign_from(environment).is_some()
+        && plans.iter().any(passes_unsigned)
+        && changes
+            .sources
+            .get(path)
+            .is_some_and(|source| changes.leaves_unchanged(environment, source, config))
 }
 
 /// Without builds it is not known whose quorum a path needs. It is uncovered if nobody has signed it.

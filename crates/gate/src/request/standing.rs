@@ -21,8 +21,8 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::check::{CheckInputs, Stage};
 use super::examine::ExaminedPlan;
-use super::replacements;
 use super::surroundings::Surroundings;
+use super::{own_effects, replacements};
 use crate::standing::{FOLDER, Standing, StandingError, StandingFolder, TERMS_FILE};
 use crate::unsigned::NeedsSignature;
 use crate::{
@@ -193,9 +193,22 @@ impl Unplanned<'_> {
                 return standing;
             }
         }
-        self.ensure_may_be_unsigned()
-            .map_err(|reason| Refusal::NotUnsigned(reason.to_string()).to_error(""))?;
-        self.examine(plan, &Submission::Unsigned(self.merge.clone()), surroundings)
+        let refuse = |reason: NeedsSignature| Refusal::NotUnsigned(reason.to_string()).to_error("");
+        self.ensure_may_be_unsigned().map_err(refuse)?;
+        let examined =
+            self.examine(plan, &Submission::Unsigned(self.merge.clone()), surroundings)?;
+        // This builds once for each file, so it comes last.
+        if self.target.render_settings().is_some()
+            && let Some(reason) = own_effects::find_idle_source(
+                &self.sources,
+                self.changes,
+                self.inputs,
+                surroundings,
+            )?
+        {
+            return Err(refuse(reason));
+        }
+        Ok(examined)
     }
 
     fn has_sign_from(&self) -> bool {
@@ -217,11 +230,8 @@ impl Unplanned<'_> {
                 return Err(NeedsSignature::NoSetting(strict.clone()));
             }
         }
-        // An edit of a plain file that changes no object may be one of a comment that is code.
-        if self.target.render_settings().is_none()
-            && let Some(file) = self.edits.files.iter().find(|file| changes_nothing(file))
-        {
-            return Err(NeedsSignature::Unknown(file.path.clone()));
+        if self.target.render_settings().is_none() {
+            own_effects::ensure_in_plain_files(&self.edits)?;
         }
         Ok(())
     }
