@@ -50,7 +50,7 @@ pub(super) struct ApproveArgs {
     #[arg(long, value_name = "HEX", value_delimiter = ',')]
     digest: Vec<Digest>,
     /// With --digest, confirm that the plan has these effects: `outage`, `data-loss`,
-    /// `effect-unknown`, separated by commas
+    /// `effect-unknown`, separated by commas. `rejection` confirms one whose key is revoked since
     #[arg(long, value_delimiter = ',', value_name = "CLASS", value_parser = parse_acknowledgement)]
     acknowledge: Vec<Acknowledgement>,
     /// Accept the denials of these built-in policies for this plan, such as
@@ -106,6 +106,7 @@ pub(super) fn parse_duration(text: &str) -> Result<i64, String> {
 fn parse_acknowledgement(text: &str) -> Result<Acknowledgement, String> {
     match text {
         "effect-unknown" => Ok(Acknowledgement::EffectUnknown),
+        "rejection" => Ok(Acknowledgement::Rejection),
         class => parse_class(class).map(Acknowledgement::Class),
     }
 }

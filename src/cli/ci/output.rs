@@ -141,6 +141,9 @@ fn render_comment(
             text.push_str(&format!("Rejected by {principal}: “{}”\n\n", prose(reason, masker)));
         }
     }
+    for sentence in checked.lapsed_decisions.iter().take(MAX_LISTED) {
+        text.push_str(&format!("{}\n\n", prose(sentence, masker)));
+    }
     text.extend(event.warnings.iter().map(|warning| format!("> {}\n\n", prose(warning, masker))));
     let outside = coverage.outside();
     if !outside.is_empty() {

@@ -544,3 +544,37 @@ a_reused_work_tree_makes_no_open_pull_request_merged() {
   COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 0 countersign ci merged --base HEAD^
   lacks 'is merged, and not applied'
 }
+
+no_decision_ends_without_a_word() {
+  team github
+  as carol && branch web && web 3 1.0 && push
+  sign web
+  as carol && web 4 1.0 && push
+  exits 11 check web carol
+  grep -F "The approval by bob no longer counts" "$ROOT/comment.md"
+  approve bob web
+  exits 0 check web carol
+  exits 1 grep -F "no longer counts" "$ROOT/comment.md"
+  land web
+  rules less sign_from
+
+  as carol && branch tag && web 4 1.1 && push
+  exits 0 check tag carol
+  reject bob tag
+  ssh-keygen -q -t ed25519 -N '' -f "$ROOT/new-key"
+  new_key() {
+    countersign trust add bob --key "$ROOT/new-key.pub" --role approver
+    countersign trust revoke "$(ssh-keygen -lf "$ROOT/bob/.ssh/id_ed25519.pub" | cut -d ' ' -f 2)"
+  }
+  rules key new_key
+  exits 11 check tag carol
+  grep -F "bob rejected this pull request" "$ROOT/comment.md"
+  digests=$(grep -oE 'sha256 [0-9a-f]{64}' "$ROOT/comment.md" | cut -c 8- | paste -sd ,)
+  as alice
+  exits 1 countersign approve --pr tag --digest "$digests"
+  says "not today" "--acknowledge rejection"
+  exits 0 countersign approve --pr tag --digest "$digests" --acknowledge rejection
+  exits 0 check tag carol
+  grep -F "bob rejected this pull request" "$ROOT/comment.md"
+  land tag
+}

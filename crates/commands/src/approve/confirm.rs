@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use countersign_change::request::LapsedRejection;
 use countersign_core::document::denial::Denial;
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::effect::{Class, Flag};
@@ -42,6 +43,27 @@ pub(super) fn confirm(
         denials.filter(|denial| !args.accept.contains(&denial.rule)).cloned().collect();
     let plans: Vec<&Plan> = plans.iter().map(|reviewed| reviewed.examined.plan()).collect();
     Question::new(&plans, &unnamed).ask(session)
+}
+
+/// Shows the rejections that no longer count, and fails unless the person confirms having seen them.
+pub(super) fn confirm_lapsed_rejections(
+    rejections: &[LapsedRejection],
+    args: &ApproveRequest,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    for rejection in rejections {
+        session.warn(&Untrusted::prose(&rejection.to_string()).to_string());
+    }
+    if rejections.is_empty()
+        || args.acknowledge.contains(&Acknowledgement::Rejection)
+        || (args.digest.is_empty()
+            && session.can_prompt()
+            && session.confirms("That rejection no longer counts. Go on to the review? [y/N]"))
+    {
+        return Ok(());
+    }
+    Err(WorkflowError::new(Code::Error, "the pull request was rejected with a key that no longer counts")
+        .hint("ask whether the objection still holds; to sign all the same, pass `--acknowledge rejection`"))
 }
 
 /// Shows one review of all plans, and says what the signatures cover.
@@ -124,7 +146,7 @@ fn check_acknowledgements(
 ) -> Result<(), WorkflowError> {
     let (message, condition) = match dangers(plan).find(|danger| !args.acknowledge.contains(danger))
     {
-        None => return Ok(()),
+        None | Some(Acknowledgement::Rejection) => return Ok(()),
         Some(Acknowledgement::Class(class)) => (
             format!("the plan has changes of class {class}, and --acknowledge does not name it"),
             "if this is intended",
@@ -137,6 +159,7 @@ fn check_acknowledgements(
     let option = |danger| match danger {
         Acknowledgement::Class(class) => format!("--acknowledge {class}"),
         Acknowledgement::EffectUnknown => "--acknowledge effect-unknown".to_owned(),
+        Acknowledgement::Rejection => "--acknowledge rejection".to_owned(),
     };
     let options: BTreeSet<String> =
         all.iter().flat_map(|reviewed| dangers(reviewed.examined.plan())).map(option).collect();

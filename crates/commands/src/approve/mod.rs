@@ -81,6 +81,8 @@ pub enum Acknowledgement {
     Class(Class),
     /// Changes whose effect is unknown.
     EffectUnknown,
+    /// A rejection whose key is revoked since.
+    Rejection,
 }
 
 /// The options of a rejection.

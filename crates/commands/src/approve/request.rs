@@ -38,7 +38,7 @@ pub fn approve(
         session.warn_of_expiry(&trusted.root);
         let store = DecisionStore::open(&origin, name)?;
         ensure_not_too_late(&origin, store.request(), trusted)?;
-        let RequestPlans { plans, unplanned, standing, rejections, files } =
+        let RequestPlans { plans, unplanned, standing, rejections, lapsed_rejections, files } =
             origin.plans(store.request(), trusted, session)?;
         let person = keys::load_person(args.key.as_deref(), false, trusted, session)?;
         for Approval { principal, reason, .. } in rejections.values() {
@@ -49,6 +49,7 @@ pub fn approve(
         if plans.is_empty() && standing.is_empty() && withdrawal.is_none() {
             return Err(store.no_plan_error()?);
         }
+        confirm::confirm_lapsed_rejections(&lapsed_rejections, args, session)?;
         warn_of_unplanned(&plans, &unplanned, session);
         // On a branch, it takes an approval of a plan to withdraw the rejection of that plan.
         let needs_no_approval = withdrawal.is_some() && matches!(store, DecisionStore::Ref(_));

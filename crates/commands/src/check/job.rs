@@ -110,6 +110,7 @@ impl RequestJob<'_> {
         let mut reasons = Vec::new();
         // What passes without signatures gets no plan. Errors show in the last check.
         if (!self.trusted.standing.is_empty() || config.passes_unsigned_changes())
+            && !store.has_lapsed_rejection(self)?
             && let Ok(unplanned) = check(self.inputs(RecordPlace::COMMITTED), session)
         {
             let has_own_plans = unplanned.found.plans.iter().any(|plan| plan.made_from().is_none());

@@ -47,6 +47,8 @@ pub struct PullRequestCheck {
     pub found: RequestCheck,
     /// The number of the pull request, if its plans are in its ref. Hints then name no directory.
     pub number_with_ref: Option<u64>,
+    /// Says for each approval and rejection that no longer counts why not. Untrusted text.
+    pub lapsed_decisions: Vec<String>,
     /// The folder of plans, as the user would type it.
     pub(super) plans_folder: PathBuf,
 }
@@ -80,7 +82,12 @@ pub fn check(
     session: &mut Session<'_>,
 ) -> Result<PullRequestCheck, WorkflowError> {
     let found = request::check(inputs, &mut Checkout::new(inputs, session))?;
-    Ok(PullRequestCheck { found, number_with_ref: None, plans_folder: plans_folder(session)? })
+    Ok(PullRequestCheck {
+        found,
+        number_with_ref: None,
+        lapsed_decisions: Vec::new(),
+        plans_folder: plans_folder(session)?,
+    })
 }
 
 /// Examines a plan of an earlier push that has new approvals.

@@ -61,6 +61,26 @@ impl RecordStore {
         !matches!(self, Self::ReadOnly(_))
     }
 
+    /// Whether a rejection that no longer counts keeps the pull request from passing without signatures.
+    pub(super) fn has_lapsed_rejection(&self, job: &RequestJob<'_>) -> Result<bool, RequestError> {
+        let Self::Ref(beside) = self else { return Ok(false) };
+        Ok(!beside.records.lapsed_rejections(job.tree, job.trusted)?.is_empty())
+    }
+
+    /// A sentence for each decision that no longer counts.
+    fn describe_lapsed_decisions(&self, job: &RequestJob<'_>) -> Result<Vec<String>, RequestError> {
+        let Self::Ref(beside) = self else { return Ok(Vec::new()) };
+        let rejections = beside.records.lapsed_rejections(job.tree, job.trusted)?;
+        let mut sentences = Vec::from_iter(rejections.iter().map(ToString::to_string));
+        // Anybody can write the history of a ref, and one that cannot be read stops no check.
+        for person in beside.earlier_approvers(job.tree, job.trusted).unwrap_or_default() {
+            sentences.push(format!(
+                "The approval by {person} no longer counts, because the plans have changed since it was given."
+            ));
+        }
+        Ok(sentences)
+    }
+
     /// What new plans are named after. The records branch keeps them all, so there they get the number.
     pub(super) fn name_for_plans(&self, branch: String) -> String {
         match self.number() {
@@ -145,6 +165,7 @@ impl RecordStore {
         merged_records::unpack_unfinished(job.tree)?;
         let mut checked = check(job.inputs(RecordPlace::Ref(records)), session)?;
         checked.number_with_ref = self.number().or(job.number);
+        checked.lapsed_decisions = self.describe_lapsed_decisions(job)?;
         if planned.changes.is_some() {
             ensure_committed_plans_fit(&checked, &planned.names, job.tree)?;
         }

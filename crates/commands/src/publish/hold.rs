@@ -74,8 +74,12 @@ impl Cause {
     pub(super) fn of_refusal(Admission { check, left_out, .. }: Admission) -> Self {
         let is_uncovered = matches!(check.judgement.mergeable(), Err(Objection::Uncovered));
         let until = end_of_freeze(&check).filter(|_| is_uncovered);
-        let check =
-            PullRequestCheck { number_with_ref: None, found: check, plans_folder: "plans".into() };
+        let check = PullRequestCheck {
+            number_with_ref: None,
+            lapsed_decisions: Vec::new(),
+            found: check,
+            plans_folder: "plans".into(),
+        };
         let mut reasons = Vec::new();
         if let Err(error) = check.verdict() {
             // That message only counts the files, which follow.

@@ -131,7 +131,7 @@ pub fn check(
         let changes = &request.changes;
         plans.extend(examine_in_request(name, &files, editors, changes, inputs, surroundings)?);
     }
-    let Request { changes, mut rejections, .. } = request;
+    let Request { changes, mut rejections, lapsed_rejections, .. } = request;
     // A ref can change after the check, and no diff shows it. So it brings no plan of its own accord, which
     // would be applied without anybody knowing its author.
     if inputs.place.is_ref() {
@@ -151,6 +151,11 @@ pub fn check(
     // Before the merge, a rejected request keeps its cover, so that withdrawing the rejection is enough.
     let not_standing = if stage == Stage::Merged && !rejections.is_empty() {
         Vec::new()
+    } else if !lapsed_rejections.is_empty() {
+        let may_pass_unsigned =
+            !trusted.standing.is_empty() || trusted.config.passes_unsigned_changes();
+        let reason = "a pull request that was rejected needs signatures, even if that rejection no longer counts";
+        Vec::from_iter(may_pass_unsigned.then(|| reason.to_owned()))
     } else {
         standing::cover(&changes, &mut plans, inputs, standing::Ledgers::Asked, surroundings)?
     };

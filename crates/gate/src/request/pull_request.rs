@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use countersign_change::request::{
-    Authors, ChangeSet, Records, RequestError, WorkTree, editors, merge_result,
+    Authors, ChangeSet, LapsedRejection, Records, RequestError, WorkTree, editors, merge_result,
 };
 use countersign_core::document::statement::Approval;
 use countersign_core::trust::quorum::Editors;
@@ -19,6 +19,8 @@ pub struct Request {
     pub changes: ChangeSet,
     /// The rejections of the whole pull request in its ref, by their paths in the project.
     pub rejections: BTreeMap<String, Approval>,
+    /// Those that no longer count. They leave the decision to people who have seen them.
+    pub lapsed_rejections: Vec<LapsedRejection>,
     authors: Authors,
 }
 
@@ -49,7 +51,12 @@ impl Request {
             Stage::Open => Authors::of_request(repository, base, head, trusted)?,
             Stage::Queued | Stage::Merged => Authors::of_merge(repository, base, head, trusted)?,
         };
-        Ok(Self { changes, rejections: beside.rejections(tree, trusted)?, authors })
+        Ok(Self {
+            changes,
+            rejections: beside.rejections(tree, trusted)?,
+            lapsed_rejections: beside.lapsed_rejections(tree, trusted)?,
+            authors,
+        })
     }
 
     /// The people who made the edits that a plan is about. They do not count as its approvers.

@@ -2,6 +2,7 @@
 //!
 //! A [`super::RecordSet`] joins them with what the pull request has committed.
 
+mod lapsed;
 mod matching;
 mod merges;
 mod records;
@@ -16,6 +17,7 @@ use countersign_project::git::{
 };
 use countersign_verify::beside::{RECORDS_BRANCH, REQUEST_REFS};
 
+pub use lapsed::LapsedRejection;
 pub use matching::are_diffs_of;
 pub use merges::{RecordedMerge, RecordedMerges};
 pub use records::Records;

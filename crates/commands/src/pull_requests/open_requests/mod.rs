@@ -9,8 +9,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use countersign_change::request::{
-    ChangeSet, Destination, Identity, RemoteBranches, RequestError, RequestId, WorkTree,
-    push_commit,
+    ChangeSet, Destination, Identity, LapsedRejection, RemoteBranches, RequestError, RequestId,
+    WorkTree, push_commit,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Approval;
@@ -52,6 +52,8 @@ pub(crate) struct RequestPlans {
     pub(crate) standing: RequestStanding,
     /// The rejections in its ref, by their paths in the project.
     pub(crate) rejections: BTreeMap<String, Approval>,
+    /// Those that no longer count.
+    pub(crate) lapsed_rejections: Vec<LapsedRejection>,
     pub(crate) files: Scratch,
 }
 
@@ -172,7 +174,14 @@ impl Origin {
             }
         }
         let standing = RequestStanding::read(changes, tree, &files, trusted, session.now())?;
-        Ok(RequestPlans { plans, unplanned, standing, rejections: read.rejections, files })
+        Ok(RequestPlans {
+            plans,
+            unplanned,
+            standing,
+            rejections: read.rejections,
+            lapsed_rejections: read.lapsed_rejections,
+            files,
+        })
     }
 
     /// Whether the protected branch had a plan of this name before the request left it.
