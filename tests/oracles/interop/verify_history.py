@@ -14,7 +14,7 @@ from pathlib import Path
 from verify_history_beside import read_entries
 from verify_history_formats import File, Json, Tree, parse_time
 from verify_history_line import Line
-from verify_history_route import find_line
+from verify_history_route import find_line, oldest_bypassed
 from verify_history_rules import readable_rules
 
 
@@ -29,21 +29,31 @@ def read_trees(commits: list[Json], parents: list[list[int]], project: Json) -> 
     return [{path: File(**file) for path, file in files.items() if file} for files in listings]
 
 
-def read_line(vector: Json, project: Json) -> Line:
-    commits, beside = vector["commits"], vector.get("beside", {})
+def read_line(vector: Json, project: Json, tip: int) -> tuple[Line, int | None]:
+    """The line that ends with a commit, and the oldest recorded merge that it leaves out."""
+    commits, beside = vector["commits"][: tip + 1], vector.get("beside", {})
     parents = [commit.get("parents", [n - 1] if n else []) for n, commit in enumerate(commits)]
     trees = read_trees(commits, parents, project)
     records = as_sets(beside.get("records", []))
-    ids = beside.get("ids", [])
+    ids = beside.get("ids", [])[: tip + 1]
     entries = read_entries(records, {name: n for n, name in enumerate(ids)})
-    line = find_line(parents, entries, readable_rules(trees))
-    positions = {ids[n]: position for position, n in enumerate(line) if n < len(ids)}
-    return Line(
-        trees=[trees[n] for n in line],
-        dates=[parse_time(commits[n]["time"]) for n in line],
+    rules = readable_rules(trees)
+    numbers = find_line(parents, entries, rules)
+    positions = {ids[n]: position for position, n in enumerate(numbers) if n < len(ids)}
+    line = Line(
+        trees=[trees[n] for n in numbers],
+        dates=[parse_time(commits[n]["time"]) for n in numbers],
         entries=read_entries(records, positions),
         refs=as_sets(beside.get("refs", [])),
     )
+    return line, oldest_bypassed(parents, entries, rules)
+
+
+def passes(vector: Json, project: Json) -> bool:
+    line, bypassed = read_line(vector, project, len(vector["commits"]) - 1)
+    if bypassed is not None and read_line(vector, project, bypassed)[0].is_valid():
+        return False
+    return line.is_valid()
 
 
 def main(directory: Path) -> int:
@@ -52,7 +62,7 @@ def main(directory: Path) -> int:
     disagreements = [
         f"{name}: expected passed = {vector['passed']}"
         for name, vector in sorted(vectors.items())
-        if read_line(vector, project).is_valid() != vector["passed"]
+        if passes(vector, project) != vector["passed"]
     ]
     print("\n".join(disagreements) or f"{len(vectors)} vectors agree")
     return 1 if disagreements else 0

@@ -69,10 +69,19 @@ def find_line(parents: list[list[int]], entries: list[Entry], rules: dict[int, R
     route = follow_goals(parents, entries)
     for detour in route.detours:
         older, (entry, *newer) = entries[: detour.entry], entries[detour.entry :]
-        both = [rules[n] for n in (detour.first_parent, detour.taken_parent) if n in rules]
-        highest = max((each.trust.version for each in both), default=None)
-        newest = [each for each in both if each.trust.version == highest]
-        is_valid = bool(newest) and all(entry.is_valid(each) for each in newest)
+        both = (detour.first_parent, detour.taken_parent)
+        is_valid = all(parent in rules and entry.is_valid(rules[parent]) for parent in both)
         if not is_valid or skipped_by(detour, route, parents) & {each.last for each in older}:
             return find_line(parents, older + newer, rules)
     return route.commits
+
+
+def oldest_bypassed(
+    parents: list[list[int]], entries: list[Entry], rules: dict[int, Rules]
+) -> int | None:
+    """The `last` of the oldest valid entry that the tip has and the line leaves out."""
+    left_out = ancestors_of_each(parents)[-1] - set(find_line(parents, entries, rules))
+    for entry in entries:
+        if entry.last in left_out and entry.base in rules and entry.is_valid(rules[entry.base]):
+            return entry.last
+    return None

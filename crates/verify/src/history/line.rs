@@ -43,27 +43,21 @@ pub fn find_line<'g>(
                 successors(Some(detour.first_parent), |commit| graph.get(commit)?.first().copied());
             let skipped: HashSet<&str> =
                 side.take_while(|commit| !on_line.contains(commit)).collect();
-            let parents = [detour.first_parent, detour.taken_parent].map(&mut trust_at);
+            let envelope = claimed.get(detour.entry).map_or(&[][..], |(_, envelope)| envelope);
+            // The side that is left must agree. Otherwise an entry could lead to keys that vouch for it, or
+            // around the revocation of its own key.
             entries.range(..detour.entry).any(|(_, older)| skipped.contains(older.last.as_str()))
-                || claimed
-                    .get(detour.entry)
-                    .is_none_or(|(_, envelope)| !is_signed_by_newest(envelope, &parents))
+                || !is_valid(envelope, trust_at(detour.first_parent))
+                || !is_valid(envelope, trust_at(detour.taken_parent))
         });
         let Some(detour) = refused else { return line };
         entries.remove(&detour.entry);
     }
 }
 
-/// Whether an entry is valid in each parent that has the newest `trust.json`.
-///
-/// So an entry cannot lead around the revocation of its own key. Neither can a merge hide recorded
-/// merges behind a first parent that is older than the key.
-fn is_signed_by_newest(envelope: &[u8], parents: &[Option<(Label, TrustRoot)>]) -> bool {
-    let readable = parents.iter().flatten();
-    let Some(newest) = readable.clone().map(|(_, root)| root.version()).max() else { return false };
-    readable
-        .filter(|(_, root)| root.version() == newest)
-        .all(|(project, root)| MergeEntry::verified(envelope, project, root).is_some())
+/// Whether an entry is valid under the name and the `trust.json` of a commit.
+pub(super) fn is_valid(envelope: &[u8], trust: Option<(Label, TrustRoot)>) -> bool {
+    trust.is_some_and(|(project, root)| MergeEntry::verified(envelope, &project, &root).is_some())
 }
 
 /// The line that the entries claim, oldest first, and its detours, newest first.

@@ -10,7 +10,7 @@ mod judge;
 pub mod line;
 mod project;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use countersign_core::instant::Instant;
 use thiserror::Error;
@@ -18,7 +18,7 @@ use thiserror::Error;
 use self::documents::Documents;
 use self::fetched::FetchedRecords;
 use self::judge::{Judge, Line};
-use self::line::{Graph, find_line};
+use self::line::{Graph, find_line, is_valid};
 use self::project::Project;
 pub use self::project::RulesError;
 use crate::git::{Commit, GitError, Repository};
@@ -81,6 +81,29 @@ fn verify_merges(
     range: Range<'_>,
     commits_per_merge: usize,
 ) -> Result<Report, HistoryError> {
+    let (mut report, bypassed) = verify_line(repository, range, commits_per_merge)?;
+    // A merge can have an old commit as its first parent, and so take back all that came after it. Only
+    // a signed history shows that, because anybody can write commits whose own keys vouch for an entry.
+    if let Some(last) = bypassed.filter(|_| report.passed) {
+        let recorded = Range { tip: &last, pull_request: None, ..range };
+        match verify_line(repository, recorded, commits_per_merge) {
+            Ok((side, _)) if side.passed => {
+                let reason = format!("the branch leads past the recorded merge {last}");
+                report.stop(&report.tip.clone(), reason);
+            }
+            Ok(_) | Err(HistoryError::NotOnBranch(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(report)
+}
+
+/// Also returns the last commit of the oldest recorded merge that the line leaves out.
+fn verify_line(
+    repository: &mut Repository,
+    range: Range<'_>,
+    commits_per_merge: usize,
+) -> Result<(Report, Option<String>), HistoryError> {
     let pinned = repository.commit(range.pinned)?;
     let tip = repository.commit(range.tip)?;
 
@@ -88,24 +111,25 @@ fn verify_merges(
     let project = Project::open(repository, &files, range.prefix)?
         .map_err(|error| HistoryError::PinnedRules(pinned.id.clone(), error))?;
     let fetched = FetchedRecords::read(repository, &project.rules, range.now)?;
-    let line = read_line(repository, &pinned, &tip, &fetched, range)?;
+    let (line, bypassed) = read_line(repository, &pinned, &tip, &fetched, range)?;
     let documents =
         Documents::open(repository, &pinned, &fetched, &project.rules, pinned.time.min(range.now))?;
     let report = Report::new(pinned.id.clone(), tip.id);
     let mut judge =
         Judge::new(repository, project, documents, &fetched, report, &line, commits_per_merge);
     find::find_merges(&mut judge)?;
-    Ok(judge.finish())
+    Ok((judge.finish(), bypassed))
 }
 
-/// The commits after the pinned one, each with the time at which it is judged.
+/// The commits after the pinned one, each with the time at which it is judged. Also returns the last
+/// commit of the oldest recorded merge that the tip has, and that is neither among them nor pinned.
 fn read_line(
     repository: &mut Repository,
     pinned: &Commit,
     tip: &Commit,
     fetched: &FetchedRecords,
     range: Range<'_>,
-) -> Result<Line, HistoryError> {
+) -> Result<(Line, Option<String>), HistoryError> {
     let all = repository.ancestry(tip)?;
     let by_id: HashMap<&str, &Commit> =
         all.iter().map(|commit| (commit.id.as_str(), commit)).collect();
@@ -117,12 +141,21 @@ fn read_line(
     recorded.sort_by_key(|recorded| recorded.position);
     let entries = Vec::from_iter(recorded.iter().map(|set| (&set.entry, set.envelope.as_slice())));
 
-    let trust_at = |commit: &str| {
+    let trusted = repository.ancestry(pinned)?;
+    let mut trust_at = |commit: &str| {
         let files = repository.all_files(&by_id.get(commit)?.tree).ok()?;
         let rules = Project::open(repository, &files, range.prefix).ok()?.ok()?.rules;
         Some((rules.settings.name, rules.root))
     };
-    let mut ids = find_line(&graph, &tip.id, &entries, trust_at).into_iter();
+    let ids = find_line(&graph, &tip.id, &entries, &mut trust_at);
+    let known: HashSet<&str> =
+        trusted.iter().map(|commit| commit.id.as_str()).chain(ids.iter().copied()).collect();
+    let bypassed = entries.iter().find(|(entry, envelope)| {
+        graph.contains_key(entry.last.as_str())
+            && !known.contains(entry.last.as_str())
+            && is_valid(envelope, trust_at(&entry.base))
+    });
+    let mut ids = ids.into_iter();
     if !ids.any(|id| id == pinned.id) {
         return Err(HistoryError::NotOnBranch(pinned.id.clone()));
     }
@@ -137,5 +170,5 @@ fn read_line(
         time = commit.time.max(time).min(range.now);
         commit.time = time;
     }
-    Ok(Line { pinned: pinned.clone(), commits })
+    Ok((Line { pinned: pinned.clone(), commits }, bypassed.map(|(entry, _)| entry.last.clone())))
 }

@@ -82,18 +82,22 @@ scenarios! {
         vec![history.commit_on(&[0, recorded])]
     }
 
-    fn a_pull_request_that_is_older_than_the_applier_can_be_fast_forwarded(history) {
-        let recorded = enrol_applier_and_record(history);
-        let edit = history.scale(PROD);
-        let topic = history.commit_on(&[0]);
-        let change = history.propose("prod", &["prod"], &[edit]);
-        history.approve(&change, OPERATORS);
-        let records = history.take_records();
-        for (path, file) in history.files.clone() {
-            history.put(&path, Some(file));
-        }
-        let update = history.commit_on(&[topic, recorded]);
-        record(history, "applier", [recorded, update], &records);
+    fn an_unsigned_entry_hides_no_recorded_merge(history) {
+        record_main(history, DEVELOPER);
+        let merge = history.commit_on(&[0, MAIN]);
+        record(history, "stranger", [0, merge], &Texts::new());
+        vec![merge]
+    }
+
+    fn keys_in_the_history_of_a_pull_request_vouch_for_no_entry(history) {
+        history.enrol_applier();
+        let key = Key::of("stranger").public.to_openssh();
+        history.replace("trust.json", &Key::of("applier").public.to_openssh(), &key);
+        history.edit_trust(|_| {});
+        let side = history.commit();
+        let head = history.commit();
+        history.commit_on(&[0, head]);
+        record(history, "stranger", [side, head], &Texts::new());
         vec![]
     }
 

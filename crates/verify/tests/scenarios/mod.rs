@@ -83,8 +83,11 @@ fn check(name: &str, history: History, unsigned: Vec<usize>) {
         serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     let merges = report["merges"].as_array().unwrap().iter();
     let refused = merges.filter(|merge| merge["unsigned"] != Value::Array(Vec::new()));
-    let refused: Vec<usize> =
+    let mut refused: Vec<usize> =
         refused.map(|merge| repository.number(merge["commit"].as_str().unwrap())).collect();
+    if refused.is_empty() {
+        refused.extend(report["stopped"]["commit"].as_str().map(|id| repository.number(id)));
+    }
     assert_eq!(refused, vector.unsigned, "{report:#}");
     assert_eq!(report["passed"], vector.passed, "{report:#}");
     assert_eq!(output.status.code(), Some(if vector.passed { 0 } else { 11 }));
