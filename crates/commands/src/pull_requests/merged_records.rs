@@ -53,18 +53,29 @@ pub fn of_checkout(
 
 /// The records of the pull request that has committed a plan, and is merged. Its job `merged` need not
 /// have recorded them yet.
-pub(crate) fn of_merged_plan(name: &str, tree: &WorkTree) -> Result<Records, RequestError> {
+pub(crate) fn of_merged_plan(
+    name: &str,
+    base: &ObjectId,
+    last: &ObjectId,
+    tree: &WorkTree,
+    trusted: &Trusted,
+) -> Result<Records, RequestError> {
     let recorded = RecordedMerges::read(tree)?;
     let signs_plan = |records: &Records| records.directory_signing(tree, name).is_some();
     let mut refs = RequestRef::all(tree)?;
     // A closed pull request may have used the same name, so the newest comes first.
     refs.sort_by_key(|request| Reverse(request.id.number()));
-    let Some(merge) = recorded.all().iter().rfind(|merge| signs_plan(&merge.records)) else {
-        return Ok(refs
-            .into_iter()
-            .map(|request| request.records)
-            .find(signs_plan)
-            .unwrap_or_default());
+    // A rebased pull request may end after the commit with its plan.
+    let by_name = || recorded.all().iter().rfind(|merge| signs_plan(&merge.records));
+    let Some(merge) = recorded.ending_at(last).or_else(by_name) else {
+        let signing = refs.into_iter().map(|request| request.records).find(signs_plan);
+        let mut records = signing.unwrap_or_default();
+        // If its approvals are committed too, the ref has nothing of the plan, but may have a rejection.
+        let differences = tree.repository().differences(base, last)?;
+        for request in RequestRef::matching(tree, &differences, &recorded, trusted)? {
+            records.join(&request.records);
+        }
+        return Ok(records);
     };
     let mut records = merge.records.clone();
     for request in refs.iter().filter(|request| merge.entry.requests.contains(request.id.as_str()))

@@ -134,7 +134,8 @@ impl RunnerCheckout {
             let editors = with_direct_pushes(editors(&authors, is_input), before)?;
             let mut attestations = None;
             if uses_refs {
-                let beside = merged_records::of_merged_plan(name, &self.tree)?;
+                let beside =
+                    merged_records::of_merged_plan(name, before, &merge, &self.tree, trusted)?;
                 attestations = Some(self.merged_attestations(name, &beside, trusted)?);
             }
             let submission = Some(Submission::Merged { editors });
