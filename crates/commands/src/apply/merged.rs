@@ -34,7 +34,7 @@ use crate::plan_files::unapplied::{self, Progress};
 use crate::pull_requests::{authors, merged_records};
 use crate::rules::rule_history;
 use crate::session::checkout;
-use crate::targets::order::ApplyOrder;
+use crate::targets::order::{ApplyOrder, target_name};
 
 /// The job of the merge that is checked out.
 #[derive(Clone, Copy, Debug)]
@@ -148,6 +148,19 @@ impl MergeJob<'_> {
                     merge.add_hint(hint);
                 }
                 None => merge.queue.block(refused.document(), Retry::MayHelp),
+            }
+        }
+        if merge.refusal.is_some() {
+            // A plan that the check makes for an auto-approval rule or `sign-from` is gone if it fails.
+            let planned: BTreeSet<String> = plans()
+                .filter_map(ExaminedPlan::plan)
+                .map(|plan| target_name(&plan.document().proposal))
+                .collect();
+            for edits in changes.edits(&self.trusted.config, &|_| true).unwrap_or_default() {
+                let target = format!("{}/{}", edits.environment, edits.target);
+                if !planned.contains(&target) {
+                    merge.queue.block_target(target, Retry::MayHelp);
+                }
             }
         }
         let branch = ProtectedBranch::of_job(self.tree, &self.head()?)?;
@@ -293,8 +306,10 @@ impl MergeJob<'_> {
 
         let mut request = self.apply_request(passed, checks, &merge.copies, session)?;
         let supersession = branch.supersession(document, &origin, self.trusted, session);
-        if matches!(supersession, Ok(Supersession::Whole)) {
-            merge.queue.block(document, Retry::IsUseless);
+        if let Ok(Supersession::Whole { is_applied }) = supersession {
+            if !is_applied {
+                merge.queue.block(document, Retry::IsUseless);
+            }
             merge.skipped.push(format!(
                 "plans/{} is not applied: later merges have changed or reverted all of it.",
                 shell_quote(name)

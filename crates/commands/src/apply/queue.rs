@@ -85,7 +85,12 @@ impl ApplyQueue {
 
     /// Holds back the dependents of a plan that is not applied.
     pub(super) fn block(&mut self, plan: &PlanDocument, retry: Retry) {
-        self.blocked.insert(target_name(&plan.proposal), retry);
+        self.block_target(target_name(&plan.proposal), retry);
+    }
+
+    /// The same for a target, given as `ENVIRONMENT/TARGET`.
+    pub(super) fn block_target(&mut self, target: String, retry: Retry) {
+        self.blocked.insert(target, retry);
     }
 
     pub(super) fn is_empty(&self) -> bool {

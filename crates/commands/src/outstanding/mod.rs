@@ -2,6 +2,7 @@
 //! protected branch, its records and the ledgers, and needs no credentials of a target.
 
 mod branch;
+mod later_plans;
 mod superseded;
 
 use std::fmt;
@@ -119,7 +120,7 @@ impl ProtectedBranch {
         // The job reports what cannot be opened or compared.
         let Ok(plan) = Plan::open(plan) else { return State::Unapplied };
         match self.supersession(plan.document(), merge, trusted, session) {
-            Ok(Supersession::Whole) => State::Superseded,
+            Ok(Supersession::Whole { .. }) => State::Superseded,
             Ok(Supersession::Part(_)) => State::NeedsNewPlan(new_plan_hint(plan.document(), merge)),
             Ok(Supersession::None) | Err(_) => State::Unapplied,
         }
@@ -153,7 +154,7 @@ impl Supersession {
         let name = &plan.proposal.name;
         match self {
             Self::None => Ok(()),
-            Self::Whole => Err(WorkflowError::new(
+            Self::Whole { .. } => Err(WorkflowError::new(
                 Code::PlanStale,
                 format!(
                     "plans/{name} is superseded: later merges have changed or reverted all of it"

@@ -1,19 +1,20 @@
 //! Tells whether later merges have changed or reverted what a merged plan would write.
 //!
-//! A merge that changes an object, a release or a module is planned with all of it, against the live
-//! target. So its plan takes over what an earlier plan has left undone there.
+//! A plan has whole objects, a whole release or a whole module, and is made against the live target. So
+//! a later plan takes over what an earlier one has left undone there. A later edit without such a plan,
+//! as under an auto-approval rule, replaces only the fields that it changes.
 
 use countersign_change::request::{ChangeSet, TargetName, is_planned_as, is_same_object};
 use countersign_core::document::exit_code::Code;
-use countersign_manifest::document::effect::FileChange;
+use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_manifest::document::effect::{Change, FileChange};
 use countersign_manifest::document::operation::{Action, ResourceRef};
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_manifest::object::{self, display_id};
-use countersign_plan::Plan;
 use countersign_plan::check::directory::edited_objects;
+use countersign_plan::{Plan, diff};
 use countersign_project::config::{Config, Target};
-use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
@@ -28,10 +29,10 @@ use crate::session::builds;
 pub(crate) enum Supersession {
     /// Nothing.
     None,
-    /// These objects, and not the others.
+    /// A part of it. These are the objects that have changed, or the target as a whole.
     Part(Vec<String>),
-    /// All of it.
-    Whole,
+    /// All of it. `is_applied` says that the plans which have taken it over are applied.
+    Whole { is_applied: bool },
 }
 
 impl ProtectedBranch {
@@ -56,68 +57,64 @@ impl ProtectedBranch {
             return Ok(Supersession::None);
         }
         let mut later = ChangeSet::between(&self.tree, &merge.last, &self.tip, trusted)?;
-        if self.has_follow_up(plan, &later, trusted)? {
-            return Ok(Supersession::Whole);
-        }
-        if let Some(planned) = plan.effect.module() {
-            let mut modules = later.modules.iter().filter(|module| module.text.name() == name);
-            let is_edited = modules.any(|module| !module.is_bound_by(planned));
-            return Ok(if is_edited { Supersession::Whole } else { Supersession::None });
-        }
+        let successors = self.later_plans(&plan.proposal, merge, &later, trusted)?;
         let target = trusted.config.target(&name.0, &name.1).map_err(WorkflowError::general)?;
-        let is_own = |other: &TargetName| *other == name;
-        if target.render_settings().is_some() {
-            later.build(
-                &self.tree,
-                &*builds::builds(&trusted.config, session)?,
-                trusted,
-                &is_own,
-            )?;
+        let is_indivisible = target.as_module().is_some() || target.is_release();
+        let mut open = Vec::from_iter(&plan.effect.changes);
+        open.retain(|change| !successors.iter().any(|next| has_whole_object(next, &change.id)));
+        if !successors.is_empty() && (is_indivisible || open.is_empty()) {
+            let is_applied = successors.iter().all(|next| is_applied(next, trusted, session));
+            return Ok(Supersession::Whole { is_applied });
         }
-        if later.is_unbuilt(&name) {
-            return Err(unknown_error(plan, "it does not render on the protected branch"));
-        }
-        let Some(edits) = later.edits(&trusted.config, &is_own)?.pop() else {
-            return Ok(Supersession::None);
+
+        let edits = if let Some(planned) = plan.effect.module() {
+            let mut modules = later.modules.iter().filter(|module| module.text.name() == name);
+            modules.any(|module| !module.is_bound_by(planned)).then(Vec::new)
+        } else {
+            let is_own = |other: &TargetName| *other == name;
+            if target.render_settings().is_some() {
+                let builds = builds::builds(&trusted.config, session)?;
+                later.build(&self.tree, &builds, trusted, &is_own)?;
+            }
+            if later.is_unbuilt(&name) {
+                return Err(unknown_error(plan, "it does not render on the protected branch"));
+            }
+            later.edits(&trusted.config, &is_own)?.pop().map(|edits| edits.files)
         };
-        if target.is_release() {
-            return Ok(Supersession::Whole);
+        match edits {
+            Some(_) if self.is_reverted(merge, &trusted.config)? => {
+                Ok(Supersession::Whole { is_applied: false })
+            }
+            Some(_) if is_indivisible => {
+                Ok(Supersession::Part(vec![format!("{}/{}", name.0, name.1)]))
+            }
+            edits => of_objects(plan, &open, target, &edits.unwrap_or_default()),
         }
-        of_objects(plan, target, &edits.files)
     }
 
-    /// Whether a later merge has committed another plan that asks for all that this one does, as people
-    /// do for a plan that is stale.
-    fn has_follow_up(
-        &self,
-        plan: &PlanDocument,
-        later: &ChangeSet,
-        trusted: &Trusted,
-    ) -> Result<bool, WorkflowError> {
-        let Proposal { environment, target, operations, .. } = &plan.proposal;
-        for name in &later.plans {
-            let path = self.tree.plan_path(name);
-            let limit = u64::try_from(trusted.config.limits.max_plan_bytes).unwrap_or(u64::MAX);
-            let Some(bytes) = self.tree.repository().file(&self.tip, &path, limit)? else {
-                continue;
-            };
-            let selection = LedgerSelection::for_plan(&bytes);
-            if selection.env.as_ref() != Some(environment)
-                || selection.target.as_ref() != Some(target)
-            {
-                continue;
-            }
-            let Ok(follow_up) = Plan::open(crlf_to_lf(bytes)) else { continue };
-            let planned = &follow_up.document().proposal.operations;
-            if operations
-                .iter()
-                .all(|asked| planned.iter().any(|other| other.action == asked.action))
-            {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+    /// Whether the tip has every source that a merge has changed as it was before.
+    fn is_reverted(&self, merge: &Merge, config: &Config) -> Result<bool, WorkflowError> {
+        let repository = self.tree.repository();
+        let parent = repository.resolve_revision(&format!("{}^", merge.last))?;
+        let Some(base) = merge.base.clone().or(parent) else { return Ok(false) };
+        let mut own = repository.differences(&base, &merge.last)?;
+        own.retain(|file| self.tree.is_source(&file.path, config));
+        let left = repository.differences(&base, &self.tip)?;
+        Ok(!own.is_empty()
+            && own.iter().all(|file| left.iter().all(|other| other.path != file.path)))
     }
+}
+
+fn is_applied(plan: &Plan, trusted: &Trusted, session: &mut Session<'_>) -> bool {
+    let ledger = LedgerSelection::for_plan(plan.bytes()).open_if_available(trusted, session);
+    ledger.ok().flatten().and_then(|ledger| ledger.outcome(plan.digest())) == Some(Outcome::Applied)
+}
+
+/// Whether a plan applies all of an object, or deletes it.
+fn has_whole_object(plan: &Plan, id: &ResourceId) -> bool {
+    let actions = plan.document().proposal.operations.iter().map(|operation| &operation.action);
+    let whole = actions.filter(|action| matches!(action, Action::Apply(_) | Action::Delete(_)));
+    whole.filter_map(Action::resource).any(|resource| is_same_object(&resource, id))
 }
 
 /// Whether a plan takes sources in Git to a target. The merge itself changes a directory, and a plan of
@@ -128,8 +125,10 @@ pub(crate) fn is_written_after_merge(plan: &PlanDocument, config: &Config) -> bo
         && plan.effect.target.source_scope().is_none()
 }
 
+/// `open` are the changes of the plan that no later plan has taken over.
 fn of_objects(
     plan: &PlanDocument,
+    open: &[&Change],
     target: &Target,
     later: &[FileChange],
 ) -> Result<Supersession, WorkflowError> {
@@ -137,17 +136,51 @@ fn of_objects(
     let place = |named: &ResourceRef| {
         object::with_default_namespace(named, namespace).unwrap_or_else(|| named.clone())
     };
-    let mut edited = edited_objects(later, &place).map_err(|why| unknown_error(plan, &why))?;
-    let planned = Vec::from_iter(plan.effect.changes.iter().map(|change| &change.id));
-    edited.retain(|object| planned.iter().any(|id| is_same_object(&object.resource, id)));
-    // Somebody may commit a plan first, and its edits afterwards.
-    edited.retain(|object| !has_operation(plan, &object.resource, &object.after));
-    let superseded = Vec::from_iter(edited.iter().map(|object| display_id(&object.resource.id())));
-    Ok(match superseded.len() {
-        0 => Supersession::None,
-        count if count >= planned.len() => Supersession::Whole,
-        _ => Supersession::Part(superseded),
+    let edited = edited_objects(later, &place).map_err(|why| unknown_error(plan, &why))?;
+    let mut replaced = Vec::new();
+    let mut is_anything_left = false;
+    for change in &plan.effect.changes {
+        let edit = edited.iter().find(|object| is_same_object(&object.resource, &change.id));
+        // Somebody may commit a plan first, and its edits afterwards.
+        let edit = edit.filter(|object| !has_operation(plan, &object.resource, &object.after));
+        let (gone, left) = match edit {
+            _ if open.iter().all(|other| other.id != change.id) => (1, 0),
+            Some(edit) => count_replaced_fields(change, &edit.before, &edit.after),
+            None => (0, 1),
+        };
+        if gone > 0 {
+            replaced.push(display_id(&change.id));
+        }
+        is_anything_left |= left > 0;
+    }
+    Ok(if replaced.is_empty() {
+        Supersession::None
+    } else if is_anything_left {
+        Supersession::Part(replaced)
+    } else {
+        Supersession::Whole { is_applied: false }
     })
+}
+
+/// How many fields of a change a later edit of the manifest has replaced, and how many it has left.
+fn count_replaced_fields(change: &Change, merged: &Value, newest: &Value) -> (usize, usize) {
+    if merged.is_null() || newest.is_null() {
+        return (1, 0);
+    }
+    // A new object comes first as it was signed, and then gets the edit.
+    if change.before.is_null() {
+        return (0, 1);
+    }
+    let edited = diff::fields(merged, newest);
+    let mut planned = diff::fields(&change.before, &change.after);
+    // The cluster adds fields of its own.
+    planned.retain(|field| field.after.is_none() || merged.pointer(field.path.as_str()).is_some());
+    let is_edited = |path: &Pointer| {
+        edited.iter().any(|edit| edit.path.is_within(path) || path.is_within(&edit.path))
+    };
+    let gone = planned.iter().filter(|field| is_edited(&field.path)).count();
+    // Lists in the cluster can have more items than their manifest, so no field may be found at all.
+    if planned.is_empty() { (1, 1) } else { (gone, planned.len() - gone) }
 }
 
 /// Whether a plan makes an object what a manifest says; null stands for its deletion.
