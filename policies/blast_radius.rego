@@ -57,15 +57,20 @@ spares_namespace(change) if rolls_out(change)
 
 spares_namespace(change) if harm.harmless[change.id]
 
-spared := {change.resource.namespace | some change in input.effect.changes; spares_namespace(change)}
-
-touched := {change.resource.namespace |
+touched contains name if {
 	some change in input.effect.changes
 	change.actions != []
 	not spares_namespace(change)
+	some name in namespaces_of(change)
 }
 
-namespaces := {name | some name in impact.namespaces} - (spared - touched)
+namespaces_of(change) := {change.resource.name} if change.resource.kind == "Namespace"
+
+# A nested stack counts as a part of its root stack.
+namespaces_of(change) := {split(change.resource.namespace, ".")[0]} if change.resource.kind != "Namespace"
+
+# The impact also lists the namespaces of dependents, in which nothing changes.
+namespaces := {name | some name in impact.namespaces} & touched
 
 exceeded contains {"id": "too_many_changes", "msg": msg, "setting": "max_changes", "count": changes} if {
 	at_most.max_changes > settings.max_changes

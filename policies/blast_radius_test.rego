@@ -42,7 +42,10 @@ test_outages_are_counted if {
 }
 
 test_namespaces_are_counted if {
-	at := of_impact({"namespaces": ["a", "b", "c"]})
+	changes := [object.union(fixtures.change, {"id": name, "class": "outage", "resource": {"namespace": name}}) |
+		some name in ["a", "b", "c"]
+	]
+	at := object.union(of_impact({"namespaces": ["a", "b", "c", "of-a-dependent"]}), {"effect": {"changes": changes}})
 	count(blast_radius.deny) == 0 with input as at with data.settings.max_namespaces as 3
 	fixtures.ids(blast_radius.deny) == {"too_many_namespaces"} with input as at
 		with data.settings.max_namespaces as 2

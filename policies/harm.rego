@@ -110,6 +110,26 @@ is_hook_or_absent(side) if {
 	object.get(side, ["metadata", "annotations", name], "Skip") != "Skip"
 }
 
+is_harmless(change) if only_version_labels(change)
+
+# Each release of a chart writes its version into all its objects.
+only_version_labels(change) if {
+	change.actions == ["update"]
+	not lib.at_least(change, "outage")
+	change.before != change.after
+	without_version_labels(change.before) == without_version_labels(change.after)
+}
+
+without_version_labels(resource) := [
+	object.remove(resource, ["metadata"]),
+	object.remove(resource.metadata, ["labels"]),
+	object.remove(object.get(resource.metadata, "labels", {}), ["app.kubernetes.io/version", "chart", "helm.sh/chart"]),
+] if {
+	is_object(resource)
+	is_object(resource.metadata)
+	is_object(object.get(resource.metadata, "labels", {}))
+}
+
 # Access that nothing uses.
 is_harmless(change) if change.id in unused_accounts
 
@@ -150,6 +170,15 @@ unused_bindings contains change.id if {
 	every subject in subjects(change.before) {
 		loses_nothing(change, subject)
 	}
+}
+
+# The risk rules have found that nobody loses anything.
+unused_bindings contains change.id if {
+	some change in input.effect.changes
+	change.actions == ["delete"]
+	change.resource.kind in binding_kinds
+	is_rbac(change)
+	not lib.at_least(change, "outage")
 }
 
 subjects(binding) := [subject | is_object(binding); is_array(binding.subjects); some subject in binding.subjects]

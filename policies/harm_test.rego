@@ -46,6 +46,13 @@ test_an_output_is_harmless_unless_it_is_read if {
 	count(harm.harmless) == 0 with input as fixtures.of_change(object.union(output, {"class": "disruptive"}))
 }
 
+test_a_new_version_label_is_harmless if {
+	before := {"metadata": {"labels": {"helm.sh/chart": "web-1"}}}
+	after := {"metadata": {"labels": {"helm.sh/chart": "web-2"}}}
+	count(harm.harmless) == 1 with input as fixtures.of_change({"before": before, "after": after})
+	count(harm.harmless) == 0 with input as fixtures.of_change({"before": before, "after": object.union(after, {"data": {}})})
+}
+
 hook := {"metadata": {"annotations": {"helm.sh/hook": "pre-upgrade"}}}
 
 test_a_hook_is_harmless_unless_the_plan_makes_it_one if {

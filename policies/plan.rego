@@ -77,6 +77,12 @@ warn contains {"id": "unused_value", "change": change.id, "msg": msg} if {
 	)
 }
 
+# What the planner found that probably will not work.
+warn contains {"id": replace(warning.cause, "-", "_"), "msg": msg} if {
+	some warning in input.effect.warnings
+	msg := concat(": ", [part | some part in [warning.subject, warning.message]; part != ""])
+}
+
 # Force takes fields away from whoever manages them.
 warn contains {"id": "force", "change": change.id, "msg": msg} if {
 	some change in input.effect.changes

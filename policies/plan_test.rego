@@ -54,6 +54,12 @@ test_only_a_new_unused_value_is_told if {
 	count(plan.warn) == 0 with input as unused_values(["new", "old"], ["old"])
 }
 
+test_a_warning_of_the_planner_is_told if {
+	warning := {"cause": "refused-values", "subject": "HelmRelease shop/web", "message": "Helm refuses it"}
+	wanted := {{"id": "refused_values", "msg": "HelmRelease shop/web: Helm refuses it"}}
+	plan.warn == wanted with input as fixtures.plan({"warnings": [warning]})
+}
+
 test_force_is_told if {
 	forced := {"force": [{"path": "/spec/replicas", "manager": "hpa"}]}
 	fixtures.ids(plan.warn) == {"force"} with input as fixtures.of_change(forced)

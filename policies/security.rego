@@ -17,8 +17,15 @@ deny contains object.union({"id": "host"}, denial) if {
 	some change in input.effect.changes
 	"host" in change.flags
 	not lib.listed(change.resource.namespace, settings.host_namespaces)
-	says := "gives pods access to the node that they run on, so a compromised pod can take over the node"
+	says := host_says[change.id in same_host_access]
 	denial := lib.denial(change, says, "host_namespaces", change.resource.namespace)
+}
+
+same_host_access contains id if some id in input.effect.impact.sameHostAccess
+
+host_says := {
+	false: "gives pods access to the node that they run on, so a compromised pod can take over the node",
+	true: "runs another image repository, command or container in pods that can already take over their node; check that you trust the new code",
 }
 
 deny contains object.union({"id": "system"}, denial) if {
@@ -26,7 +33,7 @@ deny contains object.union({"id": "system"}, denial) if {
 	change.actions != []
 	is_system(change)
 	not maintains_system(change)
-	not only_version_labels(change)
+	not harm.only_version_labels(change)
 	not lib.allows(change, settings.system_allowed)
 	denial := lib.denial(change, system_says, "system_allowed", lib.setting_name(change))
 }
@@ -60,27 +67,9 @@ warn contains {"id": "system", "change": change.id, "msg": msg} if {
 	may_maintain(change)
 	change.actions != []
 	change.resource.namespace in settings.system_namespaces
-	not only_version_labels(change)
+	not harm.only_version_labels(change)
 	not lib.allows(change, settings.system_allowed)
 	msg := sprintf("%s: %s", [lib.label(change), system_says])
-}
-
-# Each release of a chart writes its version into all its objects.
-only_version_labels(change) if {
-	change.actions == ["update"]
-	not lib.at_least(change, "outage")
-	change.before != change.after
-	without_version_labels(change.before) == without_version_labels(change.after)
-}
-
-without_version_labels(resource) := [
-	object.remove(resource, ["metadata"]),
-	object.remove(resource.metadata, ["labels"]),
-	object.remove(object.get(resource.metadata, "labels", {}), ["app.kubernetes.io/version", "chart", "helm.sh/chart"]),
-] if {
-	is_object(resource)
-	is_object(resource.metadata)
-	is_object(object.get(resource.metadata, "labels", {}))
 }
 
 is_system(change) if "system" in change.flags

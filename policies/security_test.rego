@@ -23,6 +23,14 @@ test_host_access_is_denied if {
 	fixtures.ids(security.deny) == {"host"} with input as flagged("host")
 }
 
+test_other_code_with_the_same_host_access_is_denied_as_that if {
+	plan := object.union(flagged("host"), {"effect": {"impact": {"sameHostAccess": [fixtures.change.id]}}})
+	denials := security.deny with input as plan
+	some denial in denials
+	denial.id == "host"
+	contains(denial.msg, "another image repository, command or container")
+}
+
 test_host_access_in_a_namespace_for_it_passes if {
 	count(security.deny) == 0 with input as flagged("host") with data.settings.host_namespaces as ["shop"]
 	count(security.deny) == 1 with input as flagged("host") with data.settings.host_namespaces as ["agents"]

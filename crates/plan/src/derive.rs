@@ -109,6 +109,7 @@ pub(super) fn derive(
         content,
         unread,
         will_not_apply: Vec::new(),
+        warnings: Vec::new(),
         impact,
         waves,
         complete,

@@ -8,7 +8,9 @@ use std::sync::Arc;
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::ids::{Digest, Pointer, ResourceId};
 use countersign_manifest::document::content::Content;
-use countersign_manifest::document::effect::{ApplyError, Change, Effect, Facts, FileChange};
+use countersign_manifest::document::effect::{
+    ApplyError, Change, Effect, Facts, FileChange, PlanWarning,
+};
 use countersign_manifest::document::plan::{
     ApiVersion, PACKED_RULES, PlanDocument, PlanKind, RULES, rules_for,
 };
@@ -169,15 +171,20 @@ impl Plan {
         })
     }
 
-    /// Records in a fresh plan why it will not apply.
+    /// Records in a fresh plan why it will not apply, and what probably will not work.
     ///
     /// # Errors
     /// [`MakeError`].
-    pub fn with_apply_errors(mut self, errors: Vec<ApplyError>) -> Result<Self, MakeError> {
-        if errors.is_empty() {
+    pub fn with_findings(
+        mut self,
+        errors: Vec<ApplyError>,
+        warnings: Vec<PlanWarning>,
+    ) -> Result<Self, MakeError> {
+        if errors.is_empty() && warnings.is_empty() {
             return Ok(self);
         }
         self.document.effect.will_not_apply = errors;
+        self.document.effect.warnings = warnings;
         let bytes = packing::to_bytes(&mut self.document, self.live_verdict.as_ref())?;
         Ok(Self { digest: Digest::of(&bytes), bytes, ..self })
     }
@@ -259,6 +266,7 @@ impl Plan {
             effect.waves.clone_from(&signed.waves);
         }
         effect.will_not_apply.clone_from(&signed.will_not_apply);
+        effect.warnings.clone_from(&signed.warnings);
         let mut recorded = None;
         if effect != *signed || !other_flags.is_empty() || document.rules == 1 {
             recorded = Some(RecordedRisk::new(signed, &effect, &other_flags));

@@ -161,7 +161,13 @@ fn evaluate_rule_set(
     judged.warn.extend(unread);
     judged.warn.extend(catalogue.misspellings.into_iter().map(|problem| Finding {
         rule: "policy.misspelled".to_owned(),
-        message: format!("{}, so this test cannot work; {}", problem.message, problem.hint),
+        message: format!(
+            "{}:{}: {}, so this test cannot work; {}",
+            problem.file,
+            problem.line.max(1),
+            problem.message,
+            problem.hint
+        ),
         file: problem.file,
         line: problem.line.max(1),
         ..Finding::default()

@@ -209,6 +209,10 @@ impl Builds {
                 _ => Default::default(),
             };
         }
+        // Only plans of directories record such findings.
+        if folder.job.has_deployer {
+            engine.check_releases(&old_sources, &new_sources, &mut diff.report)?;
+        }
         // The record stands in for objects that only a cluster gets. Beside a visible change it
         // would only make requests for the same chart conflict.
         if diff.failure.is_some() || diff.differences().any(|(path, ..)| path != BUILD_INPUTS_FILE)

@@ -202,3 +202,74 @@ fn outputs_count_towards_no_limit() {
     assert_prints(&run, &["url_0", "1 to destroy"]);
     assert!(!run.stdout.contains("max_deletes"), "{}", run.stdout);
 }
+
+/// Whether a plan is denied in which a role's policy comes from a document that is computed later.
+fn is_deferred_policy_denied(old_action: Option<&str>, statement: &Value, reference: &str) -> bool {
+    let role = json!({"name": "app", "role": "app"});
+    let mut policy = change("aws_iam_role_policy", "create", json!(null), role.clone());
+    policy["change"]["after_unknown"] = json!({"policy": true});
+    if let Some(action) = old_action {
+        let text = json!({"Statement": [{"Effect": "Allow", "Action": action, "Resource": "*"}]});
+        policy["change"]["actions"] = json!(["update"]);
+        policy["change"]["before"] = role;
+        policy["change"]["before"]["policy"] = text.to_string().into();
+    }
+    let statements =
+        json!({"statement": [{"actions": ["sqs:SendMessage"], "resources": [null]}, statement]});
+    let mut document = change("aws_iam_policy_document", "read", json!(null), statements);
+    document["address"] = json!("data.aws_iam_policy_document.main");
+    document["mode"] = json!("data");
+    let mut plan = plan_of(&[policy, document]);
+    let expressions = json!({"policy": {"references": [reference]}});
+    let resource = json!({"address": "aws_iam_role_policy.main", "expressions": expressions});
+    plan["configuration"] = json!({"root_module": {"resources": [resource]}});
+    let run = Shop::bare().fed(&["diff", "-"], plan.to_string().as_bytes()).exits(0);
+    run.stdout.contains("DENIED by policy escalation")
+}
+
+#[test]
+fn a_policy_that_is_computed_later_is_judged_by_what_its_statements_gain() {
+    const DOCUMENT: &str = "data.aws_iam_policy_document.main.json";
+    let all = json!({"effect": null, "actions": ["*"], "resources": ["*"]});
+    let denial = json!({"effect": "Deny", "actions": ["*"], "resources": ["*"]});
+    for (old_action, statement, reference, is_denied) in [
+        (None, &all, DOCUMENT, true),
+        (Some("s3:GetObject"), &all, DOCUMENT, true),
+        (None, &all, "local.policy", true),
+        (Some("*"), &all, DOCUMENT, false),
+        (None, &denial, DOCUMENT, false),
+        (None, &all, "data.aws_iam_policy_document.other.json", false),
+    ] {
+        let found = is_deferred_policy_denied(old_action, statement, reference);
+        assert_eq!(found, is_denied, "{old_action:?} {statement} {reference}");
+    }
+}
+
+#[test]
+fn the_guide_shows_changes_as_policies_get_them() {
+    let guide = include_str!("../../../docs/guides/write-a-policy.md");
+    let blocks = guide.split("```json\n").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let examples: Vec<Value> = blocks.map(|block| serde_json::from_str(block).unwrap()).collect();
+    let shop = Shop::bare();
+    shop.write("old.json", examples[0]["before"].to_string());
+    shop.write(
+        "new.json",
+        r#"{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "a"}}"#,
+    );
+    let mut policy =
+        change("aws_iam_role_policy", "create", json!(null), examples[1]["after"].clone());
+    policy["address"] = json!("aws_iam_role_policy.app");
+    policy["change"]["after_unknown"] = json!({"id": true, "policy": true});
+    shop.write("plan.json", plan_of(&[policy]).to_string());
+
+    for (example, inputs) in
+        examples.iter().zip([&["../old.json", "../new.json"][..], &["../plan.json"]])
+    {
+        let rule = format!(
+            "package guide\nexample := {example}\ndeny contains \"as in the guide\" if {{\n\
+             some change in input.effect.changes\nobject.filter(change, object.keys(example)) == example\n}}\n"
+        );
+        shop.write("policy/guide.rego", rule);
+        shop.run(&[&["diff", "--policy", "../policy"], inputs].concat()).prints("as in the guide");
+    }
+}

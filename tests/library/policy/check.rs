@@ -341,7 +341,7 @@ fn a_comparison_that_is_never_true_is_refused() {
 }
 
 #[test]
-fn a_flag_or_an_action_that_does_not_exist_is_a_warning() {
+fn a_condition_that_can_never_hold_is_a_warning() {
     let warnings = |test: &str| {
         let rules = rule(&format!("msg := \"x\"\n\tsome c in input.effect.changes\n\t{test}"));
         let helper = "package main\nremoves(one) if \"delete\" in one.actions\n";
@@ -355,11 +355,24 @@ fn a_flag_or_an_action_that_does_not_exist_is_a_warning() {
         ("not \"destroy\" in c.actions", "c.actions never has \"destroy\""),
         ("c.actions == [\"delete\", \"creat\"]", "did you mean \"create\"?"),
         ("c.flags[_] in {\"host\", \"escalate\"}", "is never \"escalate\""),
+        ("not c.after", "write `c.after == null`"),
+        ("not c.flags", "write `count(c.flags) == 0`"),
+        ("not c.resource.namespace", "`not c.resource.namespace` is never true"),
+        ("c.actions == \"delete\"", "write `\"delete\" in c.actions`"),
     ] {
         assert!(warnings(test).contains(says), "{test}: {}", warnings(test));
     }
     assert_eq!(warnings("\"guard-removed\" in c.flags"), "");
     assert_eq!(warnings("\"anything\" in c.after.spec.flags"), "");
+    for possible in [
+        "not c.after.spec",
+        "not input.effect.complete",
+        "not input.effect.changes[1].after",
+        "not input.effect.willNotApply",
+        "some edge in input.effect.facts.edges; not edge.after",
+    ] {
+        assert_eq!(warnings(possible), "", "{possible}");
+    }
 }
 
 #[test]

@@ -66,8 +66,8 @@ pub(super) fn record_apply_errors(
     origin: &Origin,
     replace: Consent,
 ) -> Result<Plan, WorkflowError> {
-    let errors = will_not_apply::find(&plan.document().effect, origin, replace)?;
-    plan.with_apply_errors(errors).map_err(WorkflowError::general)
+    let found = will_not_apply::find(&plan.document().effect, origin, replace)?;
+    plan.with_findings(found.errors, found.warnings).map_err(WorkflowError::general)
 }
 
 impl PlanningContext<'_> {

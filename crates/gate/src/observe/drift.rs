@@ -45,6 +45,7 @@ fn other_difference(planned: &PlanDocument, now: &Effect) -> Option<String> {
     then.unread.clone_from(&now.unread);
     // These were found in the sources, which are not read again here.
     then.will_not_apply.clone_from(&now.will_not_apply);
+    then.warnings.clone_from(&now.warnings);
     if let Content::Files(files) = &mut then.content {
         for (file, other) in files.iter_mut().zip(now.files()) {
             file.after.clone_from(&other.after);

@@ -44,3 +44,29 @@ impl ApplyError {
         }
     }
 }
+
+/// Something that probably will not work, although the change may well apply.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct PlanWarning {
+    /// What kind of thing it is.
+    pub cause: PlanWarningCause,
+    /// The object or application, such as `HelmRelease shop/web`; empty for the whole target.
+    pub subject: String,
+    /// What is wrong, and what to do. Untrusted text.
+    pub message: String,
+}
+
+/// The kinds of [`PlanWarning`].
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum PlanWarningCause {
+    /// A chart ignores a value.
+    UnusedValue,
+    /// The schema of a chart refuses the values of an edited release, as it did before.
+    RefusedValues,
+    /// An object does not fit a schema that the cluster probably has.
+    SchemaMismatch,
+}

@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use super::apply_error::{ApplyError, ApplyErrorCause};
+pub use super::apply_error::{ApplyError, ApplyErrorCause, PlanWarning, PlanWarningCause};
 use super::content::Content;
 pub use super::facts::{
     ContentFact, DeclaredFact, Edge, Facts, InstanceFact, Known, OwnerFact, OwnerState, RoleFact,
@@ -212,6 +212,10 @@ pub struct Impact {
     /// Changes that no rule examined, or only in part, sorted. Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unexamined: Vec<ResourceId>,
+    /// Changes that have the flag `host` only because other code gets the access that their pods had
+    /// before, sorted. Omitted if empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub same_host_access: Vec<ResourceId>,
     /// Whether a limit was hit.
     pub truncated: bool,
 }
@@ -237,6 +241,8 @@ pub struct Effect {
     /// Observed when the plan was made: what the change newly breaks, a build first. Omitted if
     /// empty.
     pub will_not_apply: Vec<ApplyError>,
+    /// Observed when the plan was made: what probably will not work. Omitted if empty.
+    pub warnings: Vec<PlanWarning>,
     /// Derived: the blast radius.
     pub impact: Impact,
     /// Derived: order of execution.

@@ -72,8 +72,8 @@ pub struct RootModule {
     /// Attributes whose values do not make the plan stale, by resource type.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub ignored: BTreeMap<String, Vec<Pointer>>,
-    /// Dependents, as of the last apply, of resources whose change goes beyond a few fields, and the
-    /// targets that read a removed output.
+    /// Dependents, as of the last apply, of resources whose change goes beyond a few fields, the
+    /// targets that read a removed output, and the users of an IAM document that is computed later.
     pub dependents: BTreeMap<ResourceId, BTreeSet<ResourceId>>,
     /// Schema attributes that suggest a resource type stores data, for types missing from the
     /// built-in tables.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::content::Content;
 use super::effect::{
-    ApplyError, Change, Effect, Facts, FileChange, Impact, TargetIdentity, UnreadFile,
+    ApplyError, Change, Effect, Facts, FileChange, Impact, PlanWarning, TargetIdentity, UnreadFile,
 };
 use super::root_module::RootModule;
 use super::stack::Stack;
@@ -27,6 +27,8 @@ pub(super) struct StoredEffect<'e> {
     module: Option<Cow<'e, RootModule>>,
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
     will_not_apply: Cow<'e, [ApplyError]>,
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    warnings: Cow<'e, [PlanWarning]>,
     impact: Cow<'e, Impact>,
     waves: Cow<'e, [Vec<ResourceId>]>,
     complete: bool,
@@ -42,6 +44,7 @@ impl Serialize for Effect {
             content,
             unread,
             will_not_apply,
+            warnings,
             impact,
             waves,
             complete,
@@ -56,6 +59,7 @@ impl Serialize for Effect {
             stack: content.stack().map(Cow::Borrowed),
             module: content.module().map(Cow::Borrowed),
             will_not_apply: will_not_apply.into(),
+            warnings: warnings.into(),
             impact: Cow::Borrowed(impact),
             waves: waves.into(),
             complete: *complete,
@@ -85,6 +89,7 @@ impl TryFrom<StoredEffect<'_>> for Effect {
             content,
             unread: stored.unread.into_owned(),
             will_not_apply: stored.will_not_apply.into_owned(),
+            warnings: stored.warnings.into_owned(),
             impact: stored.impact.into_owned(),
             waves: stored.waves.into_owned(),
             complete: stored.complete,

@@ -9,6 +9,15 @@ use serde_json::Value;
 /// The schema of `input`.
 pub(super) struct InputSchema(Value);
 
+/// The type of a member that is never false.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Shape {
+    ObjectOrNull,
+    List,
+    Text,
+    Number,
+}
+
 impl InputSchema {
     pub(super) fn for_plan() -> Self {
         Self(schemars::schema_for!(PlanDocument).to_value())
@@ -22,6 +31,49 @@ impl InputSchema {
     /// The strings allowed at a path; `None` if unrestricted.
     pub(super) fn allowed_strings(&self, steps: &[Option<String>]) -> Option<BTreeSet<String>> {
         self.allowed_strings_at(&self.0, steps)
+    }
+
+    /// The type of the member that `steps` lead to from `start`, if every plan that has `start` has it.
+    pub(super) fn required_shape(
+        &self,
+        start: &[Option<String>],
+        steps: &[Option<String>],
+    ) -> Option<Shape> {
+        let mut schema = &self.0;
+        for step in start {
+            schema = self.child(schema, step.as_deref())?;
+        }
+        for step in steps {
+            let name = step.as_deref()?;
+            let required = self.follow(schema)?.get("required")?.as_array()?;
+            required.iter().find(|member| *member == name)?;
+            schema = self.child(schema, Some(name))?;
+        }
+        let last = steps.last()?.as_deref()?;
+        match self.follow(schema)?.get("type").and_then(Value::as_str) {
+            Some("array") => Some(Shape::List),
+            Some("string") => Some(Shape::Text),
+            Some("integer") => Some(Shape::Number),
+            // The objects of a change have no schema.
+            None if matches!(last, "before" | "after") => Some(Shape::ObjectOrNull),
+            Some(_) | None => None,
+        }
+    }
+
+    /// The schema of a named member, or of any item.
+    fn child<'s>(&'s self, schema: &'s Value, name: Option<&str>) -> Option<&'s Value> {
+        let schema = self.follow(schema)?;
+        match name {
+            Some(name) => schema.get("properties")?.get(name),
+            None => schema.get("items"),
+        }
+    }
+
+    fn follow<'s>(&'s self, schema: &'s Value) -> Option<&'s Value> {
+        match schema.get("$ref").and_then(Value::as_str) {
+            Some(reference) => self.follow(self.0.pointer(reference.strip_prefix('#')?)?),
+            None => Some(schema),
+        }
     }
 
     fn allowed_strings_at(&self, at: &Value, steps: &[Option<String>]) -> Option<BTreeSet<String>> {

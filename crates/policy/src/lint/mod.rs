@@ -3,6 +3,7 @@
 
 mod builtins;
 mod calls;
+mod constant_tests;
 mod data_conflicts;
 mod entrypoints;
 mod expected_input;
@@ -40,7 +41,7 @@ pub(super) struct Catalogue {
     pub(super) entries: Vec<Entrypoint>,
     /// Every test, by file and line.
     pub(super) tests: Vec<TestCase>,
-    /// Tests for a flag, an action or a class that does not exist.
+    /// Tests that cannot work, such as for a flag that does not exist.
     pub(super) misspellings: Vec<Problem>,
     /// What must be written out before the modules are evaluated.
     pub(super) imports: imports::ImportUses,

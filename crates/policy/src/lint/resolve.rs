@@ -264,8 +264,14 @@ impl RuleVisitor<'_, '_> {
                         self.visit_expr(expr);
                     }
                 }
-                Literal::Expr { expr, .. } => self.visit_expr(expr),
-                Literal::NotExpr { expr, .. } => self.visit_optional(|walk| walk.visit_expr(expr)),
+                Literal::Expr { expr, .. } => {
+                    self.check_list_comparison(expr);
+                    self.visit_expr(expr);
+                }
+                Literal::NotExpr { expr, .. } => {
+                    self.check_negation(expr);
+                    self.visit_optional(|walk| walk.visit_expr(expr));
+                }
                 Literal::Every { key, value, domain, query, .. } => {
                     self.visit_expr(domain);
                     self.needed = false;

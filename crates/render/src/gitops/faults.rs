@@ -1,13 +1,16 @@
 //! Tells which failures of a build a change has caused. A part that only this program cannot build,
-//! such as a chart that was not downloaded, is not the change's fault.
+//! such as a chart that was not downloaded, is not the change's fault. Also warns of edited releases
+//! that probably do not work.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use countersign_manifest::document::effect::ApplyErrorCause;
+use countersign_manifest::document::effect::{ApplyErrorCause, PlanWarning, PlanWarningCause};
 use serde_json::Value;
 
 use super::application::Kind;
 use super::discover::Node;
+use super::engine::Engine;
 use super::failure::{Blame, Failure};
 use super::inputs::Inputs;
 use super::manifests::Layout;
@@ -34,22 +37,78 @@ pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> B
             message: failure.reason.clone(),
             full_message: failure.describe(),
         }));
-        for refusal in &node.inputs.refused_values {
-            if before.is_none_or(|old| !old.refused_values.contains(refusal)) {
-                report.faults.push(BuildFault {
-                    cause: ApplyErrorCause::Values,
-                    application: application.clone(),
-                    message: format!("the chart's values.schema.json refuses: {refusal}"),
-                    full_message: refusal.clone(),
-                });
-            }
-        }
+        report.faults.extend(new_refusals(&application, before, &node.inputs));
         report.has_gaps |= !node.inputs.gaps.is_empty();
     }
     let forced =
         layout.iter().filter(|(_, (_, owners))| owners.iter().any(|owner| is_forcing(owner)));
     report.forced = forced.map(|(path, _)| path.clone()).collect();
     report
+}
+
+/// What the schemas of charts refuse in the values, and did not before.
+pub(super) fn new_refusals(
+    application: &str,
+    before: Option<&Inputs>,
+    after: &Inputs,
+) -> Vec<BuildFault> {
+    let is_new =
+        |refusal: &&String| before.is_none_or(|old| !old.refused_values.contains(*refusal));
+    let faults = after.refused_values.iter().filter(is_new).map(|refusal| BuildFault {
+        cause: ApplyErrorCause::Values,
+        application: application.to_owned(),
+        message: format!("the chart's values.schema.json refuses: {refusal}"),
+        full_message: refusal.clone(),
+    });
+    faults.collect()
+}
+
+impl Engine {
+    /// What probably does not work in the edited releases of an application.
+    pub(super) fn release_warnings(
+        &self,
+        application: &str,
+        before: Option<&Inputs>,
+        after: &Inputs,
+    ) -> Vec<PlanWarning> {
+        let mut found = BTreeSet::new();
+        for (name, new) in &after.releases {
+            let old = before.and_then(|inputs| inputs.releases.get(name)).map(Arc::as_ref);
+            if old.is_some_and(|old| old.is_same(new)) {
+                continue;
+            }
+            for refusal in
+                before.iter().flat_map(|old| old.refused_values.intersection(&after.refused_values))
+            {
+                let message = format!(
+                    "Helm refuses this release, as it did before the change; correct the values. The chart's values.schema.json says: {refusal}"
+                );
+                found.insert((PlanWarningCause::RefusedValues, message));
+            }
+            // A refusal says more about a key than that it is ignored.
+            if !self.setup.reads_more || !after.refused_values.is_empty() {
+                continue;
+            }
+            // A release that does not render is reported as that.
+            let ignored = self.ignored_values(old, new).unwrap_or_default();
+            for key in ignored.no_longer_read {
+                let message = format!(
+                    "the new chart no longer reads the value {key}; look for its new name in the chart's values"
+                );
+                found.insert((PlanWarningCause::UnusedValue, message));
+            }
+            for key in ignored.without_effect {
+                let message = format!(
+                    "the value {key} changes nothing that the chart renders; check its spelling and indentation"
+                );
+                found.insert((PlanWarningCause::UnusedValue, message));
+            }
+        }
+        let warnings = found.into_iter();
+        warnings
+            .map(|(cause, message)| PlanWarning { cause, subject: application.to_owned(), message })
+            .collect()
+    }
 }
 
 /// The gaps that the files have caused, and that were not there before.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::failure::{Built, Failure};
+use super::helm::ChartRelease;
 use super::kustomize::Overlay;
 use super::tree::{Blob, Tree};
 
@@ -34,6 +35,8 @@ pub(super) struct Inputs {
     pub(super) assumes_clusters: bool,
     /// The keys in the values of its local charts that no template reads.
     pub(super) unused_values: BTreeSet<String>,
+    /// The releases that were rendered, by namespace and name.
+    pub(super) releases: BTreeMap<String, Arc<ChartRelease>>,
     /// Why parts were left out.
     pub(super) gaps: BTreeSet<Failure>,
     /// What the schemas of its charts refuse in the values.
@@ -74,6 +77,7 @@ impl Inputs {
             chart,
             assumes_clusters,
             unused_values,
+            releases,
             gaps,
             refused_values,
             is_partial,
@@ -94,6 +98,7 @@ impl Inputs {
         self.chart = self.chart.take().or(chart);
         self.assumes_clusters |= assumes_clusters;
         self.unused_values.extend(unused_values);
+        self.releases.extend(releases);
         self.gaps.extend(gaps);
         self.refused_values.extend(refused_values);
         self.is_partial |= is_partial;

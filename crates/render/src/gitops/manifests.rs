@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
+use countersign_manifest::document::effect::PlanWarning;
 use countersign_manifest::emit;
 use countersign_project::config::{Config, DirectoryTarget};
 use serde_json::{Value, json};
@@ -298,8 +299,20 @@ impl Engine {
         let mut new_files = self.conclude(self.lay_out(&new, &new_scopes))?;
         self.conclude(marker.mark(&mut old_files, &mut new_files))?;
         found.report = super::faults::report(&old, &changed, &new_files);
+        found.report.warnings = self.conclude(Ok(self.warnings_of_releases(&old, &new)))?;
         (found.before.files, found.after.files) = (texts(old_files), texts(new_files));
         Ok(found)
+    }
+
+    fn warnings_of_releases(&self, old: &[&Node], new: &[&Node]) -> Vec<PlanWarning> {
+        let key = |node: &Node| (node.application.id(), node.application.destination.clone());
+        let earlier: BTreeMap<_, _> =
+            old.iter().map(|node| (key(node), &node.inputs)).collect_map();
+        let warnings = in_parallel(new, |node| {
+            let before = earlier.get(&key(node)).copied();
+            self.release_warnings(&node.application.id(), before, &node.inputs)
+        });
+        warnings.concat()
     }
 
     fn lay_out<'d>(&self, nodes: &[&'d Node], scopes: &Scopes) -> Built<Layout<'d>> {

@@ -36,7 +36,15 @@ static METADATA: LazyLock<Option<Schema>> = LazyLock::new(|| {
 
 /// The schema of a kind; `None` if it is not built in.
 pub(super) fn schema(api_version: &str, kind: &str) -> Option<Arc<Schema>> {
-    let object = ObjectType::of_kind(api_version, kind)?;
+    compile(ObjectType::of_kind(api_version, kind)?, api_version, kind)
+}
+
+/// The schema of a kind of Flux or Argo CD; `None` for any other.
+pub(super) fn controller_schema(api_version: &str, kind: &str) -> Option<Arc<Schema>> {
+    compile(ObjectType::of_controller_kind(api_version, kind)?, api_version, kind)
+}
+
+fn compile(object: ObjectType, api_version: &str, kind: &str) -> Option<Arc<Schema>> {
     let key = format!("{api_version} {kind}");
     let mut compiled = COMPILED.lock().unwrap_or_else(PoisonError::into_inner);
     if !compiled.contains_key(&key) {

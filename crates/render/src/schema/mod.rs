@@ -118,6 +118,25 @@ pub(crate) fn refusals(
     found
 }
 
+/// The mismatches that a change introduces in an object of Flux or Argo CD, by the releases that this
+/// program knows.
+pub(crate) fn introduced_in_controller_kind(before: &Value, after: &Value) -> Vec<Mismatch> {
+    let schema = builtin::controller_schema(text(after, "/apiVersion"), text(after, "/kind"));
+    let Some(schema) = schema.filter(|_| !is_encrypted(after)) else { return Vec::new() };
+    let mut found = schema.mismatches(after);
+    // Directives such as `$patch` are for the tool that merges.
+    found.retain(|fault| !fault.pointer.as_str().contains("/$"));
+    without_known(found, &schema.mismatches(before))
+}
+
+/// What the `new` definition of its kind refuses in an object, and the `old` one did not.
+pub(crate) fn newly_refused(object: &Value, old: &CustomKind, new: &CustomKind) -> Vec<Mismatch> {
+    if is_encrypted(object) {
+        return Vec::new();
+    }
+    without_known(new.mismatches(object), &old.mismatches(object))
+}
+
 fn faults(object: &Value, form: Form, definitions: &[CustomKind]) -> Vec<Mismatch> {
     let mut found = if is_known(object) {
         mismatches(object)

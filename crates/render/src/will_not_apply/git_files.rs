@@ -83,14 +83,16 @@ impl GitFiles {
 
     /// The texts of the manifests that may have a custom resource definition.
     pub(super) fn definitions(&self) -> Result<&[String], WorkflowError> {
-        let texts = get_or_try(&self.definitions, || {
-            let paths = self.repository.manifests_containing(&self.tree, "openAPIV3Schema")?;
-            let mut entries = self.repository.tree(&self.tree, None)?;
-            entries.retain(|entry| paths.contains(&entry.path));
-            // Without them, custom kinds are only not validated.
-            Ok(self.read(entries.iter().map(|entry| &entry.id)).unwrap_or_default())
-        })?;
-        Ok(texts)
+        Ok(get_or_try(&self.definitions, || self.manifests_containing("openAPIV3Schema"))?)
+    }
+
+    /// The texts of the manifests that have a word.
+    pub(super) fn manifests_containing(&self, word: &str) -> Result<Vec<String>, WorkflowError> {
+        let paths = self.repository.manifests_containing(&self.tree, word)?;
+        let mut entries = self.repository.tree(&self.tree, None)?;
+        entries.retain(|entry| paths.contains(&entry.path));
+        // Without them, custom kinds are only not validated.
+        Ok(self.read(entries.iter().map(|entry| &entry.id)).unwrap_or_default())
     }
 
     /// The schema in the catalog, which has it as `GROUP/kind_VERSION.json`.

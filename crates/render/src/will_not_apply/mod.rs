@@ -5,11 +5,12 @@ mod definitions;
 mod objects;
 mod git_files;
 mod sources;
+mod unfit_objects;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign_manifest::document::effect::{ApplyError, ApplyErrorCause, Effect};
+use countersign_manifest::document::effect::{ApplyError, ApplyErrorCause, Effect, PlanWarning};
 use countersign_manifest::document::operation::Consent;
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::Difference;
@@ -30,10 +31,14 @@ const KEPT_CHARS: usize = 250;
 pub struct BuildReport {
     /// What fails only after the change, and is the fault of the files.
     pub(crate) faults: Vec<BuildFault>,
+    /// What probably does not work in the edited releases.
+    pub(crate) warnings: Vec<PlanWarning>,
     /// Whether a part that the change affects was not built.
     pub(crate) has_gaps: bool,
     /// The texts of the custom resource definitions that the new side deploys.
     pub(crate) definitions: Vec<String>,
+    /// The texts of the other objects on the new side, if one of those definitions changes.
+    pub(crate) other_objects: Vec<String>,
     /// The built files whose controller deletes an object that it cannot update, and creates it again.
     pub(crate) forced: BTreeSet<String>,
     /// The values of the built Secrets, which no message may have.
@@ -92,8 +97,18 @@ impl BuildReport {
     /// Takes from the two builds what the checks of objects need.
     #[must_use]
     pub fn with_builds(mut self, before: Manifests, after: Manifests) -> Self {
-        let texts = after.files.into_values();
-        self.definitions = texts.filter(|text| text.contains("openAPIV3Schema")).collect();
+        let mut has_changed_definition = false;
+        for (path, text) in after.files {
+            if text.contains("openAPIV3Schema") {
+                has_changed_definition |= before.files.get(&path).is_some_and(|old| *old != text);
+                self.definitions.push(text);
+            } else {
+                self.other_objects.push(text);
+            }
+        }
+        if !has_changed_definition {
+            self.other_objects.clear();
+        }
         self.secret_values = &before.hidden_values | &after.hidden_values;
         self
     }
@@ -104,19 +119,24 @@ impl BuildReport {
     }
 }
 
+/// What is wrong with a change.
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// Why it will not apply.
+    pub errors: Vec<ApplyError>,
+    /// What probably will not work.
+    pub warnings: Vec<PlanWarning>,
+}
+
 /// Why the effect of a plan will not apply; a broken build comes first. With consent to replacements,
 /// an immutable field may change.
 ///
 /// # Errors
 /// Git or the catalog of schemas cannot be read.
-pub fn find(
-    effect: &Effect,
-    origin: &Origin,
-    replace: Consent,
-) -> Result<Vec<ApplyError>, WorkflowError> {
+pub fn find(effect: &Effect, origin: &Origin, replace: Consent) -> Result<Findings, WorkflowError> {
     // Other targets validate what they are sent.
     if !effect.target.is_text() || effect.target.is_rules() {
-        return Ok(Vec::new());
+        return Ok(Findings::default());
     }
     let sources = Sources::read(origin)?;
     let mut errors = Vec::new();
@@ -132,16 +152,24 @@ pub fn find(
             message,
         });
     }
-    errors.extend(objects::find(effect, origin, &sources, replace)?);
+    let of_objects = objects::find(effect, origin, &sources, replace)?;
+    errors.extend(of_objects.errors);
     errors.sort();
     errors.dedup();
     errors.truncate(MAX_ERRORS);
+    let mut warnings = origin.report.warnings.clone();
+    warnings.extend(of_objects.warnings);
+    warnings.extend(unfit_objects::find(effect, origin)?);
+    warnings.sort();
+    warnings.dedup();
+    warnings.truncate(MAX_ERRORS);
 
     let masker = Masker::with_secrets(origin.report.secret_values.iter().map(String::as_bytes));
-    for error in &mut errors {
-        error.message = tidy(masker.mask_message(&error.message).as_str());
+    let messages = errors.iter_mut().map(|error| &mut error.message);
+    for message in messages.chain(warnings.iter_mut().map(|warning| &mut warning.message)) {
+        *message = tidy(masker.mask_message(message).as_str());
     }
-    Ok(errors)
+    Ok(Findings { errors, warnings })
 }
 
 /// Makes one short line of a message.

@@ -2,19 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::ids::Pointer;
+use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{ApplyError, ApplyErrorCause, Change, Effect};
+use countersign_manifest::document::effect::{
+    ApplyError, ApplyErrorCause, Change, Effect, PlanWarning, PlanWarningCause,
+};
 use countersign_manifest::document::json::{all_strings, text};
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::hook;
 use countersign_plan::built::records::Record;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
-use super::Origin;
 use super::definitions::Definitions;
 use super::sources::{Place, SourceFile, Sources};
+use super::{Findings, Origin};
 use crate::gitops::{UNKNOWN, forces_replacement, path_of};
 use crate::schema::{self, Form, Mismatch};
 
@@ -27,6 +30,7 @@ struct Examiner<'p> {
     /// The edited files that are patches; `None` if every object of the plan is final.
     patch_files: Option<BTreeSet<String>>,
     errors: Vec<ApplyError>,
+    warnings: Vec<PlanWarning>,
     /// What was found in the plan, so that its source is not reported again.
     seen: BTreeSet<(String, String)>,
 }
@@ -36,7 +40,7 @@ pub(super) fn find(
     origin: &Origin,
     sources: &Sources<'_>,
     replace: Consent,
-) -> Result<Vec<ApplyError>, WorkflowError> {
+) -> Result<Findings, WorkflowError> {
     let lacks_objects = origin.report.has_gaps || effect.target.source_scope().is_some();
     let patch_files = if lacks_objects {
         Some(sources.patch_files()?.unwrap_or_default())
@@ -52,6 +56,7 @@ pub(super) fn find(
         definitions: Definitions::new(effect, origin),
         patch_files,
         errors: Vec::new(),
+        warnings: Vec::new(),
         seen: BTreeSet::new(),
     };
     for change in effect.changes.iter().filter(|change| writes_object(change)) {
@@ -63,7 +68,7 @@ pub(super) fn find(
             examiner.examine_file(file, lacks_objects)?;
         }
     }
-    Ok(examiner.errors)
+    Ok(Findings { errors: examiner.errors, warnings: examiner.warnings })
 }
 
 fn writes_object(change: &Change) -> bool {
@@ -134,6 +139,14 @@ impl Examiner<'_> {
         form: Form,
     ) -> Result<Vec<Mismatch>, WorkflowError> {
         let definitions = self.definitions.of(after)?;
+        if definitions.is_empty() && is_for_a_cluster(after) {
+            // The cluster may run a later release than this program knows, so these only warn.
+            let mismatches = schema::introduced_in_controller_kind(before, after).into_iter();
+            let unseen = mismatches.filter(|mismatch| self.seen.insert(mismatch.stable_key()));
+            self.warnings.extend(
+                unseen.map(|mismatch| warning(after, "probably will not apply", &mismatch)),
+            );
+        }
         // In a file that no target reads, a kind without a schema may be the settings of any tool.
         let is_unknown = definitions.is_empty() && !schema::is_known(after);
         if !is_for_a_cluster(after) || (is_unknown && self.effect.target.is_edits()) {
@@ -167,14 +180,13 @@ fn earlier_version<'e>(effect: &'e Effect, change: &'e Change) -> &'e Value {
         old.after.is_null()
             && old.id.kind == change.id.kind
             && old.id.namespace == change.id.namespace
-            && without_hash(&old.id.name) == without_hash(&change.id.name)
+            && stem(&old.id) == stem(&change.id)
     };
     &effect.changes.iter().find(is_predecessor).unwrap_or(change).before
 }
 
-/// Kustomize appends ten characters.
-fn without_hash(name: &str) -> &str {
-    name.rsplit_once('-').filter(|(_, hash)| hash.len() == 10).map_or(name, |(stem, _)| stem)
+fn stem(id: &ResourceId) -> &str {
+    generated_stem(id).unwrap_or(&id.name)
 }
 
 /// A placeholder of the build can change while the value that it stands for does not.
@@ -221,13 +233,29 @@ fn missing_api_version() -> Mismatch {
 }
 
 fn error(object: &Value, change: String, refusal: &Mismatch, place: Option<Place>) -> ApplyError {
+    let (file, line) = place.unwrap_or_default();
+    let subject = subject(object);
+    let message = describe(refusal);
+    ApplyError { cause: ApplyErrorCause::Object, change, subject, file, line, message }
+}
+
+/// A mismatch that the cluster may tolerate.
+pub(super) fn warning(object: &Value, effect: &str, mismatch: &Mismatch) -> PlanWarning {
+    PlanWarning {
+        cause: PlanWarningCause::SchemaMismatch,
+        subject: subject(object),
+        message: format!("{effect}: {}", describe(mismatch)),
+    }
+}
+
+fn subject(object: &Value) -> String {
     let (kind, name) = (text(object, "/kind"), text(object, "/metadata/name"));
-    let subject = match text(object, "/metadata/namespace") {
+    match text(object, "/metadata/namespace") {
         "" => format!("{kind} {name}"),
         namespace => format!("{kind} {namespace}/{name}"),
-    };
-    let (file, line) = place.unwrap_or_default();
-    let Mismatch { pointer, message, hint, .. } = refusal;
-    let message = format!("{pointer}: {message} ({hint})");
-    ApplyError { cause: ApplyErrorCause::Object, change, subject, file, line, message }
+    }
+}
+
+fn describe(Mismatch { pointer, message, hint, .. }: &Mismatch) -> String {
+    format!("{pointer}: {message} ({hint})")
 }

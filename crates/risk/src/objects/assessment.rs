@@ -84,6 +84,12 @@ const UNKNOWN_DELETION_RULES: [&str; 3] =
 /// The rule for a masked value that decides something.
 pub const HIDDEN_RULE: &str = "hidden.value";
 
+/// The rule for access to the host that a pod gains.
+pub(crate) const HOST_RULE: &str = "pod.host";
+
+/// The rule for other code in a pod that has access to the host.
+pub(crate) const HOST_CODE_RULE: &str = "pod.host-code";
+
 /// The explanation of a rolling restart.
 pub(crate) const RESTARTS_PODS: &str = "restarts its pods";
 
@@ -158,6 +164,12 @@ impl Assessment {
             && doubts.all(|reason| reason.rule == PRESUMED_RULE)
             && self.reasons.iter().all(|reason| reason.rule != HIDDEN_RULE);
         self.certainty == Certainty::Unknown && !is_presumed
+    }
+
+    /// Whether the flag `host` is only for other code, and the pods are known to gain no access.
+    pub(crate) fn keeps_host_access(&self) -> bool {
+        let has_rule = |rule| self.reasons.iter().any(|reason| reason.rule == rule);
+        has_rule(HOST_CODE_RULE) && !has_rule(HOST_RULE) && !has_rule(HIDDEN_RULE)
     }
 
     /// Whether a workload replaces its pods one after another.

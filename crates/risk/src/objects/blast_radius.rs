@@ -217,6 +217,9 @@ pub fn impact(
         }
         *impact.by_class.entry(judgement.class).or_default() += 1;
         impact.unexamined.extend(judgement.unexamined.then(|| case.id.clone()));
+        if judgement.keeps_host_access() {
+            impact.same_host_access.push(case.id.clone());
+        }
         let kind = format!("{}/{}", case.id.group, case.id.kind);
         *impact.by_kind.entry(kind).or_default() += 1;
     }

@@ -189,6 +189,21 @@ pub(crate) fn service_account(template: &Value) -> &str {
     names.into_iter().find(|name| !name.is_empty()).unwrap_or("default")
 }
 
+/// The account that a workload keeps while it gets a new image. The account `default` does not
+/// count, because any pod may use it.
+pub(crate) fn updated_account<'a>(
+    id: &ResourceId,
+    before: &Value,
+    after: &'a Value,
+) -> Option<&'a str> {
+    let old = template(&id.group, &id.kind, before)?;
+    let new = template(&id.group, &id.kind, after)?;
+    let has_new_image = containers(new)
+        .any(|container| containers(old).all(|other| other.get("image") != container.get("image")));
+    let account = service_account(new);
+    (has_new_image && account == service_account(old) && account != "default").then_some(account)
+}
+
 /// Whether objects of this kind run pods.
 pub fn is_workload(id: &ResourceId) -> bool {
     Workload::from_kind(&id.group, &id.kind).is_some()

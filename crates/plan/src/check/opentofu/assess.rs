@@ -49,6 +49,8 @@ struct ModuleRuleContext<'m> {
     renamed: BTreeSet<ResourceId>,
     objects: ObjectAssessments,
     net_effect: NetEffect,
+    /// The arguments of the IAM documents that are computed during the apply, by who uses them.
+    policy_documents: BTreeMap<&'m ResourceId, Vec<&'m Value>>,
     /// The AWS account of the changed resources; empty unless there is exactly one.
     account: &'m str,
 }
@@ -66,6 +68,7 @@ pub(super) fn assess_changes(
     }
     let around = ModuleRuleContext {
         net_effect,
+        policy_documents: policy_documents(cases, module),
         account: accounts.first().filter(|_| accounts.len() == 1).unwrap_or(&""),
         module,
         planned: module.planned.iter().map(|one| (&one.resource, one)).collect_map(),
@@ -90,6 +93,19 @@ pub(super) fn assess_changes(
         }));
     }
     (Facts { edges: edges.into_iter().collect(), ..Facts::default() }, judgements)
+}
+
+fn policy_documents<'m>(
+    cases: &[ChangeView<'m>],
+    module: &'m RootModule,
+) -> BTreeMap<&'m ResourceId, Vec<&'m Value>> {
+    let mut by_user: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for document in cases.iter().filter(|case| case.resource.kind == cloud::POLICY_DOCUMENT) {
+        for user in module.dependents.get(&document.id).into_iter().flatten() {
+            by_user.entry(user).or_default().push(document.after);
+        }
+    }
+    by_user
 }
 
 fn assess_change(change: &ChangeView<'_>, around: &ModuleRuleContext<'_>) -> Assessment {
@@ -147,7 +163,10 @@ fn check_lifecycle(
         ..Subject::new(kind, change.before, change.after)
     };
     let account = account_of(change).unwrap_or(around.account);
-    let declared = cloud::evaluate(change.rules, &subject, account, &around.net_effect);
+    let mut declared = cloud::evaluate(change.rules, &subject, account, &around.net_effect);
+    if let Some(documents) = around.policy_documents.get(&change.id) {
+        cloud::check_deferred(&subject, documents, account, &around.net_effect, &mut declared);
+    }
     out.add_matches(&declared);
     if around.objects.add_findings(change, out) {
         return;

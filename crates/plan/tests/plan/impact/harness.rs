@@ -151,6 +151,11 @@ impl Trial {
         self.push(vec![Step::Update], before, after)
     }
 
+    pub(crate) fn update_to(self, id: &ResourceId, after: Value) -> Self {
+        let before = self.live[id].clone();
+        self.push(vec![Step::Update], before, after)
+    }
+
     pub(crate) fn replace(self, name: &str, members: &[(&str, Value)]) -> Self {
         let mut trial = self.update_all(name, members);
         trial.edits.last_mut().unwrap().actions = vec![Step::Delete, Step::Create];

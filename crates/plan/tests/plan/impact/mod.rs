@@ -1,7 +1,9 @@
 //! Checks class, flags and blast radius against the numbered reference cases.
 
 mod access;
+mod alarms;
 mod content;
+mod differences;
 mod evidence;
 mod mesh;
 mod neighbors;

@@ -17,7 +17,7 @@ use serde_json::json;
 use super::RenderError;
 use super::engine::Engine;
 use super::failure::{Built, Failure};
-use super::helm::{Chart, Release, Variation, is_schema, placeholder, probe};
+use super::helm::{Chart, ChartRelease, Release, Variation, is_schema, placeholder, probe};
 use super::inputs::Inputs;
 use super::kustomize::{Overlay, Place};
 use super::manifests::{record, record_of_unused_values};
@@ -25,6 +25,7 @@ use super::program::Tool;
 use super::reads::Reads;
 use super::value::digest;
 use crate::schema::plan::VARYING_VALUE;
+use crate::will_not_apply::BuildReport;
 use plannable::Rewriter;
 
 /// The built file that binds the inputs of a chart whose output depends on the cluster.
@@ -204,7 +205,20 @@ impl Engine {
         let chart = self.chart(place, inputs)?;
         let chart = self.without_unused_files(&chart, &release, inputs)?.unwrap_or(chart);
         self.load(chart.files.iter().filter(|(path, _)| is_schema(path)).map(|(_, blob)| blob))?;
+        ChartRelease::record(&chart, &release, inputs);
         Ok(Content::Chart(chart, release))
+    }
+
+    /// Adds what Helm says about the values of the edited releases.
+    pub(crate) fn check_releases(
+        &self,
+        old: &FolderSources,
+        new: &FolderSources,
+        report: &mut BuildReport,
+    ) -> Result<(), RenderError> {
+        report.faults.extend(super::faults::new_refusals("", Some(&old.inputs), &new.inputs));
+        report.warnings = self.release_warnings("", Some(&old.inputs), &new.inputs);
+        self.conclude(Ok(()))
     }
 
     /// Runs the program once, and returns what it prints.

@@ -37,7 +37,7 @@ const HELM_READS: [&str; 9] = [
 ];
 
 /// A chart that Helm can render offline.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::gitops) struct Chart {
     pub(in crate::gitops) files: Files,
     pub(super) digest: String,

@@ -3,7 +3,9 @@
 mod api_groups;
 mod builtin_apis;
 mod chart;
+mod ignored_values;
 pub(super) mod probe;
+mod value_names;
 mod values_schema;
 mod unused_values;
 mod varying;
@@ -26,7 +28,7 @@ use super::inputs::Inputs;
 use super::output::{Output, parse_documents};
 use super::program::{Invocation, Tool};
 use super::tree::{Blob, Files};
-use super::value::Fields;
+use super::value::{Fields, digest};
 
 /// Everything besides the chart that decides what Helm renders.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -55,6 +57,32 @@ pub(super) struct Release {
     /// Whether the controller is told to ignore the schema.
     #[serde(skip)]
     pub(super) skips_schema: bool,
+}
+
+/// A release with its chart.
+#[derive(Clone, Debug)]
+pub(super) struct ChartRelease {
+    chart: Chart,
+    release: Release,
+}
+
+impl ChartRelease {
+    /// Adds it to the releases of a build.
+    pub(super) fn record(chart: &Chart, release: &Release, inputs: &mut Inputs) {
+        let source = Self { chart: chart.clone(), release: release.clone() };
+        inputs.releases.insert(format!("{}/{}", release.namespace, release.name), Arc::new(source));
+    }
+
+    /// Whether Helm gets the same input for both.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self.chart.digest == other.chart.digest && digest(&self.release) == digest(&other.release)
+    }
+
+    /// The files in which the user sets values, in the order in which they are merged.
+    fn values_files(&self) -> impl Iterator<Item = &Blob> {
+        let defaults = self.chart.files.get("values.yaml").filter(|_| self.chart.is_local);
+        defaults.into_iter().chain(&self.release.values)
+    }
 }
 
 impl Release {
@@ -158,6 +186,7 @@ impl Engine {
             }
             result => result?,
         };
+        ChartRelease::record(chart, release, inputs);
         self.record_refused_values(&output, release, inputs)?;
         inputs.unused_values.extend(self.unused_values(chart, release)?);
         if self.asks_cluster(chart)? {

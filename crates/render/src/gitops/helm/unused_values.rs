@@ -1,5 +1,5 @@
-//! Finds the keys in the values of a release that its chart never reads. Helm ignores such a key, so
-//! a misspelled or misplaced setting silently does nothing.
+//! Lists the keys in the values of a local chart that no template names. The list is one of the built
+//! files, so it must stay as stored plans have it. `ignored_values` asks Helm about all other keys.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -17,7 +17,7 @@ static MENTION: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r#"(?-u)[."]Values\b((?:\.\w+)*)"#).ok());
 
 /// Matches a top-level key with a YAML anchor in it. Other keys may use its values.
-static ANCHOR: LazyLock<Option<Regex>> =
+pub(super) static ANCHOR: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r"(?m)^([A-Za-z0-9_-]+):(?: +&|\n(?: .*\n|\n)*? .*[:-] &)").ok());
 
 /// Paths of keys. A chart may use all that is below one of them.

@@ -24,12 +24,13 @@ use self::rule_context::{FactIndex, Findings, RuleContext};
 use super::assessment::{Assessment, ChangeView};
 
 pub use field_diff::ObjectDiff;
+pub use net_effect::generations::generated_stem;
 pub(super) use net_effect::network_policies::port_covers;
 pub(super) use net_effect::routes::ingress_class;
 pub(super) use net_effect::successors::{is_made_redundant, may_be_redundant};
 pub(super) use rules::argo_project::matches_repository;
 pub use rules::culprits::dangerous_parts;
-pub(super) use rules::pod_security::describe_host_access;
+pub(super) use rules::host_access::has_host_access;
 
 static NULL: Value = Value::Null;
 

@@ -15,12 +15,17 @@ use super::{definitions, references, required_lists};
 use crate::objects::assessment::ChangeView;
 use crate::objects::object_fields::{
     container_ports, containers, isolates, list, members, number, target_port, template, text,
+    updated_account,
 };
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// Collects these facts for all changes.
 pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut BTreeSet<Edge>) {
+    // A role may be narrowed because its holders get a program that needs less.
+    let updates_holder =
+        |case: &ChangeView<'_>| updated_account(&case.id, case.before, case.after).is_some();
+    let may_update_holders = cases.iter().any(updates_holder);
     let may_move_rights = may_move_rights(cases);
     let mut policies = None;
     let mut definitions = definitions::Definitions::default();
@@ -40,7 +45,10 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut B
                 let index = policies.get_or_insert_with(|| IsolatingPolicies::new(graph));
                 edges.extend(index.beside(node));
             }
-            (RBAC, "Role" | "ClusterRole") if may_move_rights && change.differs("/rules") => {
+            (RBAC, "Role" | "ClusterRole")
+                if change.differs("/rules")
+                    && (may_move_rights || (is_update && may_update_holders)) =>
+            {
                 holders(graph, node, edges)
             }
             ("apiextensions.k8s.io", "CustomResourceDefinition") if is_update => {

@@ -185,7 +185,7 @@ impl Check<'_, '_> {
             return false;
         }
         self.searches += 1;
-        !names.iter().any(|name| self.may_be_created(user, name) || self.was_named_before(name))
+        !names.iter().any(|name| may_be_created(graph, user, name) || self.was_named_before(name))
     }
 
     /// The keys of a Secret in Git are often filled in later, so only a ConfigMap counts.
@@ -248,53 +248,52 @@ impl Check<'_, '_> {
         });
         named.contains(&as_stored(name))
     }
+}
 
-    /// Whether something whose objects are unknown may create it. Charts and operators name their
-    /// objects after the release or the custom resource.
-    fn may_be_created(&self, user: &ResourceId, name: &ResourceId) -> bool {
-        let graph = self.graph;
-        if APPLICATIONS.contains(&(name.group.as_str(), name.kind.as_str())) {
-            return false;
+/// Whether something whose objects are unknown may create it. Charts and operators name their
+/// objects after the release or the custom resource.
+pub(super) fn may_be_created(graph: &Graph<'_>, user: &ResourceId, name: &ResourceId) -> bool {
+    if APPLICATIONS.contains(&(name.group.as_str(), name.kind.as_str())) {
+        return false;
+    }
+    graph.request(|lists| {
+        required_lists::contents(lists, &name.namespace);
+        required_lists::add_kind(lists, ("countersign.invalid", "UnknownEffect"), "");
+        for kind in APPLICATIONS {
+            required_lists::add_kind(lists, kind, "");
         }
-        graph.request(|lists| {
-            required_lists::contents(lists, &name.namespace);
-            required_lists::add_kind(lists, ("countersign.invalid", "UnknownEffect"), "");
-            for kind in APPLICATIONS {
-                required_lists::add_kind(lists, kind, "");
-            }
-        });
-        let is_by_operator = graph.in_namespace(&name.namespace).any(|node| {
-            let has_unknown_objects = graph.is_unknown_kind(node.id)
-                || (node.id.kind == "StatefulSet" && name.kind == "PersistentVolumeClaim");
-            has_unknown_objects
-                && node.id != user
-                && node.after.is_some_and(|object| {
-                    name.name.contains(&node.id.name)
-                        || object.get("spec").is_some_and(|spec| has_text(spec, &name.name))
-                })
-        });
-        let mut applications =
-            APPLICATIONS.into_iter().flat_map(|(group, kind)| graph.of_kind(group, kind));
-        is_by_operator
-            || applications.any(|(_, application)| {
-                application.id != user
-                    && may_deploy(application, name)
-                    && self.is_unbuilt(application.id)
+    });
+    let is_by_operator = graph.in_namespace(&name.namespace).any(|node| {
+        let has_unknown_objects = graph.is_unknown_kind(node.id)
+            || (node.id.kind == "StatefulSet" && name.kind == "PersistentVolumeClaim");
+        has_unknown_objects
+            && node.id != user
+            && node.after.is_some_and(|object| {
+                name.name.contains(&node.id.name)
+                    || object.get("spec").is_some_and(|spec| has_text(spec, &name.name))
             })
-    }
-
-    fn is_unbuilt(&self, application: &ResourceId) -> bool {
-        if self.graph.related.contents != FolderContents::WithApplications {
-            return true;
-        }
-        // The reason of such a record starts with its application.
-        let label = format!("{} {}/{}", application.kind, application.namespace, application.name);
-        let mut records = self.graph.nodes.iter().filter(|node| is_unknown_effect(node.id));
-        records.any(|record| {
-            let rest = record.after.and_then(|record| text(record, "/reason").strip_prefix(&label));
-            rest.is_some_and(|rest| rest.starts_with([':', ' ']))
+    });
+    let mut applications =
+        APPLICATIONS.into_iter().flat_map(|(group, kind)| graph.of_kind(group, kind));
+    is_by_operator
+        || applications.any(|(_, application)| {
+            application.id != user
+                && may_deploy(application, name)
+                && is_unbuilt(graph, application.id)
         })
+}
+
+fn is_unbuilt(graph: &Graph<'_>, application: &ResourceId) -> bool {
+    if graph.related.contents != FolderContents::WithApplications {
+        return true;
     }
+    // The reason of such a record starts with its application.
+    let label = format!("{} {}/{}", application.kind, application.namespace, application.name);
+    let mut records = graph.nodes.iter().filter(|node| is_unknown_effect(node.id));
+    records.any(|record| {
+        let rest = record.after.and_then(|record| text(record, "/reason").strip_prefix(&label));
+        rest.is_some_and(|rest| rest.starts_with([':', ' ']))
+    })
 }
 
 /// Whether an application deploys to the namespace of an object, and is a part of its name.

@@ -12,7 +12,7 @@ use super::evidence::{Evidence, has_injected_containers, known_workloads};
 use super::graph::Graph;
 use super::required_lists;
 use crate::objects::assessment::ChangeView;
-use crate::objects::class::describe_host_access;
+use crate::objects::class::has_host_access;
 use crate::objects::object_fields::{
     Workload, containers, id, label, list, members, security_setting, strings, template, text,
 };
@@ -90,7 +90,7 @@ fn refusal(workload: &ResourceId, namespace: &ResourceId, control: &str) -> Edge
 /// The first control of a level that the pods of a workload do not meet.
 fn broken_control(level: &str, id: &ResourceId, workload: &Value) -> Option<&'static str> {
     let pod = template(&id.group, &id.kind, workload)?;
-    if matches!(level, "baseline" | "restricted") && describe_host_access(pod).is_some() {
+    if matches!(level, "baseline" | "restricted") && has_host_access(pod) {
         return Some("host-access");
     }
     if level != "restricted" {

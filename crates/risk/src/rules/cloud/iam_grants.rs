@@ -179,6 +179,10 @@ impl Grant {
         self.action.contains('*') || self.resource == "*"
     }
 
+    pub(super) fn has_principal(&self) -> bool {
+        !self.principal.is_empty()
+    }
+
     pub(super) fn is_for_everybody(&self) -> bool {
         self.principal == ANY_PRINCIPAL
     }

@@ -5,15 +5,17 @@
 
 use std::cmp::Reverse;
 
+use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Class, Flag};
+use serde_json::Value;
 
+use super::iam_documents;
 use super::iam_grants::{Grant, Grants, is_escalating_policy, parse_policy};
 use super::net_effect::{NetEffect, has_known_holders};
 use crate::rules::pattern::{fold, values_at};
 use crate::rules::{Evaluation, Subject, quote};
 
 const RULE: &str = "aws.grant";
-const ALLOWS_MORE: &str = "allows more traffic than before";
 
 /// Folded names of the fields that hold or name a policy.
 const POLICY_FIELDS: [&str; 9] = [
@@ -38,21 +40,14 @@ pub(super) fn check(
     if !type_name.contains("::") && !type_name.starts_with("aws") {
         return;
     }
-    let [before, mut after] = [subject.before, subject.after].map(Grants::from_properties);
+    let [before, after] = [subject.before, subject.after].map(Grants::from_properties);
     let readable = check_readable(subject, out);
     if readable {
         check_lockout(subject, &before, &after, out);
         let remaining = plan.after.grants_beside(type_name, subject.before);
         check_lost_actions(subject, &before, &after, remaining, out);
     }
-    if matches!(
-        type_name,
-        "AWS::EC2::VPCEndpoint"
-            | "aws_vpc_endpoint"
-            | "aws_vpc_endpoint_policy"
-            | "AWS::Organizations::Policy"
-            | "aws_organizations_policy"
-    ) {
+    if is_limiting(type_name) {
         return check_limiting_policy(subject, &before, &after, out);
     }
     // Deleting a policy lifts its denials from whatever it was attached to.
@@ -60,6 +55,61 @@ pub(super) fn check(
     if readable && applies && before.denies_more_than(&after) {
         out.flag(&[Flag::GuardRemoved, Flag::Privilege], RULE, "no longer denies what it denied");
     }
+    check_gains(subject, before, after, account, plan, out);
+}
+
+/// Judges a policy that is computed during the apply by the statements of the `documents` that it is
+/// made of. Only gains count: what seems to be lost may be in the parts that are not known yet.
+pub fn check_deferred(
+    subject: &Subject<'_>,
+    documents: &[&Value],
+    account: &str,
+    plan: &NetEffect,
+    out: &mut Evaluation<'_>,
+) {
+    if is_limiting(subject.type_name) {
+        return;
+    }
+    let is_for_identity = subject.type_name.starts_with("aws_iam_") && is_policy(subject);
+    let mut after = Grants::default();
+    for document in documents {
+        if iam_documents::has_hidden_actions(document) {
+            out.flag(&[Flag::Escalation], RULE, "a hidden value decides what it permits");
+        }
+        after.add_policies(&iam_documents::to_policies(document));
+    }
+    // A statement that names a principal is meant for the policy of a resource.
+    after.allow.retain(|grant| !is_for_identity || !grant.has_principal());
+    check_gains(subject, Grants::from_properties(subject.before), after, account, plan, out);
+}
+
+/// Whether a field holds or names a policy.
+pub fn is_policy_field(field: &Pointer) -> bool {
+    POLICY_FIELDS.contains(&fold(&field.segments().last().unwrap_or_default()).as_str())
+}
+
+/// Whether the policy of a type grants nothing, and only limits other permissions.
+fn is_limiting(type_name: &str) -> bool {
+    matches!(
+        type_name,
+        "AWS::EC2::VPCEndpoint"
+            | "aws_vpc_endpoint"
+            | "aws_vpc_endpoint_policy"
+            | "AWS::Organizations::Policy"
+            | "aws_organizations_policy"
+    )
+}
+
+/// Flags what is allowed `after`, and was not `before`.
+fn check_gains(
+    subject: &Subject<'_>,
+    before: Grants,
+    mut after: Grants,
+    account: &str,
+    plan: &NetEffect,
+    out: &mut Evaluation<'_>,
+) {
+    let type_name = subject.type_name;
     after.allow.retain(|grant| !grant.delegates_to_account(account));
     let before = if has_new_holder(subject) { Grants::default() } else { before };
     let earlier =
@@ -83,8 +133,10 @@ pub(super) fn check(
     if let Some(permission) = strong {
         let says = format!("allows {permission}, which is enough to take over");
         out.flag(&[Flag::Escalation, Flag::Privilege], RULE, says);
-    } else if !new.is_empty() || !managed.is_empty() {
-        out.flag(&[Flag::Privilege], RULE, ALLOWS_MORE);
+    } else if let Some(grant) = new.first() {
+        out.flag(&[Flag::Privilege], RULE, format!("allows more, such as {}", grant.describe()));
+    } else if let Some(arn) = managed.first() {
+        out.flag(&[Flag::Privilege], RULE, format!("allows {}", describe_policy(arn)));
     }
     if new.iter().any(|grant| grant.is_external(account)) {
         out.flag(&[Flag::Exposure], RULE, "can be reached from more places, or by more");
@@ -124,7 +176,7 @@ fn check_readable(subject: &Subject<'_>, out: &mut Evaluation<'_>) -> bool {
         let is_given = is_policy(subject)
             || name.starts_with("assumerole")
             || !(subject.before.is_null() || subject.deleted);
-        if is_given && POLICY_FIELDS.contains(&name.as_str()) {
+        if is_given && is_policy_field(at) {
             out.flag(&[Flag::Privilege], RULE, "its policy is known only after the apply");
             out.unexamined.push(at.clone());
             readable = false;

@@ -4,6 +4,7 @@
 mod expiry;
 mod firewall;
 mod iam_conditions;
+mod iam_documents;
 mod iam_grants;
 mod iam_policies;
 mod net_effect;
@@ -15,6 +16,8 @@ use countersign_manifest::document::effect::{Certainty, Class, Flag};
 
 use super::{Evaluation, Match, RuleSet, Subject};
 
+pub use iam_documents::POLICY_DOCUMENT;
+pub use iam_policies::{check_deferred, is_policy_field};
 pub use net_effect::NetEffect;
 
 /// Applies all rules. `account` is the resource's AWS account, or empty if that is not known.

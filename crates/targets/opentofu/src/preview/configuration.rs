@@ -1,9 +1,10 @@
 //! Reads the `configuration` section of the JSON plan, the only source for sensitive and ephemeral
 //! variables and for resources that run commands.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_render::modules::code::QUOTED_ATTRIBUTES;
+use countersign_risk::rules::cloud::POLICY_DOCUMENT;
 use countersign_target::values::{entries, items, member, str_field};
 use serde_json::Value;
 
@@ -22,6 +23,8 @@ pub(super) struct Configuration {
     pub(super) provisioners: Vec<(String, String)>,
     /// Addresses of data sources that run a program.
     pub(super) external: BTreeSet<String>,
+    /// The addresses of the IAM documents that each resource or data source refers to directly.
+    pub(super) policy_documents: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Configuration {
@@ -51,6 +54,10 @@ impl Configuration {
                 self.commands.insert(address.clone());
                 self.provisioners.push((address.clone(), describe_provisioner(provisioner)));
             }
+            for document in referenced_documents(member(resource, "expressions")) {
+                let documents = self.policy_documents.entry(address.clone()).or_default();
+                documents.insert(format!("{prefix}{document}"));
+            }
             if text("mode") == "data" && text("type") == "external" {
                 self.external.insert(address);
             }
@@ -61,6 +68,19 @@ impl Configuration {
             }
         }
     }
+}
+
+/// The addresses, within their module, of the IAM documents that expressions refer to.
+fn referenced_documents(expressions: &Value) -> Vec<String> {
+    let start = format!("data.{POLICY_DOCUMENT}.");
+    let references = items(expressions, "references").filter_map(Value::as_str);
+    let names =
+        references.filter_map(|reference| reference.strip_prefix(&start)?.split(['.', '[']).next());
+    let mut documents: Vec<String> = names.map(|name| format!("{start}{name}")).collect();
+    let attributes = expressions.as_object().into_iter().flat_map(|members| members.values());
+    let blocks = expressions.as_array().into_iter().flatten();
+    documents.extend(attributes.chain(blocks).flat_map(referenced_documents));
+    documents
 }
 
 /// The JSON has the value of a constant. Of any other expression, it has only what that refers to.

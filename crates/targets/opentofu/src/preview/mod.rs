@@ -26,6 +26,7 @@ mod modules;
 mod observe;
 mod output_readers;
 mod outside_changes;
+mod policy_documents;
 mod prepare;
 mod projection;
 mod run_files;

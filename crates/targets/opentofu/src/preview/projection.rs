@@ -22,7 +22,7 @@ use super::error::{ModuleRefusal, ObserveError};
 use super::mask::{
     ModuleMasker, ValueLocation, collect_marked_paths, marks_from_paths, merge_marks,
 };
-use super::outside_changes;
+use super::{outside_changes, policy_documents};
 use crate::remaining::DEPOSED;
 
 /// The changes and dependents extracted from a JSON plan.
@@ -97,6 +97,7 @@ pub(super) fn from_plan_json(
     found.changes.sort_by_cached_key(|change| change.resource.id());
     found.planned.sort_by(|a, b| a.resource.cmp(&b.resource));
     found.dependents = dependents(document, &found);
+    found.dependents.extend(policy_documents::users(&found.changes, configuration));
     Ok(found)
 }
 

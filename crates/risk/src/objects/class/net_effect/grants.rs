@@ -12,7 +12,7 @@ use crate::objects::class::rule_context::RuleContext;
 use crate::objects::class::rules::rbac_diff::{AddedPermissions, added_permissions};
 use crate::objects::facts::properties::{binding_subjects, bound_role};
 use crate::objects::facts::{Side, edge_types};
-use crate::objects::object_fields::{labels, list};
+use crate::objects::object_fields::{id, labels, list, updated_account};
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 
@@ -160,6 +160,29 @@ pub(in crate::objects::class) fn holders_have_it(context: &RuleContext<'_>, side
     let mut holders = holders.map(|edge| holder(&edge.from, &edge.by, role)).peekable();
     holders.peek().is_some()
         && holders.all(|one| beyond(context, &one, rules, side).first.is_none())
+}
+
+/// The subjects whose workloads get a new image, each with the first of those.
+pub(super) fn updated_accounts(cases: &[ChangeView<'_>]) -> BTreeMap<String, ResourceId> {
+    let mut accounts: BTreeMap<String, ResourceId> = BTreeMap::new();
+    for case in cases {
+        let Some(account) = updated_account(&case.id, case.before, case.after) else { continue };
+        let subject = format!("ServiceAccount {}/{account}", case.id.namespace);
+        if accounts.get(&subject).is_none_or(|first| case.id < *first) {
+            accounts.insert(subject, case.id.clone());
+        }
+    }
+    accounts
+}
+
+/// Whether the plan deletes the ServiceAccount of a subject. Kubernetes recreates `default`.
+pub(in crate::objects::class) fn is_deleted(context: &RuleContext<'_>, subject: &str) -> bool {
+    let account = subject.strip_prefix("ServiceAccount ").and_then(|name| name.split_once('/'));
+    let Some((namespace, name)) = account.filter(|(_, name)| *name != "default") else {
+        return false;
+    };
+    let change = context.change_for(&id("", "ServiceAccount", namespace, name));
+    change.is_some_and(|change| change.after.is_null() && !change.before.is_null())
 }
 
 /// Whether the plan binds a role to a ServiceAccount, or creates it with annotations, which give it

@@ -1,12 +1,14 @@
 //! What the changes of a plan do together. A right, a route or an open port that only moves to
 //! another object is neither lost nor new. Each index is built when a rule first needs it.
 
+pub(super) mod generations;
 pub(super) mod grants;
 pub(super) mod network_policies;
 mod renamed_access;
 pub(super) mod routes;
 pub(super) mod successors;
 
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use countersign_core::document::ids::ResourceId;
@@ -24,12 +26,15 @@ use crate::objects::assessment::ChangeView;
 use crate::objects::facts::{Side, edge_types};
 use crate::objects::object_fields::annotation;
 use crate::rules::quote;
+use crate::rules::references::type_name;
 
 /// The indexes of one plan.
 pub(crate) struct NetEffect<'a> {
     cases: &'a [ChangeView<'a>],
     facts: &'a Facts,
     successors: OnceLock<Successors>,
+    generations: OnceLock<BTreeMap<ResourceId, ResourceId>>,
+    updated_accounts: OnceLock<BTreeMap<String, ResourceId>>,
     grants: OnceLock<Grants>,
     routes: OnceLock<Routes>,
     network_policies: OnceLock<NetworkPolicies>,
@@ -42,6 +47,8 @@ impl<'a> NetEffect<'a> {
             cases,
             facts,
             successors: OnceLock::new(),
+            generations: OnceLock::new(),
+            updated_accounts: OnceLock::new(),
             grants: OnceLock::new(),
             routes: OnceLock::new(),
             network_policies: OnceLock::new(),
@@ -52,6 +59,16 @@ impl<'a> NetEffect<'a> {
     /// The other name of an object that is deleted and created again with the same content.
     pub(super) fn other_name(&self, id: &ResourceId) -> Option<&ResourceId> {
         self.successors.get_or_init(|| Successors::new(self.cases)).other_name(id)
+    }
+
+    /// The other name of a ConfigMap or Secret that is generated anew.
+    pub(super) fn other_generation(&self, id: &ResourceId) -> Option<&ResourceId> {
+        self.generations.get_or_init(|| generations::pair(self.cases)).get(id)
+    }
+
+    /// A workload that runs as this subject of a binding, and gets a new image.
+    pub(super) fn updated_workload(&self, subject: &str) -> Option<&ResourceId> {
+        self.updated_accounts.get_or_init(|| grants::updated_accounts(self.cases)).get(subject)
     }
 
     pub(super) fn grants(&self) -> &Grants {
@@ -109,6 +126,11 @@ pub(super) fn classify_if_balanced(context: &RuleContext<'_>, out: &mut Findings
         out.add(MUTATING, CERTAIN, "plan.redundant", says);
         return true;
     }
+    if is_deleted && let Some(successor) = next_generation(context) {
+        let says = format!("is generated anew as {}", quote::name(&successor.name));
+        out.add(MUTATING, CERTAIN, "plan.regenerated", says);
+        return true;
+    }
     let other_name = context.plan().other_name(&context.case.id);
     let is_renamed = other_name.is_some() && successors::is_renamable(context.case);
     let is_balanced = is_renamed
@@ -126,6 +148,15 @@ pub(super) fn classify_if_balanced(context: &RuleContext<'_>, out: &mut Findings
     };
     out.add(if is_deleted { MUTATING } else { ADDITIVE }, CERTAIN, "plan.same-effect", says);
     true
+}
+
+/// The object that takes the place of a generated one, if no pod still needs the old name.
+fn next_generation<'a>(context: &RuleContext<'a>) -> Option<&'a ResourceId> {
+    let successor = context.plan().other_generation(&context.case.id)?;
+    let uses = [edge_types::CONFIG, edge_types::SECRET, edge_types::TLS];
+    let is_needed = uses.into_iter().flat_map(|row| context.incoming(row)).any(|edge| edge.after);
+    let has_own_rules = context.case.rules.has_own_entry(&type_name(&context.case.id));
+    (!is_needed && !has_own_rules).then_some(successor)
 }
 
 /// Why nothing changes without a deleted object, if that is so.

@@ -40,9 +40,8 @@ fn flag_new_permissions(widened: AddedPermissions, rule: &str, out: &mut Finding
 
 fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
     let (before, after) = (list(context.before(), "/rules"), list(context.after(), "/rules"));
-    let bound = context
-        .incoming(edge_types::GRANTS)
-        .any(|edge| !edge.optional && (edge.before || edge.after));
+    // If a binding lets go of the role, the binding says who loses it.
+    let bound = context.incoming(edge_types::GRANTS).any(|edge| !edge.optional && edge.after);
     check_aggregation_selectors(context, out);
     match context.verb {
         ChangeKind::Create => {
@@ -60,12 +59,7 @@ fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
                 && bound
                 && !grants::holders_have_it(context, Side::After)
             {
-                out.add(
-                    OUTAGE,
-                    POSSIBLE,
-                    "role.narrowed",
-                    format!("accounts bound to this role can no longer {lost}"),
-                );
+                classify_narrowed_role(context, &lost, out);
             }
             if !grants::holders_have_it(context, Side::Before) {
                 flag_new_permissions(added_permissions(before, after), "role.widened", out);
@@ -84,6 +78,22 @@ fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
             flag_new_permissions(added_permissions(before, after), "role.widened", out)
         }
         ChangeKind::Delete | ChangeKind::NoOp => {}
+    }
+}
+
+/// A role that narrows together with new images for all its holders is a part of their release.
+fn classify_narrowed_role(context: &RuleContext<'_>, lost: &str, out: &mut Findings) {
+    let holders = context.incoming(edge_types::HOLDER).filter(|edge| edge.after);
+    let workloads: Option<Vec<_>> =
+        holders.map(|edge| context.plan().updated_workload(edge_types::part(&edge.by))).collect();
+    let is_aggregated = context.incoming(edge_types::AGGREGATES).next().is_some();
+    let says = format!("accounts bound to this role can no longer {lost}");
+    match workloads.unwrap_or_default().first() {
+        Some(workload) if !is_aggregated => {
+            let says = format!("{says}; {} is updated with it", quote::object(workload));
+            out.add(DISRUPTIVE, POSSIBLE, "role.narrowed", says);
+        }
+        Some(_) | None => out.add(OUTAGE, POSSIBLE, "role.narrowed", says),
     }
 }
 
@@ -133,7 +143,9 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
     };
     let role = |object| quote::name(text(object, "/roleRef/name"));
     let is_rebound = context.differs("/roleRef");
-    let mut lost = old.iter().filter(|subject| is_rebound || !new.contains(*subject));
+    let lost = old.iter().filter(|subject| is_rebound || !new.contains(*subject));
+    // The deletion of an account says what that does.
+    let mut lost = lost.filter(|subject| !grants::is_deleted(context, subject));
     if let Some(subject) = lost.find(|subject| !is_held(context.before(), subject, Side::After)) {
         let says =
             format!("{} loses the role {}", describe_subject(subject), role(context.before()));

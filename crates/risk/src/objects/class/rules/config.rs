@@ -108,6 +108,9 @@ fn classify_secret_deletion(context: &RuleContext<'_>) -> (Class, Certainty, &'s
         "helm.sh/release.v1" => {
             (DATA_LOSS, POSSIBLE, "Helm can no longer roll back to this revision")
         }
+        _ if context.plan().other_generation(&context.case.id).is_some() => {
+            (DISRUPTIVE, POSSIBLE, "is generated anew under another name")
+        }
         _ if controller(before).is_some() => (DISRUPTIVE, POSSIBLE, "its controller recreates it"),
         _ => (DATA_LOSS, POSSIBLE, "its values are lost, unless they are stored elsewhere"),
     }

@@ -7,6 +7,7 @@ use countersign_manifest::document::effect::{Flag, Known};
 use serde_json::Value;
 
 use super::admission::backend_exists;
+use super::stricter_schema::is_stricter;
 use crate::objects::class::aliases::{
     CERTAIN, DATA_LOSS, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
 };
@@ -162,8 +163,8 @@ fn check_schema(context: &RuleContext<'_>, old: &Value, new: &Value, out: &mut F
     let (before, after) = (SchemaFields::from_version(old), SchemaFields::from_version(new));
     let pruned = before.pruned_by(&after);
     if let Some(path) = pruned.iter().find(|path| !is_status(path)).or(pruned.first()) {
-        let (rule, field) =
-            ("crd.field-removed", quote::field(&path.replace("/[]", "").replace("/{}", "")));
+        let rule = "crd.field-removed";
+        let field = describe_path(path);
         if is_status(path) || context.outgoing(edge_types::FIELDS_UNUSED).next().is_some() {
             out.add(
                 DISRUPTIVE,
@@ -190,7 +191,7 @@ fn check_schema(context: &RuleContext<'_>, old: &Value, new: &Value, out: &mut F
     }
     let at = "/schema/openAPIV3Schema";
     let tightened = match (old.pointer(at), new.pointer(at)) {
-        (Some(old), Some(new)) => is_tightened(old, new),
+        (Some(old), Some(new)) => is_stricter(old, new),
         (None, Some(_)) => true,
         (_, None) => false,
     };
@@ -199,34 +200,14 @@ fn check_schema(context: &RuleContext<'_>, old: &Value, new: &Value, out: &mut F
             DISRUPTIVE,
             POSSIBLE,
             "crd.tightened",
-            "its schema changes, so objects that were valid may be refused",
+            "its schema is stricter, so objects that were valid may be refused",
         );
     }
 }
 
-/// Whether anything but descriptions, defaults and new fields differs.
-fn is_tightened(old: &Value, new: &Value) -> bool {
-    const IGNORED_KEYS: [&str; 6] =
-        ["description", "default", "properties", "title", "example", "externalDocs"];
-    let (Some(before), Some(after)) = (old.as_object(), new.as_object()) else {
-        return old != new;
-    };
-    let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-    let plain = keys.into_iter().filter(|key| !IGNORED_KEYS.contains(&key.as_str())).any(|key| {
-        match (before.get(key), after.get(key)) {
-            (Some(old), Some(new)) if old.is_object() => is_tightened(old, new),
-            (old, new) => old != new,
-        }
-    });
-    let fields = members(old, "/properties").any(|(name, inner)| {
-        let now = new.get("properties").and_then(|all| all.get(name));
-        now.is_some_and(|now| is_tightened(inner, now))
-    });
-    plain || fields
-}
-
 /// Fields that one served or stored version has and another prunes, without a conversion webhook.
-fn pruned_across_versions(object: &Value) -> BTreeSet<String> {
+/// Each is given as the two versions and its path.
+fn pruned_across_versions(object: &Value) -> BTreeSet<(&str, &str, String)> {
     if text(object, "/spec/conversion/strategy") == "Webhook" {
         return BTreeSet::new();
     }
@@ -240,22 +221,30 @@ fn pruned_across_versions(object: &Value) -> BTreeSet<String> {
     for (wide, fields) in &versions {
         for (narrow, others) in &versions {
             let lost = fields.pruned_by(others).into_iter();
-            found.extend(lost.map(|path| format!("{wide}>{narrow}{path}")));
+            found.extend(lost.map(|path| (*wide, *narrow, path)));
         }
     }
     found
 }
 
 fn check_version_compatibility(context: &RuleContext<'_>, out: &mut Findings) {
-    if !pruned_across_versions(context.after()).is_subset(&pruned_across_versions(context.before()))
-    {
-        out.add(
-            DATA_LOSS,
-            POSSIBLE,
-            "crd.version-narrower",
-            "one of its versions lacks fields, which each write through it deletes",
-        );
-    }
+    let known = pruned_across_versions(context.before());
+    let pruned = pruned_across_versions(context.after());
+    let paths: Vec<&String> = pruned.difference(&known).map(|(_, _, path)| path).collect();
+    let Some(first) = paths.first() else { return };
+    // No object can have a field yet that is new in all versions.
+    let old_versions: Vec<SchemaFields> =
+        list(context.before(), "/spec/versions").iter().map(SchemaFields::from_version).collect();
+    let stored = paths.iter().find(|path| old_versions.iter().any(|fields| fields.keeps(path)));
+    let class = if stored.is_some() { DATA_LOSS } else { DISRUPTIVE };
+    let field = describe_path(stored.unwrap_or(first));
+    let says =
+        format!("one of its versions lacks the field {field}, which each write through it deletes");
+    out.add(class, POSSIBLE, "crd.version-narrower", says);
+}
+
+fn describe_path(path: &str) -> String {
+    quote::field(&path.replace("/[]", "").replace("/{}", ""))
 }
 
 fn check_conversion(context: &RuleContext<'_>, out: &mut Findings) {

@@ -4,7 +4,7 @@
 use countersign_core::document::ids::{Pointer, ResourceId};
 use serde_json::{Value, json};
 
-use super::pod_security::describe_host_access;
+use super::host_access::has_host_access;
 use super::rbac_diff::added_permissions;
 use crate::objects::object_fields::{Workload, list, template};
 
@@ -21,8 +21,7 @@ pub fn dangerous_parts(id: &ResourceId, object: &Value) -> Vec<Pointer> {
     };
     let workload = Workload::from_kind(&id.group, &id.kind);
     let path = workload.map_or("/spec/template", Workload::template_pointer);
-    let reaches_host = |pod: &Value| describe_host_access(pod).is_some();
-    smallest_parts(pod, &path.parse().unwrap_or_default(), &reaches_host)
+    smallest_parts(pod, &path.parse().unwrap_or_default(), &has_host_access)
 }
 
 /// `suffices` tells whether the object is dangerous if it has only the given value at `path`.

@@ -92,6 +92,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "serviceaccount.delete",
             "storageclass.delete",
         ],
+        Evidence::AbsentAccounts => &["binding.subject-removed"],
         Evidence::DefaultMoves => {
             &["kubernetes.default-class-gained", "kubernetes.default-class-lost"]
         }
@@ -100,7 +101,8 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
 
 fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
     // What belongs to the whole cluster often has users in other repositories.
-    if evidence == Evidence::Unnamed && context.case.id.namespace.is_empty() {
+    let is_for_cluster = evidence == Evidence::Unnamed && context.case.id.namespace.is_empty();
+    if is_for_cluster || evidence == Evidence::AbsentAccounts {
         DISRUPTIVE
     } else if context.before().is_null() {
         ADDITIVE
@@ -135,6 +137,10 @@ fn describe(evidence: Evidence, witness: &str) -> String {
         }
         Evidence::Unnamed => {
             "no object of this directory names it any more; users elsewhere were not examined"
+                .to_owned()
+        }
+        Evidence::AbsentAccounts => {
+            "its accounts are not in this directory, and no workload here uses them; users elsewhere were not examined"
                 .to_owned()
         }
         Evidence::DefaultMoves => format!(

@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use countersign_manifest::document::effect::Flag;
 use serde_json::Value;
 
+use super::host_access::{self, host_ports};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{edge_types, references};
-use crate::objects::object_fields::{
-    containers, image_name, is_true_at, list, members, service_account, template, text,
-};
+use crate::objects::object_fields::{id, service_account, template};
 use crate::rules::quote;
 
 static NULL: Value = Value::Null;
@@ -34,11 +33,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if before == after && context.verb == ChangeKind::Update {
         return;
     }
-    if let Some(says) = describe_host_access(after)
-        && privileged_parts(before) != privileged_parts(after)
-    {
-        out.flag(Flag::Host, "pod.host", says);
-    }
+    host_access::compare(before, after, out);
     if host_ports(after).any(|port| !host_ports(before).any(|old| old == port)) {
         out.flag(Flag::Exposure, "pod.host-port", "is reached on a port of the host");
     }
@@ -60,43 +55,6 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-/// A pod template without what routine updates change: image versions, resources, variables, flags
-/// and labels. The rest decides which program gets what access to the host.
-fn privileged_parts(template: &Value) -> (Value, Vec<(&str, &Value)>) {
-    let mut spec = template.get("spec").cloned().unwrap_or_default();
-    for name in ["containers", "initContainers"] {
-        let all = spec.get_mut(name).and_then(Value::as_array_mut).into_iter().flatten();
-        for container in all.filter_map(Value::as_object_mut) {
-            // The arguments of a command may be a script.
-            let has_command = container.contains_key("command");
-            container.retain(|key, _| {
-                !matches!(key.as_str(), "resources" | "env" | "imagePullPolicy")
-                    && (key != "args" || has_command)
-            });
-            if let Some(Value::String(image)) = container.get_mut("image") {
-                image.truncate(image_name(image).len());
-            }
-            let lists = container.iter_mut().filter(|(key, _)| *key == "command" || *key == "args");
-            for argument in lists.filter_map(|(_, list)| list.as_array_mut()).flatten() {
-                if let Value::String(text) = argument {
-                    text.truncate(without_version(text).len());
-                }
-            }
-        }
-    }
-    let annotations = members(template, "/metadata/annotations");
-    (spec, annotations.filter(|(key, _)| key.contains(".security.")).collect())
-}
-
-/// `--version=` for `--version=v1.2.3`, which is no more of a change than a new tag. Any other argument
-/// stays whole, so that neither a script nor an address can change unseen.
-fn without_version(argument: &str) -> &str {
-    let (option, value) = argument.split_at(argument.find('=').map_or(0, |at| at + 1));
-    let numbers: Vec<&str> = value.strip_prefix('v').unwrap_or(value).split('.').collect();
-    let is_version = numbers.len() == 3 && numbers.iter().all(|one| one.parse::<u32>().is_ok());
-    if is_version && option.ends_with("version=") { option } else { argument }
-}
-
 /// Flags new references to Secrets.
 fn check_secret_access(context: &RuleContext<'_>, out: &mut Findings) {
     let named = |object| -> BTreeSet<(String, String)> {
@@ -110,127 +68,14 @@ fn check_secret_access(context: &RuleContext<'_>, out: &mut Findings) {
             .collect()
     };
     let old = named(context.before());
-    if named(context.after()).iter().any(|name| !old.contains(name)) {
-        out.flag(Flag::SecretAccess, "secret.access", "reads a Secret that it did not read before");
-    }
-}
-
-fn host_ports(template: &Value) -> impl Iterator<Item = &Value> {
-    containers(template)
-        .flat_map(|container| list(container, "/ports"))
-        .filter_map(|port| port.get("hostPort"))
-        .filter(|port| port.as_i64() != Some(0))
-}
-
-/// Capabilities that the Baseline Pod Security Standard allows.
-const BASELINE_CAPABILITIES: [&str; 13] = [
-    "AUDIT_WRITE",
-    "CHOWN",
-    "DAC_OVERRIDE",
-    "FOWNER",
-    "FSETID",
-    "KILL",
-    "MKNOD",
-    "NET_BIND_SERVICE",
-    "SETFCAP",
-    "SETGID",
-    "SETPCAP",
-    "SETUID",
-    "SYS_CHROOT",
-];
-
-/// Sysctls that the Baseline Pod Security Standard allows.
-const SAFE_SYSCTLS: [&str; 10] = [
-    "kernel.shm_rmid_forced",
-    "net.ipv4.ip_local_port_range",
-    "net.ipv4.ip_unprivileged_port_start",
-    "net.ipv4.tcp_syncookies",
-    "net.ipv4.ping_group_range",
-    "net.ipv4.ip_local_reserved_ports",
-    "net.ipv4.tcp_keepalive_time",
-    "net.ipv4.tcp_fin_timeout",
-    "net.ipv4.tcp_keepalive_intvl",
-    "net.ipv4.tcp_keepalive_probes",
-];
-
-/// Describes the first way found in which a pod can access its host or the kernel.
-pub(in crate::objects) fn describe_host_access(template: &Value) -> Option<&'static str> {
-    let spec = |at: &str| is_true_at(template, &format!("/spec/{at}"));
-    if spec("hostNetwork") || spec("hostPID") || spec("hostIPC") {
-        return Some("shares the network, processes or memory of its node");
-    }
-    let volumes = list(template, "/spec/volumes");
-    if volumes.iter().any(|volume| volume.get("hostPath").is_some()) {
-        return Some("mounts a folder of the host");
-    }
-    let sysctls = list(template, "/spec/securityContext/sysctls");
-    if sysctls.iter().any(|sysctl| !SAFE_SYSCTLS.contains(&text(sysctl, "/name"))) {
-        return Some("changes settings of the kernel");
-    }
-    if containers(template).any(|container| is_true_at(container, "/securityContext/privileged")) {
-        return Some("runs a privileged container");
-    }
-    let mut contexts = containers(template)
-        .filter_map(|container| container.get("securityContext"))
-        .chain(template.pointer("/spec/securityContext"));
-    if contexts.any(exceeds_baseline) {
-        return Some("runs with more rights than the Baseline Pod Security level allows");
-    }
-    let annotated = members(template, "/metadata/annotations").any(|(key, value)| {
-        key.starts_with("container.apparmor.security.beta.kubernetes.io/")
-            && value.as_str() == Some("unconfined")
-    });
-    if annotated {
-        return Some("runs with more rights than the Baseline Pod Security level allows");
-    }
-    if host_ports(template).next().is_some() {
-        return Some("opens a port of the host");
-    }
-    on_control_plane(template).then_some("runs on the control plane")
-}
-
-fn exceeds_baseline(context: &Value) -> bool {
-    let capability = |name: &Value| {
-        name.as_str()
-            .is_none_or(|name| !BASELINE_CAPABILITIES.contains(&name.trim_start_matches("CAP_")))
+    let was_read = |secret: &(String, String)| {
+        let (namespace, name) = secret;
+        let earlier = context.plan().other_generation(&id("", "Secret", namespace, name));
+        old.contains(secret)
+            || earlier
+                .is_some_and(|earlier| old.contains(&(namespace.clone(), earlier.name.clone())))
     };
-    list(context, "/capabilities/add").iter().any(capability)
-        || text(context, "/procMount") == "Unmasked"
-        || text(context, "/seccompProfile/type") == "Unconfined"
-        || text(context, "/appArmorProfile/type") == "Unconfined"
-        || is_true_at(context, "/windowsOptions/hostProcess")
-}
-
-fn on_control_plane(template: &Value) -> bool {
-    const KEYS: [&str; 2] =
-        ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
-    let tolerates = list(template, "/spec/tolerations").iter().any(|toleration| {
-        let key = text(toleration, "/key");
-        KEYS.contains(&key) || (key.is_empty() && text(toleration, "/operator") == "Exists")
-    });
-    let sent = !text(template, "/spec/nodeName").is_empty()
-        || members(template, "/spec/nodeSelector").any(|(key, _)| KEYS.contains(&key));
-    tolerates && sent
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn only_a_version_in_a_privileged_command_is_routine() {
-        let pod = |argument| json!({"spec": {"containers": [{"command": ["install", argument]}]}});
-        for (old, new, is_routine) in [
-            ("--version=v1.19.4", "--version=v1.20.0", true),
-            ("--chart-version=1.2.3", "--chart-version=2.0.0", true),
-            ("--version=v1.19.4", "--version=v1.20.0;id", false),
-            ("--server=10.0.1", "--server=10.0.2", false),
-            ("--version=v1.19.4", "--kernel-version=v1.19.4", false),
-        ] {
-            let (old, new) = (pod(old), pod(new));
-            assert_eq!(privileged_parts(&old) == privileged_parts(&new), is_routine, "{new}");
-        }
+    if !named(context.after()).iter().all(was_read) {
+        out.flag(Flag::SecretAccess, "secret.access", "reads a Secret that it did not read before");
     }
 }

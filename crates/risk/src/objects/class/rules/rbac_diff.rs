@@ -26,13 +26,17 @@ impl AddedPermissions {
     }
 }
 
-fn describe(group: &str, resource: &str, verb: &str) -> String {
+fn describe(group: &str, resource: &str, verb: &str, name: Option<&str>) -> String {
     let verb = if verb == "*" { "do anything with" } else { quote::name(verb) };
-    match (group, resource) {
+    let permission = match (group, resource) {
         ("*", "*") => format!("{verb} all resources"),
         ("", "*") => format!("{verb} all resources of the core API"),
         (group, "*") => format!("{verb} all resources of {}", quote::name(group)),
         (_, resource) => format!("{verb} {}", quote::name(resource)),
+    };
+    match name {
+        Some(name) => format!("{permission} named {}", quote::name(name)),
+        None => permission,
     }
 }
 
@@ -74,9 +78,8 @@ pub(in crate::objects::class) fn added_permissions(
                 for verb in &verbs {
                     for name in &named {
                         if !before.iter().any(|old| allows(old, group, resource, verb, *name)) {
-                            found.add(escalates(group, resource, verb), || {
-                                describe(group, resource, verb)
-                            });
+                            let is_takeover = gains_takeover(before, group, resource, verb, *name);
+                            found.add(is_takeover, || describe(group, resource, verb, *name));
                         }
                     }
                 }
@@ -84,6 +87,31 @@ pub(in crate::objects::class) fn added_permissions(
         }
     }
     found
+}
+
+/// Whether a new permission allows a takeover that the rules `before` did not allow in the same way.
+fn gains_takeover(
+    before: &[Value],
+    group: &str,
+    resource: &str,
+    verb: &str,
+    name: Option<&str>,
+) -> bool {
+    let reads_secrets =
+        (group, resource) == ("", "secrets") && matches!(verb, "get" | "list" | "watch");
+    // A name that is masked or filled in later may be that of any Secret.
+    let is_known_name = |name: &str| quote::word(name).is_some() && !name.contains("unknown--");
+    if reads_secrets && name.is_some_and(is_known_name) {
+        return false;
+    }
+    let equivalent_verbs: &[&str] = match verb {
+        // A list or a watch has the values of the Secrets.
+        _ if reads_secrets => &["list", "watch"],
+        "update" | "patch" => &["update", "patch"],
+        _ => &[],
+    };
+    let is_held = |verb: &&str| before.iter().any(|old| allows(old, group, resource, verb, name));
+    escalates(group, resource, verb) && !equivalent_verbs.iter().any(is_held)
 }
 
 fn allows(rule: &Value, group: &str, resource: &str, verb: &str, name: Option<&str>) -> bool {

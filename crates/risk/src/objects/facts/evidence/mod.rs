@@ -4,6 +4,7 @@
 //! affected. Finding nothing proves nothing, so each piece of evidence has a witness: an object that
 //! shows that the folder has the users in question.
 
+mod absent_accounts;
 mod admissions;
 mod listeners;
 mod restrictions;
@@ -48,10 +49,12 @@ pub(crate) enum Evidence {
     DefaultMoves,
     /// The namespace of a new object is new too, and the folder had nothing in it.
     NewNamespace,
+    /// The subjects that a binding loses are accounts which nothing creates or uses.
+    AbsentAccounts,
 }
 
 impl Evidence {
-    const NAMES: [(Self, &'static str); 12] = [
+    const NAMES: [(Self, &'static str); 13] = [
         (Self::OnlyNewPods, "only-new-pods"),
         (Self::AlreadyRestricted, "already-restricted"),
         (Self::SelectsNothing, "selects-nothing"),
@@ -64,6 +67,7 @@ impl Evidence {
         (Self::Unnamed, "unnamed"),
         (Self::DefaultMoves, "default-moves"),
         (Self::NewNamespace, "new-namespace"),
+        (Self::AbsentAccounts, "absent-accounts"),
     ];
 
     /// The evidence in an edge of the type [`edge_types::EVIDENCE`].
@@ -90,6 +94,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> 
         edges.extend(restrictions::selects_nothing(graph, change));
         edges.extend(capacity::room::evidence(graph, change));
         edges.extend(default_moves(graph, change));
+        edges.extend(absent_accounts::evidence(graph, change));
         if !change.before.is_null() && !change.after.is_null() {
             edges.extend(admissions::compare(graph, change));
             edges.extend(listeners::compare(graph, change));

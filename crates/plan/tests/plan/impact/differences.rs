@@ -1,0 +1,232 @@
+//! Rules that judge what a change gains or loses, and not what an object is.
+
+use countersign_manifest::document::effect::Flag;
+use serde_json::{Value, json};
+
+use super::harness::{Table, Trial};
+use super::rows::{core, object};
+
+const RBAC: &str = "rbac.authorization.k8s.io/v1";
+const AGENT: &str = "apps/DaemonSet/shop/x";
+const CONTAINER: &str = "/spec/template/spec/containers/0";
+const WEB: &str = "apps/Deployment/shop/web";
+const READER: &str = "rbac.authorization.k8s.io/Role/shop/reader";
+
+fn agent_container() -> Value {
+    json!({"name": "main", "image": "agent@sha256:0", "command": ["agent"],
+        "securityContext": {"runAsUser": 1000},
+        "volumeMounts": [{"name": "logs", "mountPath": "/logs", "readOnly": true}]})
+}
+
+fn agent() -> Trial {
+    let pod = json!({"containers": [agent_container()],
+        "volumes": [{"name": "logs", "hostPath": {"path": "/var/log"}}]});
+    Trial::empty().with(object(
+        "apps/v1",
+        "DaemonSet",
+        "shop",
+        json!({"spec": {"template": {"spec": pod}}}),
+    ))
+}
+
+#[test]
+fn a_pod_with_host_access_is_flagged_for_what_is_new_by_name() {
+    let mut sidecar = agent_container();
+    sidecar["name"] = json!("sidecar");
+    let container = |field: &str| format!("{CONTAINER}{field}");
+    let pod = |field: &str| format!("/spec/template/spec{field}");
+    let probe = json!({"exec": {"command": ["sh"]}});
+    for (pointer, value, says, gains) in [
+        (
+            container("/securityContext/privileged"),
+            json!(true),
+            "container main is privileged",
+            true,
+        ),
+        (container("/securityContext/runAsUser"), json!(0), "container main may run as root", true),
+        (
+            container("/volumeMounts/0/readOnly"),
+            json!(false),
+            "can write to /var/log of the host",
+            true,
+        ),
+        (pod("/volumes/0/hostPath/path"), json!("/etc"), "mounts /etc of the host", true),
+        (
+            pod("/tolerations"),
+            json!([{"operator": "Exists"}]),
+            "may run on the control plane",
+            true,
+        ),
+        (
+            container("/image"),
+            json!("other@sha256:0"),
+            "container main runs another image, other",
+            false,
+        ),
+        (container("/args"), json!(["-c", "id"]), "container main runs another command", false),
+        (container("/livenessProbe"), probe, "container main runs another command", false),
+        (pod("/initContainers"), json!([sidecar]), "adds the container sidecar", false),
+    ] {
+        let outcome = agent().update(AGENT, &pointer, value).run();
+        let judged = outcome.of(AGENT);
+        assert!(judged.flags.contains(&Flag::Host), "{pointer}: {judged:?}");
+        assert!(judged.reasons.iter().any(|reason| reason.says.contains(says)), "{judged:?}");
+        assert_eq!(outcome.impact.same_host_access.is_empty(), gains, "{pointer}: {judged:?}");
+    }
+    for (pointer, value) in [
+        (container("/image"), json!("agent@sha256:1")),
+        (container("/livenessProbe"), json!({"httpGet": {"port": 80}})),
+        (container("/securityContext/readOnlyRootFilesystem"), json!(true)),
+        (container("/volumeMounts/0/subPath"), json!("")),
+        (pod("/priorityClassName"), json!("high")),
+    ] {
+        let outcome = agent().update(AGENT, &pointer, value).run();
+        assert!(!outcome.of(AGENT).flags.contains(&Flag::Host), "{pointer}");
+    }
+}
+
+#[test]
+fn a_pod_with_host_access_gains_by_leaving_its_sandbox() {
+    for (field, value) in [("hostUsers", json!(false)), ("runtimeClassName", json!("gvisor"))] {
+        let pointer = format!("/spec/template/spec/{field}");
+        let left =
+            agent().live(AGENT, &pointer, value.clone()).update(AGENT, &pointer, Value::Null);
+        assert!(left.run().of(AGENT).flags.contains(&Flag::Host), "{field}");
+        let entered = agent().update(AGENT, &pointer, value);
+        assert!(!entered.run().of(AGENT).flags.contains(&Flag::Host), "{field}");
+    }
+}
+
+#[test]
+fn capabilities_in_place_of_a_privileged_container_are_no_gain() {
+    let context = format!("{CONTAINER}/securityContext");
+    let trial = agent().live(AGENT, &context, json!({"privileged": true}));
+    let narrowed = trial.update(AGENT, &context, json!({"capabilities": {"add": ["NET_ADMIN"]}}));
+    assert!(narrowed.run().of(AGENT).flags.is_empty());
+}
+
+#[test]
+fn a_role_escalates_only_by_a_power_that_it_lacked() {
+    let rules = |resource: &str, verbs: &[&str], names: &[&str]| json!([{"apiGroups": [""], "resources": [resource], "verbs": verbs, "resourceNames": names}]);
+    let mut table = Table::default();
+    for (before, after, flags) in [
+        (json!([]), rules("secrets", &["get"], &["tls"]), "privilege"),
+        (json!([]), rules("secrets", &["get"], &["${NAME}"]), "escalation privilege"),
+        (
+            rules("secrets", &["get"], &["tls"]),
+            rules("secrets", &["get"], &[]),
+            "escalation privilege",
+        ),
+        (rules("secrets", &["list"], &[]), rules("secrets", &["list", "watch"], &[]), "privilege"),
+        (
+            rules("secrets", &["get"], &[]),
+            rules("secrets", &["get", "list"], &[]),
+            "escalation privilege",
+        ),
+        (rules("nodes", &["update"], &[]), rules("nodes", &["update", "patch"], &[]), "privilege"),
+    ] {
+        let case = format!("{before} to {after}");
+        let trial = Trial::shop().live(READER, "/rules", before).update(READER, "/rules", after);
+        table.row(&case, &trial, "M!", flags);
+    }
+    table.end();
+}
+
+#[test]
+fn a_role_that_narrows_with_a_new_image_for_its_holders_is_no_outage() {
+    let narrowed = || Trial::shop().update(READER, "/rules", json!([]));
+    let image = format!("{CONTAINER}/image");
+    let mut table = Table::default();
+    table.row("alone", &narrowed(), "O~", ".");
+    let released = narrowed().update(WEB, &image, json!("web:9"));
+    table.says(&released, "R~", "Deployment web is updated with it");
+    let other = narrowed().update("apps/Deployment/shop/worker", &image, json!("worker:9"));
+    table.row("another workload", &other, "O~", ".");
+    let subjects =
+        json!([{"kind": "ServiceAccount", "name": "web"}, {"kind": "Group", "name": "ops"}]);
+    let shared =
+        released.live("rbac.authorization.k8s.io/RoleBinding/shop/web", "/subjects", subjects);
+    table.row("people hold it too", &shared, "O~", ".");
+    table.end();
+}
+
+#[test]
+fn a_binding_of_an_account_that_does_not_exist_is_no_outage() {
+    let deletion = |trial: Trial, namespace: &str| {
+        let rest = json!({"roleRef": {"kind": "Role", "name": "reader"},
+            "subjects": [{"kind": "ServiceAccount", "name": "resizer", "namespace": namespace}]});
+        let trial = trial.with(object(RBAC, "RoleBinding", "shop", rest));
+        trial.delete("rbac.authorization.k8s.io/RoleBinding/shop/x")
+    };
+    let directory = || Trial::shop().tree();
+    let mut table = Table::default();
+    table.says(&deletion(directory(), "shop"), "R~", "its accounts are not in this directory");
+    table.row("a namespace of others", &deletion(directory(), "ci"), "O~", ".");
+    let account = core("ServiceAccount", "shop", json!({"metadata": {"name": "resizer"}}));
+    table.row("declared", &deletion(directory().with(account), "shop"), "O~", ".");
+    let used = directory().live(WEB, "/spec/template/spec/serviceAccountName", json!("resizer"));
+    table.row("used", &deletion(used, "shop"), "O~", ".");
+    let release = json!({"metadata": {"name": "resizer"}, "spec": {}});
+    let release = object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "shop", release);
+    table.row("a chart may make it", &deletion(directory().with(release), "shop"), "O~", ".");
+    table.end();
+}
+
+#[test]
+fn a_secret_that_is_generated_anew_is_an_update() {
+    const VOLUMES: &str = "/spec/template/spec/volumes";
+    let secret = |name: &str| core("Secret", "shop", json!({"metadata": {"name": name}}));
+    let volumes = |name: &str| json!([{"name": "login", "secret": {"secretName": name}}]);
+    let replace = |old: &str, new: &str| {
+        let live = Trial::shop().with(secret(old)).live(WEB, VOLUMES, volumes(old));
+        live.delete(&format!("/Secret/shop/{old}")).create(secret(new))
+    };
+    let follow = |old: &str, new: &str| replace(old, new).update(WEB, VOLUMES, volumes(new));
+    let (old, new) = ("login-7b4mkh2c6t", "login-g9c8fd5m24");
+    let mut table = Table::default();
+    table.row("regenerated", &follow(old, new), "M!", ".");
+    table.of("its reader", &follow(old, new), WEB, "R!", ".");
+    table.row("still needed", &replace(old, new), "O~", "irreversible");
+    table.row("another stem", &follow(old, "token-g9c8fd5m24"), "D~", "irreversible");
+    table.row("dates", &follow("login-20240101", "login-20240201"), "D~", "irreversible");
+    table.row("words", &follow("login-production", "login-playground"), "D~", "irreversible");
+    table.end();
+}
+
+#[test]
+fn only_a_stricter_definition_may_refuse_objects() {
+    let name = "apiextensions.k8s.io/CustomResourceDefinition//x";
+    let versions = |schemas: &[Value]| -> Value {
+        let version = |(number, spec)| {
+            json!({"name": format!("v{number}"), "served": true,
+                "schema": {"openAPIV3Schema": {"properties": {"spec": spec}}}})
+        };
+        schemas.iter().enumerate().map(version).collect()
+    };
+    let edit = |old: &[Value], new: &[Value]| {
+        let rest = json!({"spec": {"versions": versions(old)}});
+        let definition = object("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", rest);
+        Trial::empty().with(definition).update_all(name, &[("/spec/versions", versions(new))])
+    };
+    let mut table = Table::default();
+    for (strict, loose) in [
+        (json!({"maxItems": 8}), json!({"maxItems": 64})),
+        (json!({"minimum": 1}), json!({"minimum": 0.5})),
+        (json!({"pattern": "^a"}), json!({})),
+        (json!({"enum": ["a"]}), json!({"enum": ["b", "a"]})),
+        (json!({"required": ["a", "b"]}), json!({"required": ["b"]})),
+        (json!({"type": "integer"}), json!({"type": "number"})),
+        (json!({}), json!({"nullable": true})),
+        (json!({"items": {"maxLength": 1}}), json!({"items": {}})),
+        (json!({"x-kubernetes-validations": [{"rule": "a"}]}), json!({})),
+    ] {
+        let case = format!("{strict} and {loose}");
+        let (strict, loose) = ([strict], [loose]);
+        table.row(&case, &edit(&strict, &loose), "M!", ".");
+        table.row(&case, &edit(&loose, &strict), "R~", ".");
+    }
+    let (old, more) = (json!({"properties": {"a": {}}}), json!({"properties": {"a": {}, "b": {}}}));
+    let only_in_new_version = edit(&[old.clone(), old.clone()], &[old, more]);
+    table.says(&only_in_new_version, "R~", "one of its versions lacks the field spec.b");
+    table.end();
+}

@@ -1,0 +1,226 @@
+//! Asks Helm which values a chart ignores: those that a new version no longer reads, and new ones that
+//! change nothing.
+//!
+//! A key is ignored if the chart renders the same without it, and with another value. Each question
+//! takes a run of Helm, so the text of the chart first selects the keys that are in doubt.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::unused_values::ANCHOR;
+use super::value_names::{Naming, ValueNames};
+use super::{ChartRelease, Release, placeholder};
+use crate::gitops::engine::Engine;
+use crate::gitops::failure::Built;
+use crate::gitops::tree::Blob;
+use crate::gitops::value::{Fields, digest, merge, parse};
+
+/// How many keys of one release Helm is asked about.
+const MAX_QUESTIONS: usize = 8;
+
+/// The ignored keys of a release, as dotted paths.
+#[derive(Debug, Default)]
+pub(in crate::gitops) struct IgnoredValues {
+    /// The old chart used them.
+    pub(in crate::gitops) no_longer_read: BTreeSet<String>,
+    /// The change adds or edits them.
+    pub(in crate::gitops) without_effect: BTreeSet<String>,
+}
+
+/// A release before or after the change.
+struct Side<'r> {
+    source: &'r ChartRelease,
+    /// What the user has set. That includes the defaults of a chart in the repository.
+    values: Value,
+    names: ValueNames,
+}
+
+/// Why a key is in doubt.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Doubt {
+    /// The new chart names it less clearly than the old one.
+    Dropped,
+    /// It is new, and the chart does not name it.
+    Added,
+    /// It has another value, and the chart does not name it.
+    Edited,
+}
+
+/// Finds the keys in doubt.
+struct Search<'s, 'r> {
+    old: Option<&'s Side<'r>>,
+    new: &'s Side<'r>,
+    /// The keys that need no question, with all below them.
+    settled: BTreeSet<String>,
+    doubts: Vec<(Doubt, Vec<String>)>,
+}
+
+impl Search<'_, '_> {
+    fn visit(&mut self, path: &[String], value: &Value) {
+        if self.settled.contains(&path.join(".")) {
+            return;
+        }
+        if let Some(doubt) = self.doubt_about(path, value) {
+            self.doubts.push((doubt, path.to_vec()));
+            return;
+        }
+        for (key, member) in value.members("") {
+            self.visit(&[path, std::slice::from_ref(key)].concat(), member);
+        }
+    }
+
+    fn doubt_about(&self, path: &[String], value: &Value) -> Option<Doubt> {
+        // Null removes a default, and an empty map or list sets nothing.
+        if path.is_empty() || altered(value) == *value {
+            return None;
+        }
+        let earlier = self.old.and_then(|old| Some((old, value_at(&old.values, path)?)));
+        let is_same_chart =
+            |old: &Side<'_>| old.source.chart.digest == self.new.source.chart.digest;
+        if earlier.is_some_and(|(old, earlier)| earlier == value && is_same_chart(old)) {
+            return None;
+        }
+        let naming = self.new.names.naming(path);
+        match earlier {
+            _ if naming == Naming::Path => None,
+            None => Some(Doubt::Added),
+            Some((old, _)) if naming < old.names.naming(path) => Some(Doubt::Dropped),
+            Some((_, earlier)) => (earlier != value && !value.is_object()).then_some(Doubt::Edited),
+        }
+    }
+}
+
+impl Engine {
+    /// What the `new` release ignores since the change. `old` is `None` for a new release.
+    pub(in crate::gitops) fn ignored_values(
+        &self,
+        old: Option<&ChartRelease>,
+        new: &ChartRelease,
+    ) -> Built<IgnoredValues> {
+        let old = old.map(|old| self.side(old)).transpose()?;
+        let new = self.side(new)?;
+        let settled = self.settled_keys(&new)?;
+        let mut search = Search { old: old.as_ref(), new: &new, settled, doubts: Vec::new() };
+        search.visit(&[], &new.values);
+        let mut doubts = search.doubts;
+        doubts.sort();
+
+        let mut ignored = IgnoredValues::default();
+        for (doubt, path) in doubts.iter().take(MAX_QUESTIONS) {
+            match (doubt, &old) {
+                (Doubt::Dropped, Some(old)) => {
+                    if self.ignores(new.source, path)? && self.differs_without(old.source, path)? {
+                        ignored.no_longer_read.insert(path.join("."));
+                    }
+                }
+                // The usual edit shows its effect without another run of Helm.
+                (Doubt::Edited, Some(old))
+                    if self.rendered(old.source)? != self.rendered(new.source)? => {}
+                _ => {
+                    if self.ignores(new.source, path)? {
+                        ignored.without_effect.insert(path.join("."));
+                    }
+                }
+            }
+        }
+        Ok(ignored)
+    }
+
+    fn side<'r>(&self, source: &'r ChartRelease) -> Built<Side<'r>> {
+        let mut values = json!({});
+        for file in source.values_files() {
+            merge(&mut values, &parse("values", self.bytes(file)?)?);
+        }
+        Ok(Side { source, values, names: self.value_names(&source.chart)? })
+    }
+
+    /// The keys that the record `UnusedValues` lists, and those that are used in a way that no run of
+    /// Helm can show here.
+    fn settled_keys(&self, side: &Side<'_>) -> Built<BTreeSet<String>> {
+        let ChartRelease { chart, release } = side.source;
+        let mut keys = self.unused_values(chart, release)?;
+        for text in self.texts(side.source.values_files().collect())? {
+            let anchored = ANCHOR.iter().flat_map(|pattern| pattern.captures_iter(&text));
+            keys.extend(anchored.filter_map(|found| Some(found.get(1)?.as_str().to_owned())));
+        }
+        if chart.is_partial {
+            keys.extend(side.names.dependencies().cloned());
+            keys.insert("global".to_owned());
+        }
+        Ok(keys)
+    }
+
+    fn ignores(&self, source: &ChartRelease, path: &[String]) -> Built<bool> {
+        // A value that equals a default in a template is read, although leaving it out changes nothing.
+        Ok(!self.differs_without(source, path)?
+            && !self.differs_with(source, path, |value| Some(altered(value)))?)
+    }
+
+    fn differs_without(&self, source: &ChartRelease, path: &[String]) -> Built<bool> {
+        self.differs_with(source, path, |_| None)
+    }
+
+    /// Whether the chart renders something else, or fails, if a key is replaced or removed.
+    fn differs_with(
+        &self,
+        source: &ChartRelease,
+        path: &[String],
+        replacement: fn(&Value) -> Option<Value>,
+    ) -> Built<bool> {
+        let mut trial = source.clone();
+        let defaults = trial.chart.files.get_mut("values.yaml").filter(|_| source.chart.is_local);
+        for file in defaults.into_iter().chain(&mut trial.release.values) {
+            let mut values = parse("values", self.bytes(file)?)?;
+            if replace_at(&mut values, path, replacement).is_some() {
+                *file = Blob::new(values.to_string());
+            }
+        }
+        trial.chart.digest = digest(&trial.chart.files);
+        Ok(self.rendered(&trial).ok() != Some(self.rendered(source)?))
+    }
+
+    /// A digest of the objects that leaves out random values, whose placeholders differ with each input.
+    fn rendered(&self, source: &ChartRelease) -> Built<String> {
+        let release = Release { checks_schema: false, ..source.release.clone() };
+        let output = self.template(&source.chart, &release)?;
+        self.cached(&self.entry(&output.key, "steady"), || {
+            let objects: Value =
+                self.objects(&output)?.into_iter().map(|object| object.value).collect();
+            Ok(digest(&objects.to_string().replace(&placeholder(&output.key), "")))
+        })
+    }
+}
+
+pub(super) fn value_at<'v>(values: &'v Value, path: &[String]) -> Option<&'v Value> {
+    path.iter().try_fold(values, |value, key| value.get(key))
+}
+
+/// `None` if the values lack the key.
+fn replace_at(
+    values: &mut Value,
+    path: &[String],
+    replacement: fn(&Value) -> Option<Value>,
+) -> Option<()> {
+    let (key, parents) = path.split_last()?;
+    let parent = parents.iter().try_fold(values, |value, key| value.get_mut(key))?;
+    let members = parent.as_object_mut()?;
+    if let Some(value) = replacement(&members.remove(key)?) {
+        members.insert(key.clone(), value);
+    }
+    Some(())
+}
+
+/// A value of the same shape in which every scalar differs.
+fn altered(value: &Value) -> Value {
+    match value {
+        Value::Null => Value::Null,
+        Value::Bool(switch) => Value::Bool(!switch),
+        Value::Number(number) => json!(if number.as_u64() == Some(1) { 2 } else { 1 }),
+        Value::String(text) => format!("{text}x").into(),
+        Value::Array(items) => items.iter().map(altered).collect(),
+        Value::Object(members) => {
+            members.iter().map(|(key, member)| (key.clone(), altered(member))).collect()
+        }
+    }
+}

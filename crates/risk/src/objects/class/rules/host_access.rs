@@ -1,0 +1,394 @@
+//! Compares what the pods of a workload can do to their node, before and after a change.
+//!
+//! Source: Kubernetes documentation, "Pod Security Standards".
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::document::effect::Flag;
+use countersign_manifest::document::json::to_text;
+use serde_json::Value;
+
+use crate::objects::assessment::{HOST_CODE_RULE, HOST_RULE};
+use crate::objects::class::rule_context::Findings;
+use crate::objects::object_fields::{
+    containers, image_name, is_true_at, list, members, security_setting, strings, text,
+};
+use crate::rules::quote;
+
+/// Capabilities that the Baseline Pod Security Standard allows.
+const BASELINE_CAPABILITIES: [&str; 13] = [
+    "AUDIT_WRITE",
+    "CHOWN",
+    "DAC_OVERRIDE",
+    "FOWNER",
+    "FSETID",
+    "KILL",
+    "MKNOD",
+    "NET_BIND_SERVICE",
+    "SETFCAP",
+    "SETGID",
+    "SETPCAP",
+    "SETUID",
+    "SYS_CHROOT",
+];
+
+/// Sysctls that the Baseline Pod Security Standard allows.
+const SAFE_SYSCTLS: [&str; 10] = [
+    "kernel.shm_rmid_forced",
+    "net.ipv4.ip_local_port_range",
+    "net.ipv4.ip_unprivileged_port_start",
+    "net.ipv4.tcp_syncookies",
+    "net.ipv4.ping_group_range",
+    "net.ipv4.ip_local_reserved_ports",
+    "net.ipv4.tcp_keepalive_time",
+    "net.ipv4.tcp_fin_timeout",
+    "net.ipv4.tcp_keepalive_intvl",
+    "net.ipv4.tcp_keepalive_probes",
+];
+
+const CONTROL_PLANE_KEYS: [&str; 2] =
+    ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
+
+/// The members of a container that can run a command of their own.
+const COMMAND_HOLDERS: [&str; 5] = [
+    "/lifecycle/postStart",
+    "/lifecycle/preStop",
+    "/livenessProbe",
+    "/readinessProbe",
+    "/startupProbe",
+];
+
+/// How many gains are named. The changed fields show the others.
+const MAX_NAMED: usize = 3;
+
+/// One thing that a pod can do.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Power {
+    /// The container that has it; empty for the whole pod.
+    container: String,
+    kind: PowerKind,
+    /// The path, capability or port. For a switch, the value that is filled in later, if any.
+    detail: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum PowerKind {
+    Privileged,
+    HostNetwork,
+    HostProcesses,
+    HostMemory,
+    HostPath,
+    Sysctl,
+    Capability,
+    /// Turns off the protection in the detail.
+    Unconfined,
+    HostPort,
+    ControlPlane,
+    // The others count only in a pod that has one of the above.
+    ReadsHostPath,
+    WritesHostPath,
+    PropagatesMounts,
+    Root,
+    Escalates,
+    DefaultCapabilities,
+    SelinuxType,
+    ToleratesControlPlane,
+}
+
+impl Power {
+    fn new(container: &str, kind: PowerKind, detail: &str) -> Self {
+        Self { container: container.to_owned(), kind, detail: detail.to_owned() }
+    }
+
+    fn describe(&self) -> String {
+        let detail = quote::name(&self.detail);
+        let action = match self.kind {
+            PowerKind::Privileged => "is privileged".to_owned(),
+            PowerKind::HostNetwork => "shares the network of its node".to_owned(),
+            PowerKind::HostProcesses => "shares the processes of its node".to_owned(),
+            PowerKind::HostMemory => "shares the memory of its node".to_owned(),
+            PowerKind::HostPath => format!("mounts {detail} of the host"),
+            PowerKind::Sysctl => format!("changes the kernel setting {detail}"),
+            PowerKind::Capability => format!("gets the capability {detail}"),
+            PowerKind::Unconfined => format!("is not confined by {detail}"),
+            PowerKind::HostPort => format!("opens port {detail} of the host"),
+            PowerKind::ControlPlane => "runs on the control plane".to_owned(),
+            PowerKind::ReadsHostPath => format!("can read {detail} of the host"),
+            PowerKind::WritesHostPath => format!("can write to {detail} of the host"),
+            PowerKind::PropagatesMounts => format!("can mount below {detail} of the host"),
+            PowerKind::Root => "may run as root".to_owned(),
+            PowerKind::Escalates => "may raise its privileges".to_owned(),
+            PowerKind::DefaultCapabilities => "no longer drops all capabilities".to_owned(),
+            PowerKind::SelinuxType => format!("runs with the SELinux type {detail}"),
+            PowerKind::ToleratesControlPlane => "may run on the control plane".to_owned(),
+        };
+        match self.container.as_str() {
+            "" => action,
+            container => format!("container {} {action}", quote::name(container)),
+        }
+    }
+
+    /// Whether a pod with the `held` powers can already do this.
+    fn is_among(&self, held: &BTreeSet<Self>) -> bool {
+        let is_part_of_privileged = matches!(
+            self.kind,
+            PowerKind::Capability
+                | PowerKind::Unconfined
+                | PowerKind::Escalates
+                | PowerKind::DefaultCapabilities
+                | PowerKind::SelinuxType
+        );
+        let privileged = Self::new(&self.container, PowerKind::Privileged, "");
+        held.contains(self) || (is_part_of_privileged && held.contains(&privileged))
+    }
+}
+
+/// Whether a pod can access its host or the kernel.
+pub(in crate::objects) fn has_host_access(template: &Value) -> bool {
+    !host_powers(template).is_empty()
+}
+
+/// Flags what the pods gain, and other code that gets what they had. `before` is null for a new
+/// workload.
+pub(super) fn compare(before: &Value, after: &Value, out: &mut Findings) {
+    let mut powers = host_powers(after);
+    if powers.is_empty() {
+        return;
+    }
+    let mut held = host_powers(before);
+    if !held.is_empty() {
+        held.extend(supporting_powers(before));
+        powers.extend(supporting_powers(after));
+    }
+    // A new container is other code, unless it can do more than any old one could.
+    let is_new_container = |name: &str| !name.is_empty() && container(before, name).is_none();
+    let is_held = |power: &Power| {
+        let mut holders = containers(before).map(|old| text(old, "/name").to_owned());
+        power.is_among(&held)
+            || (is_new_container(&power.container)
+                && holders.any(|container| Power { container, ..power.clone() }.is_among(&held)))
+    };
+    for gained in powers.iter().filter(|power| !is_held(power)).take(MAX_NAMED) {
+        out.flag(Flag::Host, HOST_RULE, gained.describe());
+    }
+    if !held.is_empty()
+        && let Some(code) = containers(after).find_map(|new| describe_other_code(before, new))
+    {
+        out.flag(Flag::Host, HOST_CODE_RULE, format!("{code}, in a pod with access to its node"));
+    }
+}
+
+fn container<'t>(template: &'t Value, name: &str) -> Option<&'t Value> {
+    containers(template).find(|container| text(container, "/name") == name)
+}
+
+/// `Some("")` for a switch that is on, and `Some(value)` if its value is filled in later or masked.
+fn switch(value: Option<&Value>) -> Option<String> {
+    match to_text(value?).as_str() {
+        "false" | "null" => None,
+        "true" => Some(String::new()),
+        unknown => Some(unknown.to_owned()),
+    }
+}
+
+/// What the Baseline level forbids, and a place on the control plane.
+fn host_powers(template: &Value) -> BTreeSet<Power> {
+    let mut powers = BTreeSet::new();
+    for (pointer, kind) in [
+        ("/spec/hostNetwork", PowerKind::HostNetwork),
+        ("/spec/hostPID", PowerKind::HostProcesses),
+        ("/spec/hostIPC", PowerKind::HostMemory),
+    ] {
+        let value = switch(template.pointer(pointer));
+        powers.extend(value.map(|value| Power::new("", kind, &value)));
+    }
+    for path in list(template, "/spec/volumes").iter().filter_map(host_path) {
+        powers.insert(Power::new("", PowerKind::HostPath, &path));
+    }
+    for sysctl in list(template, "/spec/securityContext/sysctls") {
+        let name = text(sysctl, "/name");
+        if !SAFE_SYSCTLS.contains(&name) {
+            let setting = format!("{name}={}", text(sysctl, "/value"));
+            powers.insert(Power::new("", PowerKind::Sysctl, &setting));
+        }
+    }
+    add_context_powers("", template.pointer("/spec/securityContext"), &mut powers);
+    for container in containers(template) {
+        add_context_powers(text(container, "/name"), container.get("securityContext"), &mut powers);
+    }
+    for (key, value) in members(template, "/metadata/annotations") {
+        if let Some(name) = key.strip_prefix("container.apparmor.security.beta.kubernetes.io/")
+            && value == "unconfined"
+        {
+            powers.insert(Power::new(name, PowerKind::Unconfined, "AppArmor"));
+        }
+    }
+    for port in host_ports(template) {
+        powers.insert(Power::new("", PowerKind::HostPort, &to_text(port)));
+    }
+    let is_sent_there = !text(template, "/spec/nodeName").is_empty()
+        || members(template, "/spec/nodeSelector")
+            .any(|(key, _)| CONTROL_PLANE_KEYS.contains(&key));
+    if is_sent_there && tolerates_control_plane(template) {
+        powers.insert(Power::new("", PowerKind::ControlPlane, ""));
+    }
+    powers
+}
+
+fn add_context_powers(container: &str, context: Option<&Value>, powers: &mut BTreeSet<Power>) {
+    let Some(context) = context else { return };
+    for pointer in ["/privileged", "/windowsOptions/hostProcess"] {
+        let value = switch(context.pointer(pointer));
+        powers.extend(value.map(|value| Power::new(container, PowerKind::Privileged, &value)));
+    }
+    for capability in list(context, "/capabilities/add").iter().map(to_text) {
+        let name = capability.trim_start_matches("CAP_");
+        if !BASELINE_CAPABILITIES.contains(&name) {
+            powers.insert(Power::new(container, PowerKind::Capability, name));
+        }
+    }
+    for (pointer, off, protection) in [
+        ("/procMount", "Unmasked", "procMount"),
+        ("/seccompProfile/type", "Unconfined", "seccomp"),
+        ("/appArmorProfile/type", "Unconfined", "AppArmor"),
+    ] {
+        if text(context, pointer) == off {
+            powers.insert(Power::new(container, PowerKind::Unconfined, protection));
+        }
+    }
+}
+
+/// What is ordinary in other pods, and decides how much a pod can do with its access to the host.
+fn supporting_powers(template: &Value) -> BTreeSet<Power> {
+    let mut powers = BTreeSet::new();
+    if tolerates_control_plane(template) {
+        powers.insert(Power::new("", PowerKind::ToleratesControlPlane, ""));
+    }
+    if template.pointer("/spec/hostUsers") != Some(&Value::Bool(false)) {
+        powers.insert(Power::new("", PowerKind::Unconfined, "hostUsers"));
+    }
+    if text(template, "/spec/runtimeClassName").is_empty() {
+        powers.insert(Power::new("", PowerKind::Unconfined, "runtimeClassName"));
+    }
+    for container in containers(template) {
+        let name = text(container, "/name");
+        let mut add = |kind, detail: &str| powers.insert(Power::new(name, kind, detail));
+        let setting = |name| security_setting(template, container, name).unwrap_or(&Value::Null);
+        let is_other_user = setting("runAsUser").as_u64().is_some_and(|user| user != 0);
+        if !is_other_user && *setting("runAsNonRoot") != true {
+            add(PowerKind::Root, "");
+        }
+        if *setting("allowPrivilegeEscalation") != false {
+            add(PowerKind::Escalates, "");
+        }
+        if !strings(setting("capabilities"), "/drop").any(|name| name.eq_ignore_ascii_case("ALL")) {
+            add(PowerKind::DefaultCapabilities, "");
+        }
+        if !matches!(text(setting("seccompProfile"), "/type"), "RuntimeDefault" | "Localhost") {
+            add(PowerKind::Unconfined, "seccomp");
+        }
+        if let Some(selinux_type) = setting("seLinuxOptions").get("type") {
+            add(PowerKind::SelinuxType, &to_text(selinux_type));
+        }
+        for mount in list(container, "/volumeMounts") {
+            let Some(path) = mounted_host_path(template, mount) else { continue };
+            add(PowerKind::ReadsHostPath, &path);
+            if !is_true_at(mount, "/readOnly") {
+                add(PowerKind::WritesHostPath, &path);
+            }
+            if text(mount, "/mountPropagation") == "Bidirectional" {
+                add(PowerKind::PropagatesMounts, &path);
+            }
+        }
+    }
+    powers
+}
+
+/// A folder below a mounted one is another power, because it may be a link to any place.
+fn host_path(volume: &Value) -> Option<String> {
+    let source = volume.get("hostPath")?;
+    let path = to_text(source.get("path").unwrap_or(source));
+    Some(match path.trim_end_matches('/') {
+        "" => "/".to_owned(),
+        path => path.to_owned(),
+    })
+}
+
+fn mounted_host_path(template: &Value, mount: &Value) -> Option<String> {
+    let mut volumes = list(template, "/spec/volumes").iter();
+    let path = host_path(volumes.find(|volume| volume.get("name") == mount.get("name"))?)?;
+    Some(match mount.get("subPath").or(mount.get("subPathExpr")).map(to_text) {
+        Some(below) if !below.is_empty() => format!("{}/{below}", path.trim_end_matches('/')),
+        Some(_) | None => path,
+    })
+}
+
+pub(super) fn host_ports(template: &Value) -> impl Iterator<Item = &Value> {
+    containers(template)
+        .flat_map(|container| list(container, "/ports"))
+        .filter_map(|port| port.get("hostPort"))
+        .filter(|port| port.as_i64() != Some(0))
+}
+
+fn tolerates_control_plane(template: &Value) -> bool {
+    list(template, "/spec/tolerations").iter().any(|toleration| {
+        let key = text(toleration, "/key");
+        CONTROL_PLANE_KEYS.contains(&key)
+            || (key.is_empty() && text(toleration, "/operator") == "Exists")
+    })
+}
+
+/// How a container runs another program than it did. A new tag, variable or option does not count.
+fn describe_other_code(before: &Value, new: &Value) -> Option<String> {
+    let name = quote::name(text(new, "/name"));
+    let Some(old) = container(before, text(new, "/name")) else {
+        return Some(format!("adds the container {name}"));
+    };
+    let repository = image_name(text(new, "/image"));
+    if repository != image_name(text(old, "/image")) {
+        return Some(format!("container {name} runs another image, {}", quote::name(repository)));
+    }
+    let has_new_side_command = COMMAND_HOLDERS.iter().any(|holder| {
+        let command = format!("{holder}/exec/command");
+        new.pointer(&command).is_some() && new.pointer(&command) != old.pointer(&command)
+    });
+    let is_other_command = command_line(old) != command_line(new) || has_new_side_command;
+    is_other_command.then(|| format!("container {name} runs another command"))
+}
+
+/// The arguments count only after a command, where they may be a script.
+fn command_line(container: &Value) -> Vec<String> {
+    let command = list(container, "/command");
+    let arguments = if command.is_empty() { &[] } else { list(container, "/args") };
+    command.iter().chain(arguments).map(|word| without_version(&to_text(word)).to_owned()).collect()
+}
+
+/// `--version=` for `--version=v1.2.3`, which is no more of a change than a new tag. Any other argument
+/// stays whole, so that neither a script nor an address can change unseen.
+fn without_version(argument: &str) -> &str {
+    let (option, value) = argument.split_at(argument.find('=').map_or(0, |at| at + 1));
+    let numbers: Vec<&str> = value.strip_prefix('v').unwrap_or(value).split('.').collect();
+    let is_version = numbers.len() == 3 && numbers.iter().all(|one| one.parse::<u32>().is_ok());
+    if is_version && option.ends_with("version=") { option } else { argument }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_version_in_a_privileged_command_is_routine() {
+        let command = |argument| command_line(&json!({"command": ["install", argument]}));
+        for (old, new, is_routine) in [
+            ("--version=v1.19.4", "--version=v1.20.0", true),
+            ("--chart-version=1.2.3", "--chart-version=2.0.0", true),
+            ("--version=v1.19.4", "--version=v1.20.0;id", false),
+            ("--server=10.0.1", "--server=10.0.2", false),
+            ("--version=v1.19.4", "--kernel-version=v1.19.4", false),
+        ] {
+            assert_eq!(command(old) == command(new), is_routine, "{new}");
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! What probably will not work is a warning: values that Helm ignores or refuses, and objects that do
+//! not fit a schema which the cluster may have.
+
+use serde_json::json;
+
+use super::diff::{FLUX, with_programs, without_project};
+use crate::team::requests::team::{Team, config_map};
+
+const CHART: &str = "apiVersion: v2\nname: vault\nversion: 1.0.0\n";
+const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {name: vault, namespace: shop}
+spec:
+  chart: {spec: {chart: chart, sourceRef: {kind: GitRepository, name: flux-system}}}
+  values:
+    days: 400
+    region: north
+";
+/// It uses its values as a whole, so only Helm can tell which of them it reads.
+const TEMPLATE: &str = "{{ $all := .Values }}
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: vault}
+data:
+  days: '{{ .Values.days }}'
+  region: '{{ $all.region }}'
+  copies: '{{ $all.copies | default 2 }}'
+  token: '{{ randAlpha 8 }}'
+";
+
+/// The messages of the warnings with this id after an edit, which is then undone.
+#[track_caller]
+fn warnings(team: &Team, edit: &str, id: &str) -> Vec<String> {
+    let diff = team.json(&with_programs(&format!("{edit}; cs diff")));
+    team.ok("git reset -q --hard");
+    let reviews = diff["reviews"].as_array().unwrap().iter();
+    let all = reviews.flat_map(|review| review["verdict"]["warn"].as_array().unwrap());
+    let wanted = all.filter(|warning| warning["rule"] == format!("countersign.plan.{id}"));
+    wanted.map(|warning| warning["message"].as_str().unwrap().to_owned()).collect()
+}
+
+#[track_caller]
+fn assert_one_warning(team: &Team, edit: &str, id: &str, phrase: &str) {
+    let found = warnings(team, edit, id);
+    assert!(found.len() == 1 && found[0].contains(phrase), "{edit}: {found:#?}");
+}
+
+fn with_release(more: &[(&str, &str)]) -> Team {
+    let files = [
+        ("clusters/prod/vault.yaml", RELEASE),
+        ("chart/Chart.yaml", CHART),
+        ("chart/templates/vault.yaml", TEMPLATE),
+    ];
+    without_project(&[&files[..], more].concat())
+}
+
+#[test]
+fn helm_tells_which_values_a_chart_ignores() {
+    let team = with_release(&[]);
+    let renamed = "sed -i s/Values.days/Values.keep/ chart/templates/vault.yaml";
+    assert_one_warning(&team, renamed, "unused_value", "no longer reads the value days;");
+    // The value of `copies` is the default, so leaving it out changes nothing either.
+    let added = "printf '    copies: 2\\n    regoin: south\\n' >> clusters/prod/vault.yaml";
+    assert_one_warning(&team, added, "unused_value", "the value regoin changes nothing");
+}
+
+#[test]
+fn a_release_that_helm_refused_before_is_reported_when_it_is_edited() {
+    let schema = r#"{"additionalProperties": false, "properties": {"days": {}}}"#;
+    let other = config_map("a");
+    let team =
+        with_release(&[("chart/values.schema.json", schema), ("clusters/prod/a.yaml", &other)]);
+    let edit = "sed -i s/400/500/ clusters/prod/vault.yaml";
+    assert_one_warning(&team, edit, "refused_values", "region");
+    assert_eq!(
+        warnings(&team, "sed -i s/one/two/ clusters/prod/a.yaml", "refused_values"),
+        [""; 0]
+    );
+}
+
+#[test]
+fn the_kinds_of_flux_are_checked_without_their_definitions() {
+    let team =
+        without_project(&[("clusters/prod/app.yaml", FLUX), ("app/a.yaml", &config_map("a"))]);
+    let add = |field: &str| format!("sed -i 's/prune: true/&, {field}/' clusters/prod/app.yaml");
+    assert_one_warning(&team, &add("timeuot: 5m"), "schema_mismatch", "did you mean `timeout`?");
+    assert_eq!(warnings(&team, &add("timeout: 5m"), "schema_mismatch"), [""; 0]);
+}
+
+#[test]
+fn a_stricter_definition_names_the_objects_that_no_longer_fit() {
+    let spec =
+        json!({"type": "object", "properties": {"percent": {"type": "integer", "maximum": 90}}});
+    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
+    let definition = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "coupons.shop.example"},
+        "spec": {"group": "shop.example", "scope": "Namespaced", "names": {"kind": "Coupon", "plural": "coupons"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}]},
+    })
+    .to_string();
+    let coupon = |name: &str, percent: u32| {
+        format!(
+            "---\napiVersion: shop.example/v1\nkind: Coupon\nmetadata: {{name: {name}, namespace: shop}}\nspec: {{percent: {percent}}}\n"
+        )
+    };
+    let coupons = coupon("small", 5) + &coupon("large", 70);
+    let plain = [("app/definition.yaml", definition.as_str()), ("app/coupons.yaml", &coupons)];
+    for files in [plain.to_vec(), [&plain[..], &[("clusters/prod/app.yaml", FLUX)]].concat()] {
+        let team = without_project(&files);
+        let phrase = "Coupon shop/large: does not fit the new definition";
+        assert_one_warning(&team, "sed -i s/90/50/ app/definition.yaml", "schema_mismatch", phrase);
+    }
+}
