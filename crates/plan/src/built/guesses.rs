@@ -73,7 +73,7 @@ pub(super) fn drop_guesses(change: &ChangeView<'_>, listed: Listed, assessment: 
     });
 
     let says = "what that does to its objects is in this plan";
-    let least = reason(Class::Mutating, Certainty::Certain, "gitops.built", says);
+    let least = reason(Class::Mutating, Certainty::Certain, super::BUILT_RULE, says);
     let worst = assessment.reasons.iter().map(|reason| (reason.class, reason.certainty)).max();
     (assessment.class, assessment.certainty) =
         worst.into_iter().fold((least.class, least.certainty), Ord::max);

@@ -3,6 +3,7 @@
 //! The build writes it into the files that the check compares, so a plan cannot claim it: as
 //! `records`, which are objects that no cluster has, and as `marks`, which are annotations.
 
+pub mod gap;
 mod guesses;
 mod left_behind;
 pub mod marks;
@@ -18,6 +19,12 @@ use countersign_risk::objects::class;
 use serde_json::Value;
 
 use self::marks::{Cause, Listed};
+
+/// Starts the placeholder for a field that a chart renders differently each time.
+pub const VARYING_VALUE: &str = "unknown--varies-";
+
+/// The rule which says that the other changes of a plan show the effect of an application's edit.
+pub const BUILT_RULE: &str = "gitops.built";
 
 static NULL: Value = Value::Null;
 
@@ -52,6 +59,12 @@ pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &
         let is_listed = Listed::of(change.before) == Some(Listed::WithDescendants);
         add_recreation(cause, if is_listed { removed_application() } else { deletion }, assessment);
     }
+}
+
+/// Whether a value is the placeholder for one that is random or depends on the time.
+pub fn is_varying(value: &Value) -> bool {
+    let digest = value.as_str().and_then(|text| text.strip_prefix(VARYING_VALUE));
+    digest.is_some_and(|digest| digest.bytes().all(|c| c.is_ascii_hexdigit() || c == b'-'))
 }
 
 /// An assessment with one reason.

@@ -4,25 +4,12 @@ use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Class, Flag};
 use countersign_risk::objects::assessment::{Assessment, ChangeView};
-use countersign_risk::objects::object_fields::text;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::gap::{BuildGap, GapCause};
 use super::{assessment, reason};
 use crate::check::source::effect_unknown;
-
-/// Why something cannot be built, by a part of the reason that the build gives. That reason quotes
-/// manifests, so it cannot be one of our sentences.
-const CAUSES: [(&str, &str); 8] = [
-    ("is not an allowed source", "a source is not allowed"),
-    ("cannot be downloaded", "a download fails"),
-    ("plugin", "it needs a plugin"),
-    ("is not in Git", "it uses something that is not in Git"),
-    ("is not set", "a variable is not set"),
-    ("does not exist", "a file is missing"),
-    ("is not valid YAML", "a file is not valid YAML"),
-    ("cannot build it", "Kustomize or Helm fails"),
-];
 
 /// The member of an `Ownership` with the object, if that is a role, a binding or a ServiceAccount.
 pub const LEFT_ACCESS: &str = "access";
@@ -114,19 +101,15 @@ fn assess_unknown_effect(change: &ChangeView<'_>) -> Assessment {
             vec![reason(unknown.class, unknown.certainty, "gitops.uninstalled", says)];
         return unknown;
     }
-    let (side, when) = if change.after.is_null() {
-        (change.before, "its old version could not be built")
+    let when = if change.after.is_null() {
+        "its old version could not be built"
     } else {
-        (change.after, "it cannot be built")
+        "it cannot be built"
     };
-    let given = text(side, "/reason");
-    let says = if given.contains("is deployed twice") || given.contains("goes to several clusters")
-    {
-        "effect unknown: one object is deployed in several versions or clusters".to_owned()
-    } else if let Some((_, cause)) = CAUSES.iter().find(|(part, _)| given.contains(part)) {
-        format!("effect unknown: {when}, because {cause}")
-    } else {
-        format!("effect unknown: {when}")
+    let says = match BuildGap::of(change.before, change.after).cause {
+        Some(cause @ GapCause::Conflict) => format!("effect unknown: {}", cause.describe()),
+        Some(cause) => format!("effect unknown: {when}, because {}", cause.describe()),
+        None => format!("effect unknown: {when}"),
     };
     unknown.reasons.iter_mut().for_each(|reason| reason.says.clone_from(&says));
     unknown

@@ -21,10 +21,14 @@ impl InputFiles {
         let mut entries = engine.setup.repository.tree(tree, None)?;
         // A plan cannot depend on itself.
         entries.retain(|entry| reads.reads(&entry.path) && !engine.is_plan_file(&entry.path));
+        if engine.setup.is_preview && reads.reads("") {
+            // Nobody has named a submodule as an input, so the command gets what a plain clone has.
+            entries.retain(|entry| entry.kind != EntryKind::Submodule);
+        }
         // The command would see an empty folder, and might print the same whatever it points to.
         if let Some(entry) = entries.iter().find(|entry| entry.kind == EntryKind::Submodule) {
             return Err(RenderError::Sources(format!(
-                "the input {} is a submodule (commit a copy of its files, or list narrower inputs)",
+                "the input {} is a submodule (commit a copy of its files, or list narrower inputs with `--input` or `inputs`)",
                 entry.path
             )));
         }

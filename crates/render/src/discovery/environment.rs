@@ -2,6 +2,7 @@
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::kustomization::split;
+use countersign_project::config::is_production;
 
 /// Words that name an environment. The first in this order wins, so that doubt means production.
 const WORDS: &str = "preprod production prod prd staging stage stg integration acceptance uat qa \
@@ -59,11 +60,6 @@ pub fn is_environment_name(name: &str) -> bool {
 /// Whether the subfolders of a folder with this name are variants of one deployment.
 pub fn is_variant_folder(name: &str) -> bool {
     VARIANT_FOLDERS.contains(&name)
-}
-
-/// Whether an environment is production by another name.
-pub fn is_production(environment: &Label) -> bool {
-    matches!(environment.as_str(), "production" | "prod" | "prd" | "live")
 }
 
 /// The environment of a target. A project has one for production, whatever its folders call it.

@@ -168,9 +168,7 @@ impl<'c> Context<'c> {
                 // They may deploy any folder.
                 inputs.record(self.local, "");
             }
-            if self.record_namesake(path, inputs) {
-                inputs.aliases.insert(url.to_owned());
-            }
+            self.record_alias(url, path, inputs);
         })?;
         if self.engine.is_protected_branch(revision) && self.engine.has_commit_of(&tree) {
             let folder = locate("", path.trim_start_matches('/')).unwrap_or_default();
@@ -179,6 +177,14 @@ impl<'c> Context<'c> {
             inputs.gaps.insert(failure.because("add its URL to `repositories` in `[gitops]`"));
         }
         Ok(tree)
+    }
+
+    /// An unavailable Git URL may mean this repository, if that has `path`. A preview has settled which
+    /// URLs do, so it takes this one for another repository.
+    pub(super) fn record_alias(&self, url: &str, path: &str, inputs: &mut Inputs) {
+        if !self.engine.setup.is_preview && self.record_namesake(path, inputs) {
+            inputs.aliases.insert(url.to_owned());
+        }
     }
 
     /// An unavailable source may be this repository under another name. Records `path` and returns

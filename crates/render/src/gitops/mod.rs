@@ -56,7 +56,7 @@ pub(crate) use marking::rename_false_marks;
 pub use outline::Depth;
 pub(crate) use output::parse_output;
 pub use output::secret_values;
-pub(crate) use placement::{make_plannable, path_of};
+pub(crate) use placement::{describe_secret_values, make_plannable, path_of};
 pub use program::missing_program;
 pub(crate) use program::run_to_end;
 pub use reads::Reads;

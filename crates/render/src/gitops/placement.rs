@@ -1,7 +1,8 @@
 //! Gives each built object its namespace, its file and its text in a plan.
 
+use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_manifest::{emit, object, secret_values};
-use countersign_plan::built::secrets;
+use countersign_plan::built::{is_varying, secrets};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -36,10 +37,15 @@ impl Engine {
     ) -> Built<Vec<Placed>> {
         let used: Vec<_> = output.custom_kinds.iter().map(|kind| scopes.get(kind)).collect();
         let is_exact = self.setup.signs_sources;
-        let entry = self.entry(&digest(&(&output.key, namespace, used, is_exact)), "files");
+        let is_preview = self.setup.is_preview;
+        let key = digest(&(&output.key, namespace, used, is_exact, is_preview));
+        let entry = self.entry(&key, "files");
         let place = |Object { mut value, is_chart_crd, .. }| {
             rename_false_marks(&mut value);
             set_identity(&mut value, namespace, scopes);
+            if is_preview {
+                describe_secret_values(&mut value);
+            }
             hide_secret_values(&mut value);
             if !is_exact {
                 quote_large_integers(&mut value);
@@ -71,6 +77,23 @@ pub(super) fn name_generated(value: &mut Value) {
     if metadata.text("name").is_empty() {
         metadata.put("name", format!("{}{}", metadata.text("generateName"), unknown("suffix")));
     }
+}
+
+/// Lets a review tell a new value of a Secret from a new label, and from a random value. Call it before
+/// the values are hidden.
+pub(crate) fn describe_secret_values(value: &mut Value) {
+    if value.group_kind() != ("", "Secret") || !object::holds_secret_values(value) {
+        return;
+    }
+    let entries = SECRET_DATA_FIELDS.into_iter().flat_map(|field| {
+        value.members(field).into_iter().map(move |(key, entry)| (field, key.as_str(), entry))
+    });
+    let (varying, fixed): (Vec<_>, Vec<_>) = entries.partition(|(.., entry)| is_varying(entry));
+    let keys = Vec::from_iter(varying.into_iter().map(|(_, key, _)| key)).join(" ");
+    let of_values = format!("sha256:{}", digest(&fixed));
+    let annotations = value.slot("metadata/annotations");
+    annotations.put(secrets::VALUES_DIGEST, of_values);
+    annotations.put(secrets::VARYING_KEYS, keys);
 }
 
 /// Empties the values of a Secret. Its digest shows when one changes.

@@ -52,6 +52,11 @@ impl Engine {
         if node.inputs.gaps.is_empty() {
             return;
         }
+        let is_incomplete = node.output.is_none() || node.inputs.is_partial;
+        if self.setup.is_preview && is_incomplete {
+            // "It may read any file" would make it a part of every review.
+            node.inputs.paths.remove("");
+        }
         let digest_of = |path: &String| {
             let is_project = is_within(self.setup.prefix.trim_end_matches('/'), path);
             let ignores_side_values =
@@ -75,8 +80,7 @@ impl Engine {
         };
         node.bound = node.inputs.paths.iter().map(digest_of).collect_map();
         // The applications that it would deploy are unknown, and so are their folders.
-        if (node.output.is_none() || node.inputs.is_partial) && self.may_have_children(node, local)
-        {
+        if is_incomplete && !self.setup.is_preview && self.may_have_children(node, local) {
             node.bound.extend([digest_of(&String::new())]);
             node.inputs.record(local, "");
         }

@@ -8,9 +8,6 @@ use countersign_manifest::object;
 
 use crate::schema::{self, Mismatch};
 
-/// Starts the placeholder for a field that a chart renders differently each time.
-pub const VARYING_VALUE: &str = "unknown--varies-";
-
 /// All schema violations that the plan introduces.
 pub fn mismatches(plan: &PlanDocument) -> Vec<(ResourceId, Problem)> {
     // Other targets validate what they are sent.

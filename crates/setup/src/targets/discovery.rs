@@ -4,9 +4,8 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Label;
-use countersign_project::config::TargetPath;
+use countersign_project::config::{TargetPath, is_production};
 use countersign_project::workflow_error::WorkflowError;
-use countersign_render::discovery::environment::is_production;
 use countersign_render::discovery::may_have_applications;
 use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_render::gitops::{Survey, UnbuiltEntryPoint};
@@ -35,8 +34,8 @@ pub struct Discovery {
 }
 
 impl Discovery {
-    /// Looks for every kind of target. Each `changed` path, from the repository root, gets a target
-    /// if it can have one, even if it does not seem to be deployed.
+    /// Looks for every kind of target. A `changed` path, from the repository root, gets a target
+    /// even if it does not seem to be deployed, unless the entry points tell what is.
     pub fn of_repository(
         files: &RepositoryFiles,
         changed: &[String],

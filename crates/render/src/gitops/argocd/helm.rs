@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::application::{Source, files};
-use super::sources;
+use super::{helm_secrets, sources};
 use crate::gitops::application::Application;
 use crate::gitops::context::Context;
 use crate::gitops::failure::{Built, Failure};
@@ -28,7 +28,7 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
     for entry in options.texts("valueFiles") {
         let found = find_files(source, entry, inputs)?;
         if found.is_empty() && !options.is_true("ignoreMissingValueFiles") {
-            return Err(Failure::missing(entry));
+            return Err(Failure::missing(&sought_path(source, entry)));
         }
         release.values.extend(found);
     }
@@ -56,6 +56,15 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
         context.add_apis(application, &chart, &mut release, inputs)?;
     }
     context.helm(application, &chart, &release, inputs)
+}
+
+/// Where a file of values was sought. Stored plans have the entry as it is written.
+fn sought_path(source: &Source<'_>, entry: &str) -> String {
+    let is_relative = !entry.starts_with(['/', '$']) && !entry.contains("://");
+    let located = locate(source.place.folder, entry).ok();
+    located
+        .filter(|_| is_relative && source.context.engine.setup.is_preview)
+        .unwrap_or_else(|| entry.to_owned())
 }
 
 /// For `$NAME/PATH`, the source with that `ref` and the path.
@@ -90,6 +99,15 @@ fn find_files(source: &Source<'_>, entry: &str, inputs: &mut Inputs) -> Built<Ve
             Ok(vec![source.context.engine.download_file(&entry, inputs)?])
         }
         Some((scheme, rest)) => {
+            let engine = source.context.engine;
+            if let Some(path) =
+                helm_secrets::path_in(scheme, rest).filter(|_| engine.setup.is_preview)
+            {
+                let files = find_files(source, path, inputs)?.into_iter();
+                return files
+                    .map(|file| helm_secrets::without_ciphertext(engine, path, file, inputs))
+                    .collect();
+            }
             let paths = rest.split('?').filter_map(|path| locate(source.place.folder, path).ok());
             paths.for_each(|path| inputs.record(source.place.tree, &path));
             Err(Failure::new(format!("it needs the Helm plugin for {scheme}://")))

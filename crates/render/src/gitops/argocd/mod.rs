@@ -6,6 +6,7 @@ pub(super) mod directory;
 pub(super) mod functions;
 mod generators;
 mod helm;
+mod helm_secrets;
 mod jsonnet;
 mod kustomize;
 pub(super) mod plugin;

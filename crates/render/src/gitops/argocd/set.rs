@@ -39,10 +39,8 @@ pub(in crate::gitops) fn build(
                 record_possible(context, source, inputs);
                 // Finds out whether the URL means this repository.
                 let path = fixed_part(source.text("path"));
-                if fixed_part(source.text("repoURL")) == source.text("repoURL")
-                    && context.record_namesake(path, inputs)
-                {
-                    inputs.aliases.insert(source.text("repoURL").to_owned());
+                if fixed_part(source.text("repoURL")) == source.text("repoURL") {
+                    context.record_alias(source.text("repoURL"), path, inputs);
                 }
             }
             if set.spec().text("templatePatch").contains("source") {

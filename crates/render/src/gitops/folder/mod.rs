@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_manifest::document::effect::Renderer;
+use countersign_plan::built::VARYING_VALUE;
 use countersign_project::config::HelmOptions;
 use countersign_project::git::ObjectId;
 use serde_json::json;
@@ -24,7 +25,6 @@ use super::manifests::{record, record_of_unused_values};
 use super::program::Tool;
 use super::reads::Reads;
 use super::value::digest;
-use crate::schema::plan::VARYING_VALUE;
 use crate::will_not_apply::BuildReport;
 use plannable::Rewriter;
 
@@ -272,8 +272,11 @@ impl Engine {
             }
             Content::Absent | Content::Kustomization(_) => (self.print(sources)?, None),
         };
-        let rewriter =
-            Rewriter { placeholder: placeholder(&key), hides_secrets: job.hides_secrets };
+        let rewriter = Rewriter {
+            placeholder: placeholder(&key),
+            hides_secrets: job.hides_secrets,
+            is_preview: self.setup.is_preview,
+        };
         let output = rewriter.rewrite(&first, second.as_deref())?;
         if output.lacks_tests && !job.helm.skip_tests {
             conditional.insert(key);

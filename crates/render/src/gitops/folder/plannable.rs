@@ -10,7 +10,7 @@ use super::has_varying_value;
 use crate::gitops::RenderError;
 use crate::gitops::helm::{is_test, mask_value};
 use crate::gitops::output::{parse_output, secret_values};
-use crate::gitops::placement::{hide_secret_values, name_generated};
+use crate::gitops::placement::{describe_secret_values, hide_secret_values, name_generated};
 use crate::gitops::value::Fields;
 
 /// Output that a plan can hold.
@@ -29,6 +29,8 @@ pub(super) struct Rewriter {
     pub(super) placeholder: String,
     /// Whether every Secret gets a digest in place of its values, and not only a generated one.
     pub(super) hides_secrets: bool,
+    /// Whether the result is only shown.
+    pub(super) is_preview: bool,
 }
 
 impl Rewriter {
@@ -94,6 +96,9 @@ impl Rewriter {
         // A plan cannot change a secret value, and a placeholder changes with each edit.
         if self.hides_secrets || has_varying_value(&object.to_string()) {
             hidden_values.extend(secret_values(object));
+            if self.is_preview {
+                describe_secret_values(object);
+            }
             hide_secret_values(object);
         }
         if object.has("metadata/generateName") {

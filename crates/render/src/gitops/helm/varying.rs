@@ -3,13 +3,13 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use countersign_plan::built::VARYING_VALUE;
 use regex::bytes::Regex;
 use serde_json::Value;
 
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::output::Object;
 use crate::gitops::value::start;
-use crate::schema::plan::VARYING_VALUE;
 
 /// Two time zones that never have the same date.
 pub(crate) const TIME_ZONES: [&str; 2] = ["Etc/GMT+12", "Etc/GMT-14"];

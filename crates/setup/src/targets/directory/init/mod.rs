@@ -74,8 +74,9 @@ impl Search<'_> {
         };
         let left: Vec<&String> = self.changed.iter().filter(is_left).collect();
         if !left.is_empty() {
+            let includes_samples = self.entry_points.is_none();
             let mut spare =
-                BuildSearch { includes_samples: true, ..search }.find(self.files, &self.scope());
+                BuildSearch { includes_samples, ..search }.find(self.files, &self.scope());
             spare.retain(|build| left.iter().any(|path| build.reads(path)));
             builds.append(&mut spare);
         }

@@ -8,10 +8,10 @@ use countersign_directory::preview::{
 };
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
-use countersign_project::config::{DirectoryTarget, Limits, TargetPath};
+use countersign_project::config::{DirectoryTarget, Limits, TargetPath, is_production};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::builds::{Build, is_sample};
-use countersign_render::discovery::environment::{environment_of_folder, is_production};
+use countersign_render::discovery::environment::environment_of_folder;
 use countersign_render::discovery::repository::ancestors;
 
 use super::{Search, plain};
@@ -72,7 +72,10 @@ pub(super) fn find(
             None => folders.push(plain::choose_variant(folder, &objects, reasons)),
         }
     }
-    add_changed_folders(search, inventory, builds, &mut folders);
+    // Where something lists what is deployed, a manifest that it does not list may be a sample.
+    if builds.is_empty() && search.entry_points.is_none() {
+        add_changed_folders(search, inventory, &mut folders);
+    }
     folders
 }
 
@@ -142,17 +145,13 @@ fn split_by_environment(folder: &str, objects: &[&InventoryObject]) -> Option<Ve
 fn add_changed_folders(
     search: &Search<'_>,
     inventory: &ManifestInventory,
-    builds: &[Build],
     folders: &mut Vec<String>,
 ) {
     let manifests: BTreeSet<&str> = inventory.objects.iter().map(|one| one.path.as_str()).collect();
     let changed = search.changed.iter().filter_map(|path| search.files.in_project(path));
     for path in changed.filter(|path| manifests.contains(path)) {
         let folder = split(path).0;
-        if !folder.is_empty()
-            && !folders.iter().any(|known| plain::is_below(path, known))
-            && has_no_build(folder, search, builds)
-        {
+        if !folder.is_empty() && !folders.iter().any(|known| plain::is_below(path, known)) {
             folders.push(folder.to_owned());
         }
     }

@@ -1,0 +1,125 @@
+//! Decodes the record that a plan has for a part that cannot be built.
+//!
+//! The record has its application and its cause in one text, `APPLICATION: REASON; REASON`. The check
+//! compares stored plans with new builds, so that format is fixed. Nothing else may take it apart.
+
+use countersign_manifest::kustomization::is_within;
+use countersign_risk::objects::object_fields::text;
+use serde_json::Value;
+
+/// A part of a target whose effect is unknown.
+#[derive(Clone, Copy, Debug)]
+pub struct BuildGap<'r> {
+    /// `Kind namespace/name`, or `the entry point`. Untrusted text.
+    pub application: &'r str,
+    /// Why it cannot be built. Untrusted text.
+    pub reason: &'r str,
+    /// `None` for a reason of another kind.
+    pub cause: Option<GapCause>,
+    /// The digests of its inputs, by path or name.
+    inputs: Option<&'r Value>,
+}
+
+/// Why there is a gap. Of several causes, the earliest here counts, since it may lead to the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GapCause {
+    /// One object is deployed in several versions or clusters, and a plan can hold only one.
+    Conflict,
+    /// A download is not allowed.
+    SourceNotAllowed,
+    /// A download fails.
+    DownloadFailed,
+    /// Plugins are never run.
+    Plugin,
+    /// A source or a value exists only in the cluster.
+    NotInGit,
+    /// A variable of Flux has no value.
+    UnsetVariable,
+    /// A file or folder does not exist.
+    MissingFile,
+    /// A file does not parse.
+    InvalidYaml,
+    /// Kustomize or Helm fails.
+    RendererFailed,
+}
+
+impl<'r> BuildGap<'r> {
+    /// Decodes the two sides of an `UnknownEffect`. The new side counts, if there is one.
+    pub fn of(before: &'r Value, after: &'r Value) -> Self {
+        let record = if after.is_null() { before } else { after };
+        let stored = text(record, "/reason");
+        let (application, reason) = stored.split_once(": ").unwrap_or(("", stored));
+        let cause = reason.split("; ").filter_map(GapCause::of).min();
+        Self { application, reason, cause, inputs: record.get("sources") }
+    }
+
+    /// Whether the part may read a path, which is given from the repository root.
+    pub fn reads(&self, path: &str) -> bool {
+        let mut inputs = self.inputs.and_then(Value::as_object).into_iter().flatten();
+        inputs.any(|(input, _)| input == "." || is_within(path, input))
+    }
+}
+
+impl GapCause {
+    /// A reason quotes names and paths, so only its fixed beginning and end tell its cause.
+    fn of(reason: &str) -> Option<Self> {
+        const FORMS: [(&str, &str, GapCause); 13] = [
+            ("", " is deployed twice, with different content", GapCause::Conflict),
+            ("", " goes to several clusters", GapCause::Conflict),
+            ("", " is not an allowed source", GapCause::SourceNotAllowed),
+            ("", " cannot be downloaded", GapCause::DownloadFailed),
+            ("it needs the Helm plugin ", "", GapCause::Plugin),
+            ("it needs the Kustomize plugin ", "", GapCause::Plugin),
+            ("it needs a plugin of Argo CD", "", GapCause::Plugin),
+            ("it passes ", " to its plugin", GapCause::Plugin),
+            ("", " is not in Git", GapCause::NotInGit),
+            ("the variable ", " apply nothing", GapCause::UnsetVariable),
+            ("", " does not exist", GapCause::MissingFile),
+            ("", " is not valid YAML", GapCause::InvalidYaml),
+            ("", " cannot build it", GapCause::RendererFailed),
+        ];
+        let mut forms = FORMS.into_iter();
+        let form = forms.find(|(start, end, _)| reason.starts_with(start) && reason.ends_with(end));
+        form.map(|(.., cause)| cause)
+    }
+
+    /// The cause in our own words.
+    pub(super) fn describe(self) -> &'static str {
+        match self {
+            Self::Conflict => "one object is deployed in several versions or clusters",
+            Self::SourceNotAllowed => "a source is not allowed",
+            Self::DownloadFailed => "a download fails",
+            Self::Plugin => "it needs a plugin",
+            Self::NotInGit => "it uses something that is not in Git",
+            Self::UnsetVariable => "a variable is not set",
+            Self::MissingFile => "a file is missing",
+            Self::InvalidYaml => "a file is not valid YAML",
+            Self::RendererFailed => "Kustomize or Helm fails",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn names_and_paths_do_not_choose_the_cause() {
+        for name in ["device-agent", "device-plugin", "is not in Git"] {
+            let reason = format!("Application argocd/{name}: apps/{name}/a.yaml does not exist");
+            let record = json!({"reason": reason});
+            let gap = BuildGap::of(&Value::Null, &record);
+            assert_eq!(gap.cause, Some(GapCause::MissingFile), "{name}");
+            assert_eq!(gap.application, format!("Application argocd/{name}"));
+        }
+    }
+
+    #[test]
+    fn a_gap_reads_what_is_in_its_inputs() {
+        let record = json!({"reason": "the entry point: x", "sources": {"apps/web": "sha256:1"}});
+        let gap = BuildGap::of(&record, &Value::Null);
+        assert!(gap.reads("apps/web/a.yaml") && !gap.reads("apps/website/a.yaml"));
+    }
+}
