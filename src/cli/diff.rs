@@ -287,7 +287,7 @@ fn compare_current(
     let mut uncommitted = None;
     if let Some(range) = checkout.uncommitted(&session.workflow())? {
         let diff = compare(&checkout, &range, rules, session)?;
-        if !diff.is_empty() {
+        if !diff.is_empty() || !diff.paths_in(ReadState::Rendered).is_empty() {
             if matches!(checkout.branch(), Ok(Some(_))) {
                 let base = default_branch(&checkout)?;
                 session.note(&format!("The commits of this branch are not in this review. To see both, name the base: `countersign diff --base {base}`."));
@@ -304,6 +304,8 @@ fn compare_current(
                 let unread = edits.not_understood().into_iter();
                 diff.paths.extend(unread.map(|path| (path, ReadState::NotUnderstood)));
                 diff.of_not_understood.extend(edits.of_not_understood);
+                diff.unplanned.extend(edits.unplanned);
+                diff.missing_downloads.extend(edits.missing_downloads);
             }
             Ok((range.description, diff))
         }

@@ -7,6 +7,7 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::effect::{Change, Class, Effect};
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::built::gap::BuildGap;
 use countersign_plan::built::marks::{self, Cause};
 use countersign_plan::built::records::{Record, UnknownCause, downloads_only_in};
 use countersign_plan::check;
@@ -92,6 +93,13 @@ fn parse_application(text: &str) -> Option<ResourceId> {
         .then(|| id_of(kind, namespace, name.split(' ').next().unwrap_or(name)))
 }
 
+/// The object that an error of a plan names as `Kind namespace/name` or `Kind name`.
+pub(super) fn parse_subject(text: &str) -> Option<ResourceId> {
+    let (kind, rest) = text.split_once(' ').filter(|_| text.starts_with(char::is_uppercase))?;
+    let (namespace, name) = rest.split_once('/').unwrap_or(("", rest));
+    parse_application(text).or_else(|| Some(id_of(kind, namespace, name)))
+}
+
 /// Whether objects of this kind deploy others.
 pub(super) fn is_application(id: &ResourceId) -> bool {
     APPLICATION_KINDS.contains(&id.kind.as_str())
@@ -111,7 +119,7 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
     let record: &Value = if change.after.is_null() { &change.before } else { &change.after };
     match (Record::of(&change.id), Cause::of(&change.before)) {
         (Some(Record::UnknownEffect), _) => {
-            let application = text(record, "reason").split(": ").next().unwrap_or_default();
+            let application = BuildGap::of(&change.before, &change.after).application;
             item.id = parse_application(application)
                 .unwrap_or_else(|| id_of("Folder", "", effect.target.folder().unwrap_or_default()));
             (item.story, item.verb) = (Some(Story::UnknownEffect), "unbuilt");
@@ -307,7 +315,8 @@ pub(super) fn notes(effect: &Effect, detail: Detail) -> Vec<Line> {
     }
     let conditional = changes_of(effect, Record::BuildInputs);
     let conditional: Vec<Span> = conditional.map(|change| application_of(&change.id)).collect();
-    if !conditional.is_empty() {
+    // Most charts ask the cluster something, and the plan does not say what.
+    if !conditional.is_empty() && detail == Detail::Full {
         let mut line = vec![Span::text(
             "Built without values that only the cluster has, so the deployed objects may differ: ",
         )];

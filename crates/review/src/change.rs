@@ -52,6 +52,8 @@ pub(crate) struct ChangeItem {
     pub causes: Vec<Pointer>,
     /// Whether a policy denies it.
     pub is_denied: bool,
+    /// Whether the cluster will refuse the object, so that nothing happens to it.
+    pub is_refused: bool,
     /// Quoted untrusted text.
     pub quotes: Vec<Quote>,
     /// Unchanged objects that depend directly on this one.
@@ -117,6 +119,8 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
     });
     let denials = verdict.into_iter().flat_map(|verdict| &verdict.deny);
     let denied: BTreeSet<&str> = denials.map(|finding| finding.change.as_str()).collect();
+    let refused: BTreeSet<&str> =
+        effect.will_not_apply.iter().map(|error| error.change.as_str()).collect();
     let operations = plan.proposal.operations.iter();
     let given: BTreeMap<&Label, &str> =
         operations.map(|one| (&one.id, one.reason.as_str())).collect_map();
@@ -130,9 +134,10 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
         let reasons = assessment.into_iter().flat_map(|one| &one.reasons);
         let mut causes: Vec<Pointer> = reasons.map(|reason| reason.path.clone()).collect();
         causes.extend(change.replace_paths.iter().cloned());
+        let is_refused = refused.contains(change.id.to_string().as_str());
         let mut notes = change_notes::preview(change);
         notes.extend(planned.into_iter().flat_map(change_notes::origin));
-        notes.extend(change_notes::object(change, in_tree, detail));
+        notes.extend(change_notes::object(change, in_tree, is_refused, detail));
         let comments_lost = losses.objects.get(&change.id).copied().unwrap_or_default();
         if comments_lost > 0 {
             let lost = labels::count(comments_lost.into(), "comment");
@@ -153,7 +158,11 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
             certainty: change.certainty,
             flags: change.flags.iter().copied().collect(),
             action: labels::action(&change.actions),
-            verb: verb(change, planned),
+            verb: if is_refused && !change.before.is_null() {
+                "update"
+            } else {
+                verb(change, planned)
+            },
             story: None,
             effects: change_notes::explanations(assessment),
             state: labels::preview(change.preview.state),
@@ -161,6 +170,7 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
             reasons: assessment.map(change_notes::reasons).unwrap_or_default(),
             causes,
             is_denied: denied.contains(change.id.to_string().as_str()),
+            is_refused,
             quotes: change_notes::quotes(&given, change, detail),
             cascade: dependents.iter().filter(|id| cascade.contains(id)).cloned().collect(),
             dependents,

@@ -9,6 +9,7 @@ use countersign_manifest::document::json::list;
 use countersign_manifest::document::root_module::PlannedChange;
 use countersign_manifest::document::stack::STACK_GROUP;
 use countersign_manifest::hook;
+use countersign_plan::built::gap::BuildGap;
 use countersign_risk::objects::assessment::{Assessment, Reason};
 
 use super::field_change::FieldView;
@@ -133,10 +134,15 @@ fn describe_deferral(change: &Change) -> Option<Line> {
 }
 
 /// Notes on replacement, deletion and field ownership.
-pub(super) fn object(change: &Change, in_tree: bool, detail: Detail) -> Vec<Line> {
+pub(super) fn object(
+    change: &Change,
+    in_tree: bool,
+    is_refused: bool,
+    detail: Detail,
+) -> Vec<Line> {
     let mut notes = Vec::new();
     if !change.replace_paths.is_empty() {
-        let replaced = change.actions == [Step::Delete, Step::Create];
+        let replaced = change.actions == [Step::Delete, Step::Create] && !is_refused;
         let of_stack = change.id.group == STACK_GROUP;
         let (before, behind) = match (replaced, of_stack) {
             (true, true) => {
@@ -234,9 +240,9 @@ pub(super) fn quotes(
     let warned = change.warnings.iter().map(|text| ("The target warns (untrusted)", text.as_str()));
     let reason = reasons.get(&change.operation);
     let reason = reason.map(|reason| ("Reason (untrusted)", *reason));
-    let sides = [&change.after, &change.before].into_iter();
-    let unbuilt = sides.filter(|_| edited_file::is_unknown_effect(&change.id)).find_map(|side| {
-        Some(("Why its effect is unknown (untrusted)", side.get("reason")?.as_str()?))
+    let unbuilt = edited_file::is_unknown_effect(&change.id).then(|| {
+        let gap = BuildGap::of(&change.before, &change.after);
+        ("Why its effect is unknown (untrusted)", gap.reason)
     });
     warned.chain(unbuilt).chain(reason).filter_map(|(by, text)| quote(by, text, detail)).collect()
 }

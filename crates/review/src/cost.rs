@@ -1,6 +1,7 @@
 //! Summarizes a plan's monthly cost. Unpriced resources are listed but not added to the total.
 
 use countersign_policy::cost::{Cost, Quantity};
+use serde_json::Number;
 
 use super::span::{Line, MAX_NAMES, Span, listing};
 
@@ -10,6 +11,38 @@ const EPSILON: f64 = 1e-9;
 /// Whether the plan changes a cost or a quantity that could have a price.
 pub(super) fn differs(cost: &Cost) -> bool {
     cost.before != cost.after || cost.units.iter().any(|unit| difference(unit).is_some())
+}
+
+/// The cost of several plans together.
+pub(super) fn sum<'c>(costs: impl Iterator<Item = &'c Cost>) -> Cost {
+    let mut total = Cost::default();
+    for cost in costs {
+        total.currency.clone_from(&cost.currency);
+        total.as_of.clone_from(&cost.as_of);
+        let ends = total.before.iter_mut().chain(&mut total.after);
+        for (end, more) in ends.zip(cost.before.iter().chain(&cost.after)) {
+            *end = end.saturating_add(*more);
+        }
+        total.uncounted.extend(cost.uncounted.iter().cloned());
+        for unit in &cost.units {
+            let mut known = total.units.iter_mut();
+            match known.find(|known| known.unit == unit.unit && known.size == unit.size) {
+                Some(known) => add_quantity(known, unit),
+                None => total.units.push(unit.clone()),
+            }
+        }
+    }
+    total
+}
+
+fn add_quantity(total: &mut Quantity, more: &Quantity) {
+    let ends = total.before.iter_mut().chain(&mut total.after);
+    for (end, more) in ends.zip(more.before.iter().chain(&more.after)) {
+        let sum = end.as_f64().zip(more.as_f64()).map(|(end, more)| end + more);
+        if let Some(sum) = sum.and_then(Number::from_f64) {
+            *end = sum;
+        }
+    }
 }
 
 /// Describes the cost difference and what it excludes.

@@ -202,8 +202,10 @@ fn view(label: String, difference: Difference, change: &Change) -> FieldView {
         && change.sensitive.iter().any(|at| path.is_within(at) || at.is_within(&path));
     let is_unknown = change.unknown.contains(&path);
     let mut texts = sides.map(|side| side.as_ref().map(to_text));
+    // On one line, a policy that becomes unknown would be escaped JSON.
+    let was_document = before.as_ref().and_then(Value::as_str).and_then(diff::json_in).is_some();
     let is_text = !is_secret
-        && !is_unknown
+        && (!is_unknown || was_document)
         && aspect == Aspect::Value
         && sides.into_iter().flatten().any(needs_lines)
         && texts.first() != texts.last();
@@ -226,7 +228,8 @@ fn view(label: String, difference: Difference, change: &Change) -> FieldView {
     }
 }
 
-fn needs_lines(value: &Value) -> bool {
+/// Whether a value is too long for one line.
+pub(super) fn needs_lines(value: &Value) -> bool {
     match value {
         Value::String(text) => {
             text.trim_end().contains('\n')

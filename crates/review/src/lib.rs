@@ -61,7 +61,7 @@ pub const RENDERER: &str = "countersign-text/4";
 /// How much a review shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Detail {
-    /// Every changed field but noise, and the essentials of new objects.
+    /// Every changed field and the bodies of new objects, without noise and bulk.
     #[default]
     Folded,
     /// Everything.

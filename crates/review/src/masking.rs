@@ -43,6 +43,11 @@ impl PageMasker {
         Self { messages: data.with_more(&secrets(|change| &change.after)), data }
     }
 
+    /// For text that belongs to no plan.
+    pub(super) fn without_plan(masker: &Masker) -> Self {
+        Self { data: masker.with_more(&[]), messages: masker.with_more(&[]) }
+    }
+
     pub(super) fn change(&self, change: &Change) -> Change {
         let [before, after] =
             [&change.before, &change.after].map(|side| self.data.mask_value(side).into());

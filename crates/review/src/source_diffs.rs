@@ -26,24 +26,34 @@ pub(super) fn of_plan(
 ) -> Vec<FileDiff> {
     let mut diffs: Vec<FileDiff> = source_diff::beyond_whole_texts(plan)
         .into_iter()
-        .map(|edit| diff(edit, detail, masker))
+        .map(|edit| of_edit(edit, detail, masker))
         .collect();
     let target = &plan.effect.target;
     if !check::of(target).has_built_files(target) {
-        for file in plan.effect.files() {
-            let masked = masker.map(|masker| masker.file(file));
-            let name = Span::name(match target.folder() {
-                None | Some("" | ".") => file.path.clone(),
-                Some(folder) => format!("{folder}/{}", file.path),
-            });
-            diffs.push(text_diff::diff_file(masked.as_ref().unwrap_or(file), name, detail));
-        }
+        let files = plan.effect.files().iter();
+        diffs.extend(files.map(|file| of_whole_file(plan, file, detail, masker).1));
     }
     diffs
 }
 
+/// The path of one of a plan's own files, from the project, and its diff.
+pub(super) fn of_whole_file(
+    plan: &PlanDocument,
+    file: &FileChange,
+    detail: Detail,
+    masker: Option<&PageMasker>,
+) -> (String, FileDiff) {
+    let path = match plan.effect.target.folder() {
+        None | Some("" | ".") => file.path.clone(),
+        Some(folder) => format!("{folder}/{}", file.path),
+    };
+    let masked = masker.map(|masker| masker.file(file));
+    let diff = text_diff::diff_file(masked.as_ref().unwrap_or(file), Span::name(&path), detail);
+    (path, diff)
+}
+
 /// The diff of one edit. Its lines have no numbers, because the plan has none.
-fn diff(edit: &SourceEdit, detail: Detail, masker: Option<&PageMasker>) -> FileDiff {
+pub(super) fn of_edit(edit: &SourceEdit, detail: Detail, masker: Option<&PageMasker>) -> FileDiff {
     let word = match (edit.before, edit.after) {
         (None, _) => "New source: ",
         (Some(_), None) => "Deleted source: ",

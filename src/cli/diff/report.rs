@@ -111,7 +111,11 @@ impl Report<'_> {
         let subject = masker.mask_message(self.subject);
         let gaps = self.gaps(masker);
         let gap_summary = self.gap_summary();
+        let edits = self.diff.unplanned_edits();
+        let renderer_messages = self.renderer_messages(masker);
         let context = ChangeContext {
+            unplanned_edits: &edits,
+            renderer_messages: &renderer_messages,
             subject: subject.as_str(),
             sources: &sources,
             gaps: &gaps,
@@ -123,6 +127,15 @@ impl Report<'_> {
             masker: hides_secrets.then_some(masker),
         };
         printer(&ChangeReview::new(pages, context))
+    }
+
+    /// What the programs said about a build that the change breaks. Otherwise their messages are gaps.
+    fn renderer_messages(&self, masker: &Masker) -> Vec<String> {
+        if !self.diff.is_broken() {
+            return Vec::new();
+        }
+        let messages = merge_notes(&self.diff.build_notes).into_iter();
+        messages.map(|message| masker.mask_message(&message).to_string()).collect()
     }
 
     /// The worst of the gaps that may hide an effect.
@@ -154,8 +167,10 @@ impl Report<'_> {
             let details = [&[failure.message().to_owned()], failure.causes()].concat().join(": ");
             gaps.push(Gap { lead: "NOT REVIEWED", details, advice: "" });
         }
-        for details in merge_notes(build_notes) {
-            gaps.push(Gap { lead: "Not built", details, advice: "" });
+        if !self.diff.is_broken() {
+            for details in merge_notes(build_notes) {
+                gaps.push(Gap { lead: "Not built", details, advice: "" });
+            }
         }
         let not_understood_advice = if suggested_options.is_some() || self.rules.has_typed_command()
         {

@@ -1,5 +1,6 @@
 //! `diff` without other programs than Git. `tests/targets/rendered/diff.rs` has overlays, charts and modules.
 
+mod complete;
 mod conventions;
 mod examples;
 mod files;

@@ -365,7 +365,7 @@ fn each_cluster_gets_a_plan_even_on_a_long_branch() {
         let mut arguments = vec!["review", "--trusted", "../trusted", "--output", format];
         arguments.extend(folders.iter().map(String::as_str));
         for review in [shop.project.run(&arguments).out, shop.project.run_in_job(&arguments).out] {
-            let is_row = |line: &&str| line.starts_with("  ~ ") || line.starts_with("| change |");
+            let is_row = |line: &&str| line.starts_with("  ~ ") || line.starts_with("- change ");
             let rows = review.lines().filter(is_row).filter(|row| row.contains("Deployment"));
             assert_eq!(rows.count(), 1, "{review}");
         }

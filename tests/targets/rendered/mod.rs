@@ -13,6 +13,7 @@ mod new_entry_points;
 mod one_planner;
 mod one_review;
 mod overlays;
+mod previews;
 mod warnings;
 mod will_not_apply;
 mod partly_read;

@@ -65,7 +65,7 @@ fn the_web_page_shows_and_signs_all_its_plans_but_none_that_has_changed() {
     let others = format!("bump-prod:{prod},bump-qa:{qa}");
     let web = Web::of(&shop, &[]);
     web.get("/plans/bump-dev")
-        .has(200, &["in 3 environments", "Also plan <b>bump-qa</b>", &others]);
+        .has(200, &[" and 2 other environments", "Also plan <b>bump-qa</b>", &others]);
     let page = web.get(&format!("/plans/bump-dev/approve?digest={dev}&others={others}"));
     let page = page.has(200, &["You also sign <b>bump-prod, bump-qa</b>"]);
     let (form, asked) = (page.field("form"), page.field("asked"));

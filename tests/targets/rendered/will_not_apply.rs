@@ -72,7 +72,7 @@ fn a_broken_build_is_one_error_without_deletions() {
     let typo = "sed -i s/web.yaml/wbe.yaml/ base/kustomization.yaml";
     let first = "Error in base/kustomization.yaml:2: \"base/wbe.yaml does not exist";
     let printed = team.says(&with_programs(&format!("{typo}; cs diff")), 1, first);
-    assert!(printed.contains("BROKEN in dev and prod"), "{printed}");
+    assert!(printed.contains("BROKEN in prod and dev"), "{printed}");
     assert_eq!(printed.matches("does not exist").count(), 1, "{printed}");
     assert!(!printed.contains("Deployment"), "{printed}");
     team.says(&with_programs("cs diff --full"), 1, "Deployment prod/web");

@@ -15,7 +15,8 @@ mod trees;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::ReadState;
+use countersign_change::request::{ReadState, SourceChange};
+use countersign_core::document::source_edit::SourceEdit;
 use countersign_gate::policy::evaluate::{WorkerLimits, evaluate_plan};
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Class;
@@ -34,6 +35,9 @@ pub use self::rules::Rules;
 pub use self::trees::TreeComparer;
 use crate::Session;
 use crate::plan::planner::Planned;
+
+/// The unchanged lines around an edit that is shown as text.
+const CONTEXT_LINES: usize = 2;
 
 /// A plan that is only shown.
 #[derive(Debug)]
@@ -65,6 +69,8 @@ pub struct Diff {
     pub modules: BTreeSet<String>,
     /// How much is known about each changed path, from the repository root.
     pub paths: BTreeMap<String, ReadState>,
+    /// The changed files that no draft has.
+    pub unplanned: Vec<SourceChange>,
     /// The files that were not understood, as changes of unknown effect. They are no part of `drafts`,
     /// because their class would be a guess.
     pub of_not_understood: Vec<Draft>,
@@ -164,6 +170,14 @@ impl Diff {
     /// The changed paths that may be deployed, and that nothing could read.
     pub fn not_understood(&self) -> BTreeSet<String> {
         self.paths_in(ReadState::NotUnderstood)
+    }
+
+    /// The edits that may be deployed and that no draft shows, without their secrets.
+    pub fn unplanned_edits(&self) -> Vec<SourceEdit> {
+        let deployed = self.unplanned.iter().filter(|change| {
+            self.paths.get(&change.path).is_some_and(|state| *state != ReadState::NotDeployed)
+        });
+        deployed.map(|change| change.edit(CONTEXT_LINES)).collect()
     }
 
     /// Whether a part of the change could not be built, so that any effect may hide in it.

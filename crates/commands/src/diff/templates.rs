@@ -52,7 +52,10 @@ pub(super) fn review_changed_templates(
         }
         let stack = names::label(stem).map_or_else(|| label("stack"), Ok)?;
         match review_templates(&stack, before, after, rules, diff, session) {
-            Ok(()) => _ = diff.paths.insert(path, ReadState::Rendered),
+            Ok(()) => {
+                diff.unplanned.retain(|change| change.path != path);
+                diff.paths.insert(path, ReadState::Rendered);
+            }
             Err(error) => {
                 let reasons = error.causes().join(": ");
                 diff.build_notes.insert(format!("{path}: {}: {reasons}", error.message()));

@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{
-    BuiltChange, ChangeSet, TargetName, TextChange, WorkTree, is_plan_record,
+    BuiltChange, ChangeSet, ReadState, SourceChange, TargetName, TextChange, WorkTree,
+    is_plan_record,
 };
+use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::document::proposal::Intent;
 use countersign_manifest::object;
 use countersign_project::config::DownloadConsent;
+use countersign_project::git::EntryKind;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::source_prefix;
 use countersign_render::{Builds, Reads};
@@ -43,8 +46,13 @@ impl<'c> TreeComparer<'c> {
         rules: &'c Rules,
         session: &Session<'_>,
     ) -> Result<Self, WorkflowError> {
-        let builds = builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?
-            .with_command_consent(rules.command_consent);
+        let mut builds =
+            builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?
+                .with_command_consent(rules.command_consent);
+        // The review of a project must equal its plan.
+        if !rules.is_project() {
+            builds = builds.for_previews();
+        }
         Ok(Self { tree, rules, builds, untouched: BTreeMap::new() })
     }
 
@@ -78,16 +86,13 @@ impl<'c> TreeComparer<'c> {
         });
         diff.paths.extend(set_aside.states);
         diff.failures.extend(set_aside.errors);
-        if !self.rules.is_project() {
-            // Without a project nobody signs, so only what may be deployed needs a review.
-            changes.sources.retain(|path, source| {
-                !source.readers.is_empty() || is_manifest(path, source.change.texts())
-            });
-        }
 
         let config = self.rules.config();
         let is_wanted = |name: &TargetName| self.rules.includes(&name.0);
         let edits = changes.edits(config, &is_wanted)?;
+        if !self.rules.is_project() {
+            self.leave_unreached_files_as_text(&mut changes, &mut diff);
+        }
         let texts = changes.texts.iter().cloned().chain(changes.other_files(config));
         let texts: Vec<TextChange> = texts.filter(|text| is_wanted(&text.name())).collect();
 
@@ -104,8 +109,73 @@ impl<'c> TreeComparer<'c> {
         diff.failures.extend(drafter.failures);
         diff.judge(drafter.plans, DraftOf::Target, self.rules, session)?;
         self.add_gaps(&changes, &texts, &mut diff);
+        diff.unplanned = unplanned_files(&changes, &texts, &diff);
         templates::review_changed_templates(self.tree, range, self.rules, &mut diff, session)?;
+        let hidden = self.downloads_that_may_reach(range, &diff, session)?;
+        diff.missing_downloads.extend(hidden);
         Ok(diff)
+    }
+
+    /// Without a project nobody signs, so the plan of other files needs only the manifests that
+    /// something deploys. Where builds say what is deployed, any other file may be a sample or a patch.
+    fn leave_unreached_files_as_text(&self, changes: &mut ChangeSet, diff: &mut Diff) {
+        let mut targets = self.rules.config().all_targets();
+        let has_builds = targets.any(|(.., target)| target.render_settings().is_some());
+        changes.sources.retain(|path, source| {
+            let Some(state) = diff.paths.get_mut(path) else { return false };
+            if !source.readers.is_empty() {
+                return *state != ReadState::Rendered;
+            }
+            if has_builds && *state == ReadState::PartlyRead {
+                *state = ReadState::NotUnderstood;
+            }
+            !has_builds && is_manifest(path, source.change.texts())
+        });
+        if self.rules.has_typed_command() {
+            // The command does not see what is in a submodule.
+            for difference in &changes.differences {
+                let mut sides = difference.before.iter().chain(&difference.after);
+                if sides.any(|entry| entry.kind == EntryKind::Submodule) {
+                    diff.paths.insert(difference.path.clone(), ReadState::NotUnderstood);
+                }
+            }
+        }
+    }
+
+    /// What a download might show of the manifests that nothing reads. A preview leaves out the
+    /// applications that only may read a file, so this asks builds that have them.
+    fn downloads_that_may_reach(
+        &self,
+        range: &Range,
+        diff: &Diff,
+        session: &Session<'_>,
+    ) -> Result<BTreeSet<String>, WorkflowError> {
+        let config = self.rules.config();
+        let unread = diff.not_understood();
+        let mut downloads = BTreeSet::new();
+        if self.rules.is_project()
+            || config.gitops.consent != DownloadConsent::Withheld
+            || !unread.iter().any(|path| object::is_manifest_name(path) && !path.starts_with('.'))
+        {
+            return Ok(downloads);
+        }
+        let prefix = self.tree.prefix().to_owned();
+        let builds = builds::start(self.tree.repository().clone(), prefix, session)?;
+        for (environment, name, target) in config.all_targets() {
+            let is_entry_point =
+                target.render_settings().is_some_and(|settings| settings.renderer.is_controller());
+            if !is_entry_point || !self.rules.includes(environment) {
+                continue;
+            }
+            // A target that fails is among the failures already.
+            let compared = builds.compare(config, environment, name, &range.before, &range.after);
+            if let Ok(Some(built)) = compared
+                && unread.iter().any(|path| built.reads(path))
+            {
+                downloads.extend(missing_downloads(built.notes.iter()));
+            }
+        }
+        Ok(downloads)
     }
 
     /// Takes the overlays and charts that read no changed path out of those to build. Returns the
@@ -215,15 +285,34 @@ impl<'c> TreeComparer<'c> {
         diff.new_entry_points = changes.new_entry_points_notice(config);
 
         let reasons = diff.build_notes.iter().chain(texts.iter().map(|text| &text.reason));
-        let missing = reasons.filter(|reason| reason.contains(DownloadConsent::MISSING));
-        diff.missing_downloads = missing.flat_map(|reason| addresses_in(reason)).collect();
+        diff.missing_downloads = missing_downloads(reasons);
         diff.build_notes.retain(|note| !note.contains(DownloadConsent::MISSING));
     }
 }
 
-/// The owners of the addresses that a text names.
-fn addresses_in(text: &str) -> impl Iterator<Item = String> {
-    text.split_whitespace().filter(|word| word.contains(['@', ':'])).filter_map(source_prefix)
+/// The changed files that no draft has, neither as a diff nor as a whole text.
+fn unplanned_files(changes: &ChangeSet, texts: &[TextChange], diff: &Diff) -> Vec<SourceChange> {
+    let mut files = changes.versions.clone();
+    for draft in &diff.drafts {
+        for edit in &draft.plan.document().proposal.sources {
+            files.remove(&edit.path);
+        }
+    }
+    let whole_texts = texts.iter().filter(|text| text.scope != SourceScope::Edits);
+    for path in whole_texts.flat_map(|text| &text.paths) {
+        files.remove(path);
+    }
+    for file in &changes.files {
+        files.remove(&format!("{}{}", changes.prefix, file.path));
+    }
+    files.into_values().collect()
+}
+
+/// The owners of the addresses that were not downloaded for lack of consent.
+fn missing_downloads<'r>(reasons: impl Iterator<Item = &'r String>) -> BTreeSet<String> {
+    let missing = reasons.filter(|reason| reason.contains(DownloadConsent::MISSING));
+    let words = missing.flat_map(|reason| reason.split_whitespace());
+    words.filter(|word| word.contains(['@', ':'])).filter_map(source_prefix).collect()
 }
 
 /// Whether a version of a file seems to have Kubernetes objects.

@@ -123,9 +123,18 @@ fn survey_checkout(
     survey_with(settings, repository, tree.prefix(), files, depth, session)
 }
 
-/// The address by which manifests probably name this repository. Git's `insteadOf` may lead to a mirror,
-/// so it counts only for an abbreviation such as `gh:team/shop`.
+/// The address by which manifests probably name this repository. A clone of a folder on this machine
+/// has the address of that folder's repository.
 fn own_url(repository: &Repository) -> Option<String> {
+    remote_url(repository).or_else(|| {
+        let path = repository.default_remote_url().ok()??;
+        let folder = Some(Path::new(&path)).filter(|folder| folder.is_absolute())?;
+        remote_url(&Repository::open(folder, repository.environment().clone()).ok()?)
+    })
+}
+
+/// Git's `insteadOf` may lead to a mirror, so it counts only for an abbreviation such as `gh:team/shop`.
+fn remote_url(repository: &Repository) -> Option<String> {
     let configured = repository.default_remote_url().ok()??;
     if configured.contains("://") || configured.contains('@') {
         return Some(redact_urls(&configured));

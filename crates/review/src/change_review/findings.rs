@@ -106,10 +106,14 @@ pub(crate) fn of_plan(
             Some(id) => FindingView::about("", finding, id).message,
             None => FindingView::new("", finding).message,
         };
-        // The gaps and the error of the build tell of these, and they may well stay.
+        // The gaps and the errors under the first line tell of these, and they may well stay.
         let is_about_gap = id.is_some_and(|id| unread.contains(id) && !is_unknown_effect(id));
-        let is_build_error = rule == Some(AcceptableRule::WillNotApply)
+        let is_apply_error = rule == Some(AcceptableRule::WillNotApply);
+        let is_build_error = is_apply_error
             && effect.build_errors().any(|error| finding.message.ends_with(&error.message));
+        if is_apply_error && !effect.will_not_apply.is_empty() {
+            message.clear();
+        }
         if is_about_gap || is_build_error {
             if severity == Severity::Warning {
                 continue;

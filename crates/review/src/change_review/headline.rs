@@ -10,7 +10,7 @@ use super::object::{Mark, ObjectChange, Restart};
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::Entry;
-use super::{ChangeContext, ChangeReview, group_by, new_object, renames};
+use super::{ChangeContext, ChangeReview, group_by, new_object, refusals, renames};
 use crate::built::{self, VersionStep};
 use crate::field_change::FieldView;
 use crate::span::{Line, Span, plain};
@@ -29,7 +29,7 @@ pub(crate) struct Headline {
     pub(crate) alarm: Option<String>,
     /// Goes on from the alarm.
     pub(crate) line: Line,
-    /// Why builds fail.
+    /// Why the change will not apply.
     pub(crate) errors: Vec<Placed<Line>>,
 }
 
@@ -43,7 +43,7 @@ pub struct Lead {
 }
 
 impl ChangeReview<'_> {
-    /// The first line, with the first error of a broken build.
+    /// The first line, with the first error if the change will not apply.
     pub fn lead(&self) -> Lead {
         let Headline { alarm, line, errors } = &self.headline;
         let mut sentence = alarm.clone().unwrap_or_default() + &plain(line, Detail::Folded);
@@ -70,82 +70,138 @@ pub(crate) fn headline(
 ) -> Headline {
     let entries: Vec<&Entry<'_>> =
         entries.iter().filter(|entry| !entry.first.description.is_silent()).collect();
-    let broken = plans_where(plans, |plan| !plan.build_errors.is_empty());
+    let mut errors = places.merge(plans.iter().map(|plan| plan.errors.clone()));
+    let broken = plans_where(plans, |plan| plan.page.plan.effect.is_broken());
     if !broken.is_empty() {
-        return Headline {
-            alarm: Some("BROKEN".to_owned()),
-            line: [places.in_sentence(&broken), vec![Span::text(": the change breaks the build.")]]
-                .concat(),
-            errors: places.merge(plans.iter().map(|plan| plan.build_errors.clone())),
-        };
+        let messages = context.renderer_messages.iter();
+        errors.extend(messages.map(|message| Placed::everywhere(vec![Span::prose(message)])));
+        let mut line = places.in_sentence(&broken);
+        line.push(Span::text(": the change breaks the build."));
+        line.extend(also_changes(&entries, &broken, places));
+        return Headline { alarm: Some("BROKEN".to_owned()), line, errors };
     }
 
-    let alarm = alarm(plans, &entries);
-    let lead = match &alarm {
-        Some((_, position)) => about_one(*position, &entries),
-        None => chart_upgrade(plans, &entries)
-            .or_else(|| new_images(&entries))
-            .or_else(|| about_one(0, &entries)),
+    let (alarm, opening) = match danger(plans, &entries, errors.len()) {
+        Some((word, opening)) => (Some(word), Some(opening)),
+        None => (None, chart_upgrade(plans, &entries).or_else(|| new_images(&entries))),
     };
-    let Some(Opening { action, plans: lead_plans, told }) = lead else {
+    let Some(opening) = opening.or_else(|| about_one(0, &entries)) else {
         return Headline { line: without_rows(plans, context), ..Headline::default() };
     };
-    let place = places.in_sentence(&lead_plans);
+    let gap = gap_sentence(plans, context).unwrap_or_default();
+    let room = MAX_COLUMNS.saturating_sub(alarm.as_ref().map_or(0, String::len) + gap.len());
+    let place = places.in_sentence(&opening.plans);
     let mut line = match alarm {
-        Some(_) => [place, vec![Span::text(": ")], action].concat(),
-        None => [capitalize(action), place].concat(),
+        Some(_) => [place, vec![Span::text(": ")], opening.action].concat(),
+        None => [capitalize(opening.action), place].concat(),
     };
     line.push(Span::text("."));
+    let reach = also_changes(&entries, &opening.plans, places);
+    let others = others(&entries, &opening.told).map(|count| vec![Span::text(count)]);
+    let count_width = others.as_deref().map_or(0, width);
+    let restarts = restarts(&entries).map(|count| vec![Span::text(count)]);
 
-    let alarm = alarm.map(|(word, _)| word);
-    let gap = gap_sentence(plans, context).unwrap_or_default();
-    let fixed_width = alarm.as_ref().map_or(0, String::len) + gap.len();
-    let mut sentences: Vec<Line> = Vec::new();
-    if let Some(upgrade) = chart_upgrade(plans, &entries).filter(|_| alarm.is_some()) {
-        sentences.push(
-            [vec![Span::text(" ")], capitalize(upgrade.action), vec![Span::text(".")]].concat(),
-        );
-    }
-    let mut counts = [restarts(&entries), others(&entries, &told)];
-    if alarm.is_some() {
+    // These are added as far as they fit.
+    let sentences = if alarm.is_some() {
+        line.extend(reach);
+        let upgrade = chart_upgrade(plans, &entries).map(|upgrade| {
+            [vec![Span::text(" ")], capitalize(upgrade.action), vec![Span::text(".")]].concat()
+        });
         // Beside a danger, other dangers matter more than restarts.
-        counts.reverse();
-    }
-    sentences.extend(counts.into_iter().flatten().map(|count| vec![Span::text(count)]));
-    for sentence in sentences {
-        let width = plain(&line, Detail::Folded).width() + plain(&sentence, Detail::Folded).width();
-        if fixed_width + width <= MAX_COLUMNS {
+        vec![upgrade, others, restarts]
+    } else {
+        // Without one of these two, a part of the change would pass for all of it.
+        let needed = if reach.is_empty() { count_width } else { width(&reach) };
+        if needed > 0 && width(&line) + needed > room {
+            line = count_of_changes(&entries, places);
+            vec![restarts]
+        } else {
+            line.extend(reach);
+            let left = room.saturating_sub(width(&line) + count_width);
+            vec![restarts.filter(|restarts| width(restarts) <= left), others]
+        }
+    };
+    for sentence in sentences.into_iter().flatten() {
+        if width(&line) + width(&sentence) <= room {
             line.extend(sentence);
         }
     }
     line.push(Span::text(gap));
-    Headline { alarm, line, errors: Vec::new() }
+    Headline { alarm, line, errors }
+}
+
+fn width(line: &[Span]) -> usize {
+    plain(line, Detail::Folded).width()
+}
+
+fn plans_of(entries: &[&Entry<'_>]) -> PlanSet {
+    entries.iter().flat_map(|entry| &entry.plans).copied().collect()
+}
+
+/// ` Also changes dev and staging.`, if the change reaches more than the plans that are `told`.
+fn also_changes(entries: &[&Entry<'_>], told: &PlanSet, places: &Places) -> Line {
+    let others = places.besides(&plans_of(entries), told);
+    if others.is_empty() {
+        return others;
+    }
+    [vec![Span::text(" Also changes ")], others, vec![Span::text(".")]].concat()
+}
+
+/// `5 changes in prod and dev.`
+fn count_of_changes(entries: &[&Entry<'_>], places: &Places) -> Line {
+    let mut line = vec![Span::text(labels::count(entries.len() as u64, "change"))];
+    line.extend(places.in_sentence(&plans_of(entries)));
+    line.push(Span::text("."));
+    line
 }
 
 fn plans_where(plans: &[PlanChanges<'_>], holds: impl Fn(&PlanChanges<'_>) -> bool) -> PlanSet {
     plans.iter().enumerate().filter(|(_, plan)| holds(plan)).map(|(position, _)| position).collect()
 }
 
-/// The word for the worst danger, and the position of the entry that has it.
-fn alarm(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<(String, usize)> {
-    let worst = entries.first()?.first;
-    let risk = &worst.description.risk;
-    if risk.class == Class::Outage && worst.change.certainty == Certainty::Possible {
-        return Some(("OUTAGE (possible)".to_owned(), 0));
-    }
-    if let Some(word) = risk.word.filter(|_| risk.class >= Class::Outage) {
-        return Some((word.to_owned(), 0));
-    }
-    let errors = plans.iter().flat_map(|plan| &plan.page.plan.effect.will_not_apply);
-    let refused: BTreeSet<&String> = errors.map(|error| &error.change).collect();
-    let is_refused = |object: &ObjectChange| {
-        object.description.risk.is_blocked || refused.contains(&object.change.id.to_string())
+/// The word for the worst danger, and the sentence about it. What will not apply has no effects, so
+/// only a loss of data in another object matters more.
+fn danger(
+    plans: &[PlanChanges<'_>],
+    entries: &[&Entry<'_>],
+    error_count: usize,
+) -> Option<(String, Opening)> {
+    const REFUSAL: &str = "WILL NOT APPLY";
+    let position_where =
+        |holds: fn(&ObjectChange) -> bool| entries.iter().position(|entry| holds(entry.first));
+    let worst = match error_count {
+        0 => Some(0),
+        _ => position_where(|object| {
+            object.description.risk.class == Class::DataLoss && !object.is_refused
+        }),
     };
-    let position = entries.iter().position(|entry| is_refused(entry.first));
-    if let Some(position) = position.or((!refused.is_empty()).then_some(0)) {
-        return Some(("WILL NOT APPLY".to_owned(), position));
-    }
-    labels::grave_flag(&risk.flags).map(|flag| (labels::flag_name(flag).to_uppercase(), 0))
+    let Some(worst) = worst else {
+        let refused = entries.iter().enumerate().filter(|(_, entry)| entry.first.is_refused);
+        let mut told: BTreeSet<usize> = refused.map(|(position, _)| position).collect();
+        // The errors are about values or files, which any of the rows may come from.
+        if told.is_empty() {
+            let harmless = entries.iter().enumerate();
+            let harmless =
+                harmless.filter(|(_, entry)| !entry.first.description.risk.is_dangerous());
+            told.extend(harmless.map(|(position, _)| position));
+        }
+        let action = refusals::summary(plans, error_count);
+        let plans = plans_where(plans, |plan| !plan.errors.is_empty());
+        return Some((REFUSAL.to_owned(), Opening { action, plans, told }));
+    };
+
+    let object = entries.get(worst)?.first;
+    let risk = &object.description.risk;
+    let blocked = position_where(|object| object.description.risk.is_blocked);
+    let (word, position) = match (risk.word.filter(|_| risk.class >= Class::Outage), blocked) {
+        _ if risk.class == Class::Outage && object.change.certainty == Certainty::Possible => {
+            ("OUTAGE (possible)".to_owned(), worst)
+        }
+        (Some(word), _) => (word.to_owned(), worst),
+        (None, Some(blocked)) => (REFUSAL.to_owned(), blocked),
+        (None, None) => (labels::flag_name(labels::grave_flag(&risk.flags)?).to_uppercase(), worst),
+    };
+    Some((word, about_one(position, entries)?))
 }
 
 /// `chart argo-cd 9.5.0 -> 9.7.1`, if exactly one chart or base gets another version.
@@ -189,6 +245,14 @@ fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
             .filter(|field| field.is_image() && field.before.is_some() && field.after.is_some());
         uses.extend(images.map(|field| (field, position, &entry.plans)));
     }
+    let told: BTreeSet<usize> = uses.iter().map(|(_, position, _)| *position).collect();
+    // A tag in the values of a release is the same change as the image that it renders.
+    let is_rendered = |position: usize| {
+        entries.get(position).is_some_and(|entry| !built::is_application(&entry.id))
+    };
+    if uses.iter().any(|(_, position, _)| is_rendered(*position)) {
+        uses.retain(|(_, position, _)| is_rendered(*position));
+    }
     let (first, ..) = uses.first()?;
     let distinct: BTreeSet<_> =
         uses.iter().map(|(field, ..)| (&field.before, &field.after)).collect();
@@ -212,7 +276,6 @@ fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
         (None, 1) => return None,
         (_, count) => vec![Span::text(format!("{count} images change"))],
     };
-    let told: BTreeSet<usize> = uses.iter().map(|(_, position, _)| *position).collect();
     let plans = uses.iter().flat_map(|(.., plans)| plans.iter().copied()).collect();
     Some(Opening { action, plans, told })
 }

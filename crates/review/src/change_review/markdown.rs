@@ -1,5 +1,5 @@
-//! Prints the review of a change as a comment: one table, with details that fold. Untrusted text
-//! goes in code spans or fenced blocks, where it is not interpreted.
+//! Prints the review of a change as a comment: one list, which also fits a narrow screen. Untrusted
+//! text goes in code spans or fenced blocks, where it is not interpreted.
 
 use super::field_values::ShownField;
 use super::findings::PolicyFinding;
@@ -7,7 +7,7 @@ use super::object::Part;
 use super::plan_status::StatusLines;
 use super::rows::Row;
 use super::{ChangeReview, Gap};
-use crate::comment::{sentence, table_head, table_row};
+use crate::comment::sentence;
 use crate::escape::{code_span, longest_run};
 use crate::excerpt::Excerpt;
 use crate::sanitize::{TextKind, escape_workflow_command, sanitize};
@@ -18,19 +18,19 @@ use crate::{Detail, labels};
 
 /// GitHub allows 65,536 characters, and the poster may add some.
 const MAX_COMMENT_BYTES: usize = 60_000;
-/// What stands above the table may take this much, and so may each kind of thing below it.
+/// What stands above the list may take this much, and so may each kind of thing below it.
 const MAX_SECTION_BYTES: usize = 6_000;
-/// The lines of a cell beyond these fold.
-const MAX_OPEN_LINES: usize = 4;
+/// The details of a harmless row beyond these fold. What a rule is about comes first.
+const MAX_OPEN_DETAILS: usize = 8;
+/// The diff of a text in a harmless row folds if it has more lines.
+const MAX_OPEN_LINES: usize = 20;
 /// The details of a gap are cut at this width.
 const MAX_GAP_COLUMNS: usize = 400;
 
-/// A row of the table, with and without its details.
-struct TableRow {
+/// An item of the list, with and without its details.
+struct Item {
     brief: String,
     whole: String,
-    /// The diffs of texts, which fit no cell.
-    diffs: String,
 }
 
 impl ChangeReview<'_> {
@@ -67,7 +67,10 @@ impl ChangeReview<'_> {
             .concat();
 
         let room = printer.detail.limit(MAX_COMMENT_BYTES.saturating_sub(head.len() + foot.len()));
-        let text = [head, printer.table(&self.rows, room), foot].concat();
+        let sources =
+            printer.sources(&self.sources, if self.rows.is_empty() { room } else { room / 2 });
+        let list = printer.list(&self.rows, room.saturating_sub(sources.len()));
+        let text = [head, list, sources, foot].concat();
         match self.context.masker {
             Some(masker) => masker.mask_rendered(&text).to_string(),
             None => text,
@@ -115,94 +118,121 @@ impl Printer {
         text
     }
 
-    /// The table in at most `room` bytes. The least serious rows lose their details first, and then go.
-    fn table(self, rows: &[Row], room: usize) -> String {
+    /// The diffs that fit `room`, and the count of the others.
+    fn sources(self, diffs: &[FileDiff], room: usize) -> String {
+        let mut text = String::new();
+        let mut left_out = 0;
+        for diff in diffs {
+            let block = format!("{}\n{}\n", self.line(&diff.title), fenced(diff));
+            if text.len() + block.len() > room {
+                left_out += 1;
+            } else {
+                text.push_str(&block);
+            }
+        }
+        if left_out > 0 {
+            text.push_str(&cut_notice(&labels::count(left_out, "more diff")));
+        }
+        text
+    }
+
+    /// The list in at most `room` bytes. The least serious rows lose their details first, and then go.
+    fn list(self, rows: &[Row], room: usize) -> String {
         if rows.is_empty() {
             return String::new();
         }
-        let has_places = rows.iter().any(|row| !row.places.is_empty());
-        let titles: &[&str] =
-            if has_places { &["", "Object", "Where", "Change"] } else { &["", "Object", "Change"] };
-        let mut table = table_head(titles);
-        let rows: Vec<TableRow> = rows.iter().map(|row| self.row(row, has_places)).collect();
+        let items: Vec<Item> = rows.iter().map(|row| self.item(row)).collect();
 
         // Half of the room is kept for the details of the worst rows.
         let mut left = room;
-        let fits_whole =
-            rows.iter().map(|row| row.whole.len() + row.diffs.len()).sum::<usize>() <= room;
+        let fits_whole = items.iter().map(|item| item.whole.len()).sum::<usize>() <= room;
         let reserved = if fits_whole { 0 } else { room / 2 };
         let mut listed = Vec::new();
-        for row in &rows {
-            let Some(rest) =
-                left.checked_sub(row.brief.len()).filter(|rest| fits_whole || *rest >= reserved)
-            else {
+        for item in &items {
+            let rest = left.checked_sub(item.brief.len()).filter(|rest| *rest >= reserved);
+            if rest.is_none() && !fits_whole {
                 break;
-            };
-            left = rest;
-            listed.push(row);
+            }
+            left = rest.unwrap_or_default();
+            listed.push(item);
         }
-        let mut diffs = String::new();
-        for row in &listed {
-            let more = (row.whole.len() + row.diffs.len()).saturating_sub(row.brief.len());
+        let mut list = String::new();
+        for item in &listed {
+            let more = item.whole.len().saturating_sub(item.brief.len());
             if fits_whole || more <= left {
                 left = left.saturating_sub(more);
-                table.push_str(&row.whole);
-                diffs.push_str(&row.diffs);
+                list.push_str(&item.whole);
             } else {
-                table.push_str(&row.brief);
+                list.push_str(&item.brief);
             }
         }
-        table.push('\n');
-        if let left_out @ 1.. = rows.len() - listed.len() {
-            table.push_str(&cut_notice(&labels::count(left_out as u64, "less serious row")));
+        list.push('\n');
+        if let left_out @ 1.. = items.len() - listed.len() {
+            list.push_str(&cut_notice(&labels::count(left_out as u64, "less serious row")));
         }
-        if !diffs.is_empty() {
-            table.push_str(&format!(
-                "<details><summary>Changed texts</summary>\n\n{diffs}</details>\n\n"
-            ));
-        }
-        table
+        list
     }
 
-    fn row(self, row: &Row, has_places: bool) -> TableRow {
+    /// `- **OUTAGE** destroy Service shop/web in prod: its clients …`, and its details below it.
+    fn item(self, row: &Row) -> Item {
         let description = &row.description;
-        let subject = self.line(&row.subject);
-        let mut cells = vec![description.mark.word().to_owned(), subject.clone()];
-        if has_places {
-            cells.push(self.line(&row.places));
+        let tags: String =
+            description.risk.tags().iter().map(|tag| format!("**{tag}** ")).collect();
+        let mut head = format!("- {tags}{} {}", description.mark.word(), self.line(&row.subject));
+        if !row.places.is_empty() {
+            head.push_str(&format!(" in {}", self.line(&row.places)));
         }
-        let mut summary: Vec<String> =
-            description.risk.tags().iter().map(|tag| format!("**{tag}**")).collect();
-        summary.push(self.line(&description.effects.join(&Span::text("; "))));
-        let summary = summary.join(" ").trim().to_owned();
-
-        let (mut details, mut diffs) = (Vec::new(), String::new());
+        let mut summary = Vec::from_iter(description.effects.iter().map(|line| self.line(line)));
+        let is_harmless = !description.risk.is_dangerous() && description.risk.flags.is_empty();
+        let mut details = Vec::new();
         for part in &description.parts {
-            details.extend(self.inline(part));
-            if let Part::Field(field) = part
-                && let ShownField::Lines(diff) = ShownField::new(field, self.detail)
-            {
-                let title = self.line(&diff.title);
-                details.push(format!("{title} (under “Changed texts”)").trim().to_owned());
-                diffs.push_str(&format!("{subject} {title}\n{}\n", fenced(&diff, 0)));
-            }
+            details.extend(self.detail(part, is_harmless));
         }
-        let rest = details.split_off(details.len().min(MAX_OPEN_LINES));
-        let mut details = details.join("<br>");
-        if !rest.is_empty() {
-            details.push_str(&folded(&format!("{} more", rest.len()), &rest.join("<br>")));
+        // The only field stands beside its object, so that a new image is one line.
+        if let [part] = description.parts.as_slice()
+            && let Some(field) = part.field().and_then(|_| self.inline(part))
+            && is_harmless
+        {
+            summary.insert(0, field);
+            details.clear();
         }
+        let with_summary = |summary: &[String]| match summary {
+            [] => head.clone(),
+            summary => format!("{head}: {}", summary.join("; ")),
+        };
+
+        let mut body = String::new();
         if !row.members.is_empty() {
-            details.push_str(&folded("Objects", &self.line(&row.members)));
+            body.push_str(&format!("- {}\n", self.line(&row.members)));
+        }
+        let open = if is_harmless { details.len().min(MAX_OPEN_DETAILS) } else { details.len() };
+        let rest = details.split_off(open);
+        body.push_str(&details.concat());
+        if !rest.is_empty() {
+            body.push_str(&folded(&format!("{} more", rest.len()), &rest.concat()));
         }
 
-        let with_last_cell = |details: &str| {
-            let lines: Vec<&str> =
-                [summary.as_str(), details].into_iter().filter(|line| !line.is_empty()).collect();
-            table_row(&[cells.clone(), vec![lines.join("<br>")]].concat())
+        let depth = if row.is_nested { 2 } else { 0 };
+        let whole = format!("{}\n{}", with_summary(&summary), indent(&body, 2));
+        let notice = if body.is_empty() { "" } else { " (details cut)" };
+        let brief = format!("{}{notice}\n", with_summary(&summary));
+        Item { brief: indent(&brief, depth), whole: indent(&whole, depth) }
+    }
+
+    /// A part as an item of a list.
+    fn detail(self, part: &Part, is_harmless: bool) -> Option<String> {
+        if let Some(text) = self.inline(part) {
+            return Some(format!("- {text}\n"));
+        }
+        let ShownField::Lines(diff) = ShownField::new(part.field()?, self.detail) else {
+            return None;
         };
-        let notice = if details.is_empty() { "" } else { "(details cut)" };
-        TableRow { brief: with_last_cell(notice), whole: with_last_cell(&details), diffs }
+        let title = if diff.title.is_empty() { "text".to_owned() } else { self.line(&diff.title) };
+        let mut block = fenced(&diff);
+        if is_harmless && diff.lines.len() > MAX_OPEN_LINES {
+            block = folded(&format!("{} lines", diff.lines.len()), &block);
+        }
+        Some(format!("- {title}:\n{}", indent(&block, 2)))
     }
 
     /// A part on one line; `None` for a text that is compared by line.
@@ -230,7 +260,16 @@ impl Printer {
 }
 
 fn folded(summary: &str, body: &str) -> String {
-    format!("<details><summary>{summary}</summary>{body}</details>")
+    format!("<details><summary>{summary}</summary>\n\n{body}\n</details>\n\n")
+}
+
+/// Makes lines a part of the item above them.
+fn indent(text: &str, columns: usize) -> String {
+    let indented = |line: &str| match line {
+        "" => "\n".to_owned(),
+        line => format!("{:columns$}{line}\n", ""),
+    };
+    text.lines().map(indented).collect()
 }
 
 fn cut_notice(what: &str) -> String {
@@ -254,16 +293,16 @@ fn field(label: &str, values: &[Option<Excerpt>; 2]) -> String {
     format!("{word}{}: {}", code_span(label), shown.collect::<Vec<_>>().join(" -> "))
 }
 
-fn fenced(diff: &FileDiff, indent: usize) -> String {
+fn fenced(diff: &FileDiff) -> String {
     let line = |line: &DiffLine| {
         let line = match line {
             DiffLine::Meta(text) => text.clone(),
             DiffLine::Text(side, _, text) => format!("{}{text}", side.sign()),
         };
-        format!("{:indent$}{}\n", "", escape_workflow_command(&line))
+        format!("{}\n", escape_workflow_command(&line))
     };
     let body: String = diff.lines.iter().map(line).collect();
     // CommonMark 4.5: a block ends at a fence that is at least as long.
     let fence = "`".repeat((longest_run(&body, '`') + 1).max(3));
-    format!("{:indent$}{fence}diff\n{body}{:indent$}{fence}\n", "", "")
+    format!("{fence}diff\n{body}{fence}\n")
 }

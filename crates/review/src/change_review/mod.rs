@@ -4,6 +4,8 @@
 //! nearly equal become renames, equal changes become one row, and the headline sums up the rows.
 //! The printers only lay out what is here.
 
+mod bulk;
+mod edits;
 mod field_values;
 mod findings;
 mod headline;
@@ -14,7 +16,10 @@ mod object;
 mod places;
 mod plan_changes;
 mod plan_status;
+mod refusals;
+mod releases;
 mod renames;
+mod row_values;
 mod rows;
 mod text;
 mod totals;
@@ -23,9 +28,11 @@ mod unread;
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
+use countersign_core::document::source_edit::SourceEdit;
 use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
 use countersign_project::custody::masked::Masker;
 
+use self::edits::ShownEdits;
 pub(crate) use self::field_values::ShownField;
 pub(crate) use self::findings::{PolicyFinding, Severity};
 use self::headline::Headline;
@@ -50,15 +57,19 @@ pub struct ChangeContext<'c> {
     pub subject: &'c str,
     /// The edited files that the plans come from.
     pub sources: &'c [String],
+    /// The edits that may be deployed, and that no plan has.
+    pub unplanned_edits: &'c [SourceEdit],
+    /// What programs said about a broken build. Untrusted text, which is masked already.
+    pub renderer_messages: &'c [String],
     /// What the plans do not show.
     pub gaps: &'c [Gap],
     /// A sentence for the first line, if the gaps may hide an effect: `1 file was not understood.`
     pub gap_summary: Option<&'c str>,
     /// Whether no project names the environments, so that a plan may have a default one.
     pub environments_are_guessed: bool,
-    /// Whether noise, and the bodies of new and deleted objects, are shown.
+    /// Whether noise, bulk and the bodies of deleted objects are shown.
     pub detail: Detail,
-    /// Whether the diffs of the sources follow the rows.
+    /// Whether the diffs of all sources follow the rows, and not only those that no row explains.
     pub shows_sources: bool,
     /// Whether the rules behind classes and findings are named.
     pub is_verbose: bool,
@@ -94,7 +105,7 @@ pub struct ChangeReview<'c> {
     pub(crate) notes: Vec<Placed<Part>>,
     /// How a denial can be accepted, and the line that begins with `Plan:`.
     pub(crate) closing: Vec<Line>,
-    /// The diffs of the sources, each once.
+    /// The diffs of the sources that are shown, each once.
     pub(crate) sources: Vec<FileDiff>,
     /// One for each saved plan.
     pub(crate) statuses: Vec<PlanStatus>,
@@ -114,13 +125,22 @@ impl<'c> ChangeReview<'c> {
         if statuses.len() > 1 {
             statuses.iter_mut().for_each(PlanStatus::approve_together);
         }
-        let entries = rows::merge_places(&plans);
-        let mut notes = places.merge(plans.iter().map(|plan| plan.notes.clone()));
-        let rows = rows::rows(&entries, &places, context.detail);
-        let sources = distinct_sources(&plans);
+        let entries = rows::merge_places(&plans, &places);
+        let rows = releases::nest(rows::rows(&entries, &places, context.detail));
+        let ShownEdits { diffs: mut sources, comments } = if context.shows_sources {
+            ShownEdits { diffs: distinct_sources(&plans), comments: Vec::new() }
+        } else {
+            edits::unexplained(plans.iter().flat_map(|plan| &plan.edits), &entries, context.detail)
+        };
+        sources.extend(edits::unplanned(context.unplanned_edits, context));
+
+        let mut notes = Vec::from_iter(comments.into_iter().map(Placed::everywhere));
+        notes.extend(places.merge(plans.iter().map(|plan| plan.notes.clone())));
+        notes.extend(totals::cost(&plans, &places, context));
+        notes.extend(places.merge(plans.iter().map(|plan| plan.closing_notes.clone())));
         if context.masker.is_some() && hides_secret(&rows, &sources) {
             let text = "What looks like a secret is hidden here; equal numbers mean equal values.";
-            notes.push(Placed { item: Part::Note(vec![Span::text(text)]), places: Line::new() });
+            notes.push(Placed::everywhere(Part::Note(vec![Span::text(text)])));
         }
         let findings = findings::merge(&plans, &places);
         // The next step of a saved plan says how to accept its denials.

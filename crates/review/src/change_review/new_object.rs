@@ -2,45 +2,18 @@
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Change;
-use countersign_manifest::document::json::text;
+use countersign_manifest::document::json::{list, text};
+use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_risk::objects::class::dangerous_parts;
 use countersign_risk::objects::object_fields::annotation;
 use serde_json::{Map, Value};
 
-use super::group_by;
 use crate::field_change::{self, FieldView, format_value};
 
-/// An object with up to this many values is shown whole.
-const MAX_SMALL_VALUES: usize = 8;
-
-/// The fields that say what runs, who can reach it and what it stores, wherever they are.
-const ESSENTIALS: [&str; 21] = [
-    "chart",
-    "claimName",
-    "containerPort",
-    "host",
-    "hostPath",
-    "hostPort",
-    "hostnames",
-    "image",
-    "imageName",
-    "nodePort",
-    "port",
-    "replicas",
-    "repoURL",
-    "schedule",
-    "secretName",
-    "serviceAccountName",
-    "storage",
-    "storageClassName",
-    "targetRevision",
-    "url",
-    "version",
-];
-
-/// Objects of these kinds consist of permissions, and are always shown whole.
-const PERMISSION_KINDS: [&str; 5] =
-    ["ClusterRole", "ClusterRoleBinding", "NetworkPolicy", "Role", "RoleBinding"];
+/// The maps that only lead to the fields of a workload, however short they are.
+const FRAMES: [&str; 3] = ["spec", "template", "jobTemplate"];
+/// The lists whose items are shown field by field.
+const CONTAINER_LISTS: [&str; 2] = ["containers", "initContainers"];
 
 /// The members that identify an object, and that a row has in its first line.
 const IDENTITY: [&str; 3] = ["apiVersion", "kind", "metadata"];
@@ -49,10 +22,9 @@ const IDENTITY: [&str; 3] = ["apiVersion", "kind", "metadata"];
 const DESCRIPTIVE_LABELS: [&str; 6] =
     ["app", "app.kubernetes.io", "chart", "helm.sh", "heritage", "release"];
 
-/// The fields to show of a new object, and whether they are all. `causes` are the paths that risk
-/// rules are about.
-pub(super) fn essentials(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>, bool) {
-    let (mut fields, is_whole_body) = essentials_of_body(change, causes);
+/// The labels and annotations of a new object that may have an effect, and whether they are all.
+pub(super) fn metadata_fields(change: &Change) -> (Vec<FieldView>, bool) {
+    let mut fields = Vec::new();
     let metadata = change.after.get("metadata").filter(|_| is_manifest(&change.after));
     let mut is_whole_metadata = true;
     for (name, value) in metadata.and_then(Value::as_object).into_iter().flatten() {
@@ -63,8 +35,13 @@ pub(super) fn essentials(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>
                 for (key, value) in map {
                     let prefix = key.split('/').next().unwrap_or_default();
                     let is_descriptive = name == "labels" && DESCRIPTIVE_LABELS.contains(&prefix);
-                    if is_descriptive || key.starts_with("checksum") || count_values(value) > 1 {
+                    let has_lines =
+                        value.as_str().is_some_and(|text| text.trim_end().contains('\n'));
+                    if is_descriptive || key.starts_with("checksum") {
                         is_whole_metadata = false;
+                    } else if has_lines {
+                        let field = added(&format!("{name}[{key}]"), field_change::to_text(value));
+                        fields.push(FieldView { is_text: true, ..field });
                     } else {
                         fields.push(added(&format!("{name}[{key}]"), format_value(value)));
                     }
@@ -73,14 +50,20 @@ pub(super) fn essentials(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>
             _ => is_whole_metadata = false,
         }
     }
-    (fields, is_whole_body && is_whole_metadata)
+    (fields, is_whole_metadata)
 }
 
 fn is_manifest(object: &Value) -> bool {
     object.get("apiVersion").is_some() && object.get("kind").is_some()
 }
 
-fn essentials_of_body(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>, bool) {
+/// Whether only the keys of a new object are shown.
+pub(super) fn is_secret(change: &Change) -> bool {
+    is_manifest(&change.after) && change.id.kind == "Secret"
+}
+
+/// The other fields of a new object. Those at `causes`, which risk rules are about, come first.
+pub(super) fn body_fields(change: &Change, causes: &[Pointer]) -> Vec<FieldView> {
     let object = field_change::with_unknown(change);
     let is_manifest = is_manifest(&object);
     let mut body = object.as_object().cloned().unwrap_or_default();
@@ -88,89 +71,76 @@ fn essentials_of_body(change: &Change, causes: &[Pointer]) -> (Vec<FieldView>, b
         let is_identity = is_manifest && IDENTITY.contains(&name.as_str());
         !is_identity && !field_change::is_blank(Some(value))
     });
-
-    let has_data = matches!(change.id.kind.as_str(), "ConfigMap" | "Secret");
-    let is_small = body.values().map(count_values).sum::<usize>() <= MAX_SMALL_VALUES;
-    if !is_manifest
-        || PERMISSION_KINDS.contains(&change.id.kind.as_str())
-        || (is_small && change.id.kind != "Secret")
-    {
-        return (members_as_fields(change, body), true);
+    if is_secret(change) {
+        return fields_of_secret(&body);
     }
 
-    let mut found = Vec::new();
-    if has_data {
-        let maps = body.values().filter_map(Value::as_object);
-        found.extend(
-            maps.flat_map(Map::keys).map(|key| ("keys", format_value(&key.as_str().into()))),
-        );
-    } else if change.id.kind != "CustomResourceDefinition" {
-        found.extend(object.pointer("/spec/type").map(|value| ("type", format_value(value))));
-        body.values().for_each(|value| find_essentials(value, &mut found));
-    }
-    let mut fields: Vec<FieldView> = group_by(found)
-        .into_iter()
-        .map(|(name, values)| {
-            let distinct = group_by(values.into_iter().map(|value| (value, ())));
-            let values: Vec<String> = distinct.into_iter().map(|(value, _)| value).collect();
-            added(name, values.join(", "))
-        })
-        .collect();
-    for cause in causes.iter().chain(&dangerous_parts(&change.id, &change.after)) {
-        let members = cause.segments().filter(|segment| segment.parse::<usize>().is_err());
-        let name = members.last().unwrap_or_default();
-        let value =
-            object.pointer(cause.as_str()).filter(|value| count_values(value) <= MAX_SMALL_VALUES);
-        if let Some(value) =
-            value.filter(|_| !has_data && fields.iter().all(|field| field.label != name))
-        {
-            fields.push(added(&name, format_value(value)));
-        }
-    }
-    (fields, false)
-}
-
-/// Each member as an added field. Those of `spec` and `Properties` are taken one by one.
-fn members_as_fields(change: &Change, body: Map<String, Value>) -> Vec<FieldView> {
-    let containers = ["spec", "Properties"].into_iter().filter(|name| body.contains_key(*name));
-    let empty: Map<String, Value> =
-        containers.map(|name| (name.to_owned(), Map::new().into())).collect();
-    field_change::changed_fields(&Change {
-        before: Value::Object(empty).into(),
+    // Compared with its own empty frame, the body falls into the fields that an update would have.
+    let frame: Map<String, Value> = if is_manifest {
+        frames_of_members(&body)
+    } else {
+        let names = ["spec", "Properties"].into_iter().filter(|name| body.contains_key(*name));
+        names.map(|name| (name.to_owned(), Map::new().into())).collect()
+    };
+    let mut fields = field_change::changed_fields(&Change {
+        before: Value::Object(frame).into(),
         after: Value::Object(body).into(),
         ..change.clone()
-    })
-}
-
-fn find_essentials(value: &Value, found: &mut Vec<(&'static str, String)>) {
-    for item in value.as_array().into_iter().flatten() {
-        find_essentials(item, found);
+    });
+    if is_manifest {
+        let dangers = dangerous_parts(&change.id, &change.after);
+        fields.sort_by_key(|field| !field.touches(causes.iter().chain(&dangers)));
     }
-    for (name, member) in value.as_object().into_iter().flatten() {
-        let essential = ESSENTIALS.into_iter().find(|essential| essential == name);
-        match essential {
-            // A probe has a port too, but opens none.
-            _ if name.ends_with("Probe") || name == "metadata" => {}
-            Some(name) if is_flat(member) => found.push((name, format_value(member))),
-            Some(_) | None => find_essentials(member, found),
-        }
-    }
+    fields
 }
 
-/// Whether it is a value, or a list or map of values.
-fn is_flat(value: &Value) -> bool {
-    let items = value.as_array().into_iter().flatten();
-    let members = value.as_object().into_iter().flat_map(Map::values);
-    items.chain(members).all(|inner| !inner.is_array() && !inner.is_object())
+fn frames_of_members(members: &Map<String, Value>) -> Map<String, Value> {
+    members.iter().filter_map(|(name, member)| Some((name.clone(), frame(name, member)?))).collect()
 }
 
-fn count_values(value: &Value) -> usize {
+/// A map or list without its values; `None` if it is shown as one field.
+fn frame(name: &str, value: &Value) -> Option<Value> {
+    let is_long = || field_change::needs_lines(value);
     match value {
-        Value::Array(items) => items.iter().map(count_values).sum(),
-        Value::Object(members) => members.values().map(count_values).sum(),
-        Value::String(text) => text.lines().count().max(1),
-        Value::Null | Value::Bool(_) | Value::Number(_) => 1,
+        Value::Object(members) if FRAMES.contains(&name) || is_long() => {
+            Some(frames_of_members(members).into())
+        }
+        Value::Array(items) if CONTAINER_LISTS.contains(&name) => {
+            items.iter().map(frame_of_container).collect()
+        }
+        Value::Array(items) if items.iter().all(Value::is_object) && is_long() => {
+            Some(Value::Array(Vec::new()))
+        }
+        Value::Null
+        | Value::Bool(_)
+        | Value::Number(_)
+        | Value::String(_)
+        | Value::Array(_)
+        | Value::Object(_) => None,
     }
+}
+
+/// It keeps its name, by which containers are paired.
+fn frame_of_container(container: &Value) -> Option<Value> {
+    let mut frame = frames_of_members(container.as_object()?);
+    frame.insert("name".to_owned(), container.get("name")?.clone());
+    Some(frame.into())
+}
+
+/// The keys and the type. The values are hidden or encrypted.
+fn fields_of_secret(body: &Map<String, Value>) -> Vec<FieldView> {
+    let maps = SECRET_DATA_FIELDS.into_iter().filter_map(|name| body.get(name)?.as_object());
+    let keys =
+        Vec::from_iter(maps.flat_map(Map::keys).map(|key| format_value(&key.as_str().into())));
+    let keys = (!keys.is_empty()).then(|| added("keys", keys.join(", ")));
+    let kind = body.get("type").map(|kind| added("type", format_value(kind)));
+    keys.into_iter().chain(kind).collect()
+}
+
+/// The messages of a `check` block that fails.
+pub(super) fn problems_of_check(change: &Change) -> Vec<FieldView> {
+    let problems = list(&change.after, "/problems").iter();
+    problems.map(|problem| added("problem", format_value(problem))).collect()
 }
 
 fn added(label: &str, value: String) -> FieldView {

@@ -9,6 +9,7 @@ use countersign_plan::diff;
 use countersign_risk::objects::defaults;
 use serde_json::Value;
 
+use super::bulk::is_definition;
 use super::rows::Entry;
 use crate::field_change::{FieldView, changed_fields};
 use crate::labels;
@@ -40,9 +41,6 @@ const OPTIONAL_COLLECTIONS: [&str; 15] = [
     "volumes",
 ];
 
-/// If the additions to the schema of a definition have more lines than this, they are counted.
-const MAX_SCHEMA_LINES: usize = 5;
-
 /// A kind of thing that only `--full` shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Omission {
@@ -52,7 +50,9 @@ pub(crate) enum Omission {
     Sops,
     Default,
     EmptyField,
-    /// The fields of a new object that are not among its essentials.
+    /// A line in the schema of a definition.
+    SchemaLine,
+    /// The descriptive labels of a new object, or the values of a new Secret.
     Body,
 }
 
@@ -67,6 +67,7 @@ impl Omission {
             Self::Sops => "SOPS metadata field",
             Self::Default => "default value",
             Self::EmptyField => "empty field",
+            Self::SchemaLine => "schema line",
             Self::Body => "new object",
         }
     }
@@ -178,42 +179,6 @@ fn is_empty_against_absent(field: &FieldView, segments: &[String], change: &Chan
         && is_empty(&change.after)
         && reads_empty(&field.before)
         && reads_empty(&field.after)
-}
-
-fn is_definition(change: &Change) -> bool {
-    change.id.group == "apiextensions.k8s.io" && change.id.kind == "CustomResourceDefinition"
-}
-
-/// Labels the fields of a definition by the properties that they describe. If there are many new
-/// properties and descriptions, it takes them out and returns the note that counts them. What can
-/// make an existing object invalid stays.
-pub(super) fn shorten_schema(change: &Change, fields: &mut Vec<FieldView>) -> Option<Line> {
-    if !is_definition(change) {
-        return None;
-    }
-    for field in fields.iter_mut() {
-        field.label = field
-            .label
-            .replace(".schema.openAPIV3Schema.properties.", ".")
-            .replace(".properties.", ".");
-    }
-    let is_addition = |field: &FieldView| {
-        // A property may itself be named `description`.
-        let is_property = field.path.as_str().rsplit('/').nth(1) == Some("properties");
-        // Generators spell out that a list is atomic, which it is anyway.
-        let is_default = field.path.as_str().ends_with("/x-kubernetes-list-type")
-            && (field.before.as_deref(), field.after.as_deref()) == (None, Some("atomic"));
-        if is_property { field.before.is_none() } else { field.is_description() || is_default }
-    };
-    let additions: Vec<&FieldView> = fields.iter().filter(|field| is_addition(field)).collect();
-    let lines = additions.iter().flat_map(|field| field.after.as_deref().unwrap_or("-").lines());
-    if lines.count() <= MAX_SCHEMA_LINES {
-        return None;
-    }
-    let count = additions.len();
-    fields.retain(|field| !is_addition(field));
-    let text = format!("New properties and changed descriptions: {count} (--full shows them)");
-    Some(vec![Span::text(text)])
 }
 
 /// `Not shown without --full: 52 version labels. 41 objects change nothing else.`

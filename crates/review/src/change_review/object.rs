@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
+use countersign_plan::built::BUILT_RULE;
 use countersign_risk::objects::assessment::{Assessment, Reason};
 
 use super::noise::Omitted;
@@ -175,11 +176,33 @@ pub(crate) struct ObjectChange {
     pub(crate) story: Option<Story>,
     /// Whether no rule knows the type or a changed field.
     pub(crate) is_unexamined: bool,
+    /// Whether the cluster will refuse it.
+    pub(crate) is_refused: bool,
+    /// Whether it has values that are random, and so differ between any two builds.
+    pub(crate) has_varying_values: bool,
     /// The change as it may be shown: masked, and without the marks of a build.
     pub(crate) change: Change,
 }
 
+impl ObjectChange {
+    /// Whether an object is known to change, if only by noise.
+    pub(crate) fn has_effect(&self) -> bool {
+        !self.description.is_file && (!self.description.is_silent() || !self.omitted.is_empty())
+    }
+}
+
 impl Description {
+    /// Takes out what would only follow if the cluster took the object. A loss of data stays, because
+    /// it follows once somebody forces the change.
+    pub(crate) fn drop_effects(&mut self) {
+        self.effects = vec![vec![Span::text("will be refused")]];
+        self.restart = Restart::None;
+        if self.risk.class < Class::DataLoss {
+            self.risk.class = self.risk.class.min(Class::Mutating);
+            self.risk.word = None;
+        }
+    }
+
     pub(crate) fn fields(&self) -> impl Iterator<Item = &FieldView> {
         self.parts.iter().filter_map(Part::field)
     }
@@ -212,7 +235,8 @@ pub(crate) fn effects(assessment: &Assessment) -> Vec<Line> {
 fn is_about_object(reason: &Reason) -> bool {
     let is_general = reason.class < Class::Outage
         && GENERAL_RULES.iter().any(|start| reason.rule.starts_with(start));
-    change_notes::is_effect(reason) && !is_general
+    // The rows of its objects say that better.
+    change_notes::is_effect(reason) && !is_general && reason.rule != BUILT_RULE
 }
 
 /// Everybody knows the kinds of Flux and Argo CD without their groups.

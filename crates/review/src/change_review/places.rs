@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::hash::Hash;
 
+use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
+use countersign_project::config::is_production;
 
 use super::group_by;
 use super::object::Part;
@@ -27,6 +29,9 @@ pub(crate) struct Placed<T> {
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     name: String,
+    /// `None` if nothing tells.
+    environment: Option<Label>,
+    /// Whether the name is that of the environment.
     is_environment: bool,
 }
 
@@ -60,21 +65,57 @@ impl Places {
         names.join(&Span::text(", "))
     }
 
-    /// ` in prod`, ` in 6 environments`
+    /// Whether one of the plans is known to be for production.
+    pub(crate) fn reach_production(&self, plans: &PlanSet) -> bool {
+        self.of(plans).iter().any(|place| place.environment.as_ref().is_some_and(is_production))
+    }
+
+    /// ` in prod`, ` in prod and 5 other environments`
     pub(crate) fn in_sentence(&self, plans: &PlanSet) -> Line {
-        let places = self.of(plans);
+        let names = self.describe(self.of(plans), &BTreeSet::new());
+        if names.is_empty() { names } else { [vec![Span::text(" in ")], names].concat() }
+    }
+
+    /// Names the places of `plans` that a sentence about `told` leaves out; empty if there is none.
+    pub(crate) fn besides(&self, plans: &PlanSet, told: &PlanSet) -> Line {
+        self.describe(self.of(plans), &self.of(told))
+    }
+
+    /// Sentences name environments if there are several, even where rows must name targets.
+    fn has_only_environments(&self) -> bool {
+        let all = || self.of_plans.iter().flatten();
+        let environments: BTreeSet<_> = all().map(|place| &place.environment).collect();
+        all().all(|place| place.is_environment)
+            || (environments.len() > 1 && !environments.contains(&None))
+    }
+
+    /// `prod and dev`, with production first.
+    fn describe(&self, places: BTreeSet<&Place>, except: &BTreeSet<&Place>) -> Line {
+        let by_environment = self.has_only_environments();
         // The name of the only target tells the reader nothing.
-        if places.is_empty() || !(self.count > 1 || places.iter().all(|place| place.is_environment))
-        {
+        if self.count < 2 && !by_environment {
             return Line::new();
         }
-        if places.len() > MAX_IN_SENTENCE {
-            let are_environments = places.iter().all(|place| place.is_environment);
-            let noun = if are_environments { "environments" } else { "targets" };
-            return vec![Span::text(format!(" in {} {noun}", places.len()))];
+        let name_of = |place: &Place| {
+            let environment = place.environment.as_ref();
+            let name = environment.filter(|_| by_environment).map(ToString::to_string);
+            (!environment.is_some_and(is_production), name.unwrap_or_else(|| place.name.clone()))
+        };
+        let told: BTreeSet<_> = except.iter().map(|place| name_of(place)).collect();
+        let all: BTreeSet<_> = places.into_iter().map(name_of).collect();
+        let names = Vec::from_iter(all.difference(&told));
+        let noun = if by_environment { "environments" } else { "targets" };
+        match names.as_slice() {
+            few if few.len() <= MAX_IN_SENTENCE => {
+                let names: Vec<Line> = few.iter().map(|(_, name)| vec![Span::name(name)]).collect();
+                names.join(&Span::text(" and "))
+            }
+            [(false, production), others @ ..] => {
+                let others = format!(" and {} other {noun}", others.len());
+                vec![Span::name(production), Span::text(others)]
+            }
+            many => vec![Span::text(format!("{} {noun}", many.len()))],
         }
-        let names: Vec<Line> = places.iter().map(|place| vec![Span::name(&place.name)]).collect();
-        [vec![Span::text(" in ")], names.join(&Span::text(" and "))].concat()
     }
 
     /// Like [`Self::list`], but empty for all plans.
@@ -106,7 +147,8 @@ fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -
     if !has_target(&page) {
         // An entry point that no target declares has its name in place of a target's.
         let name = proposal.target.to_string();
-        return (name != OTHER_FILES_TARGET).then_some(Place { name, is_environment: false });
+        let is_entry_point = name != OTHER_FILES_TARGET;
+        return is_entry_point.then_some(Place { name, environment: None, is_environment: false });
     }
     let (environment, target) = (proposal.environment.as_str(), proposal.target.as_str());
     let is_of_entry_point = |page: &&Page<'_>| {
@@ -124,15 +166,25 @@ fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -
     let is_alone =
         proposals().filter(|other| other.environment == proposal.environment).count() == 1;
     // Given files apply nowhere. Their environment is only what policies see.
-    if is_known && is_alone && page.draft != Some(DraftOf::Input) {
-        return Some(Place { name: environment.to_owned(), is_environment: true });
+    let is_deployed = page.draft != Some(DraftOf::Input);
+    let known = (is_known && is_deployed).then(|| proposal.environment.clone());
+    if known.is_some() && is_alone {
+        return Some(Place {
+            name: environment.to_owned(),
+            environment: known,
+            is_environment: true,
+        });
     }
     let is_ambiguous = proposals().filter(|other| other.target == proposal.target).count() > 1;
     let name = if is_ambiguous { format!("{environment}/{target}") } else { target.to_owned() };
-    Some(Place { name, is_environment: false })
+    Some(Place { name, environment: known, is_environment: false })
 }
 
 impl<T> Placed<T> {
+    pub(super) fn everywhere(item: T) -> Self {
+        Self { item, places: Line::new() }
+    }
+
     /// `line`, after the places if it does not hold everywhere.
     fn with_places(&self, line: &Line) -> Line {
         if self.places.is_empty() {

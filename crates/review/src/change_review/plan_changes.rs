@@ -5,17 +5,18 @@ use std::sync::Arc;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
+use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP};
 use countersign_manifest::parallel;
-use countersign_plan::built::{marks, secrets};
-use countersign_plan::diff;
+use countersign_plan::built::{is_varying, marks, secrets};
 use countersign_risk::objects::assessment::Assessment;
 use countersign_risk::objects::object_fields::annotation;
 
+use super::edits::{self, Edit};
 use super::findings::{self, PolicyFinding};
-use super::noise::{self, NoiseFilter, Omission, Omitted};
+use super::noise::{NoiseFilter, Omission, Omitted};
 use super::object::{self, Description, Mark, ObjectChange, Part, Restart, Risk};
 use super::plan_status::PlanStatus;
-use super::{ChangeContext, new_object, renames, unread};
+use super::{ChangeContext, bulk, new_object, refusals, renames, unread};
 use crate::built;
 use crate::change::{self, ChangeItem};
 use crate::field_change::{FieldView, changed_fields};
@@ -24,12 +25,9 @@ use crate::masking::PageMasker;
 use crate::span::{Line, Span, comma_list};
 use crate::text_diff::FileDiff;
 use crate::{
-    Detail, DraftOf, Page, change_notes, cost, module_code, notes, readiness, source_diffs,
-    tracking, view_model, ways_on,
+    Detail, DraftOf, Page, change_notes, module_code, notes, readiness, source_diffs, tracking,
+    view_model, ways_on,
 };
-
-/// The diff of a file that holds no object is shown up to this many changed lines.
-const MAX_FILE_LINES: usize = 12;
 
 /// What one plan adds to the review of a change. All its text is masked.
 pub(crate) struct PlanChanges<'p> {
@@ -38,17 +36,22 @@ pub(crate) struct PlanChanges<'p> {
     pub(super) objects: Vec<ObjectChange>,
     /// With the object that each is about, if any.
     pub(super) findings: Vec<(PolicyFinding, Option<ResourceId>)>,
+    /// What stands before the cost of the whole change.
     pub(super) notes: Vec<Part>,
+    /// What stands after it.
+    pub(super) closing_notes: Vec<Part>,
     /// What could not be built.
     pub(super) unread: Vec<Line>,
     /// The first application or folder that could not be built.
     pub(super) first_unread: Option<Span>,
-    /// The diffs of the sources, if the review shows them.
+    /// The diffs of the sources, if the review shows them all.
     pub(super) sources: Vec<FileDiff>,
+    /// Otherwise, the edits that rows may explain.
+    pub(super) edits: Vec<Edit>,
     /// `None` for a plan that is only shown.
     pub(super) status: Option<PlanStatus>,
-    /// Why the change breaks the build.
-    pub(super) build_errors: Vec<Line>,
+    /// Why the change will not apply.
+    pub(super) errors: Vec<Line>,
 }
 
 /// Describes the changes of one plan.
@@ -80,20 +83,24 @@ impl<'p> PlanChanges<'p> {
             Some(_) => items.iter().map(|item| describer.describe(item)).collect(),
             None => parallel::map(&items, |item| describer.describe(item)),
         };
-        let objects = objects.into_iter().flatten().collect();
+        let objects = renames::pair(objects.into_iter().flatten().collect(), &describer);
+        let (sources, edits) = if context.shows_sources {
+            (source_diffs::of_plan(page.plan, context.detail, masker.as_ref()), Vec::new())
+        } else {
+            (Vec::new(), edits::of_plan(page, &objects, context.detail, masker.as_ref()))
+        };
         let mut plan = Self {
             page,
-            objects: renames::pair(objects, &describer),
             findings: findings::of_plan(page, &unread_items, context),
-            notes: plan_notes(page, &items, &losses, context),
+            notes: plan_notes(effect, &items, &objects, &losses, context),
+            closing_notes: closing_notes(page, context),
+            objects,
             unread: unread::lines(effect, &unread_items, context),
             first_unread: unread::first_name(effect, &unread_items),
-            sources: match context.shows_sources {
-                true => source_diffs::of_plan(page.plan, context.detail, masker.as_ref()),
-                false => Vec::new(),
-            },
+            sources,
+            edits,
             status: PlanStatus::new(page, masker.as_ref()),
-            build_errors: unread::build_errors(effect),
+            errors: refusals::errors(effect),
         };
         if let Some(masker) = &masker {
             plan.mask(masker);
@@ -104,7 +111,8 @@ impl<'p> PlanChanges<'p> {
     /// Masks all but the fields, which come from masked objects.
     fn mask(&mut self, masker: &PageMasker) {
         let mut lines: Vec<&mut Line> = Vec::new();
-        let mut parts: Vec<&mut Part> = self.notes.iter_mut().collect();
+        let mut parts: Vec<&mut Part> =
+            self.notes.iter_mut().chain(&mut self.closing_notes).collect();
         for object in &mut self.objects {
             lines.extend(&mut object.description.effects);
             parts.extend(&mut object.description.parts);
@@ -117,7 +125,7 @@ impl<'p> PlanChanges<'p> {
             }
         }
         lines.extend(self.findings.iter_mut().map(|(finding, _)| &mut finding.message));
-        lines.extend(self.unread.iter_mut().chain(&mut self.build_errors));
+        lines.extend(self.unread.iter_mut().chain(&mut self.errors));
         lines.into_iter().for_each(|line| masker.line(line));
     }
 }
@@ -129,6 +137,8 @@ impl Describer<'_> {
         let change = self.shown_change(original);
 
         let (mut parts, omitted) = self.content(item, &change);
+        let has_varying_values = self.drop_varying_fields(original, &mut parts)
+            || !secrets::varying_keys(&original.before, &original.after).is_empty();
         let unknown_values = self.unknown_values(&change, &parts);
         parts.extend(unknown_values.map(Part::Note));
         parts.extend(self.secret_note(original).map(Part::Note));
@@ -157,7 +167,22 @@ impl Describer<'_> {
             description.effects.retain(|_| !description.risk.flags.is_empty());
             description.effects.push(vec![Span::text("runs with helm test")]);
         }
+        if item.is_refused {
+            description.drop_effects();
+        } else if has_varying_values && item.verb == "update" && description.parts.is_empty() {
+            if description.restart != Restart::None || item.class >= Class::Outage {
+                let note = "It has values that are not compared.";
+                description.parts.push(Part::Note(vec![Span::text(note)]));
+            } else {
+                // The rules have taken two placeholders for a change.
+                description.effects.clear();
+                description.risk.flags.remove(&Flag::Irreversible);
+                description.verb = if omitted.is_empty() { "keep" } else { "update" };
+            }
+        }
         Some(ObjectChange {
+            is_refused: item.is_refused,
+            has_varying_values,
             id: object::short_id(&item.id),
             numbers: vec![item.number],
             renamed_to: None,
@@ -167,6 +192,17 @@ impl Describer<'_> {
             is_unexamined: assessment.is_some_and(Assessment::is_guess),
             change,
         })
+    }
+
+    /// Takes out the fields that are random on both sides, and returns whether there was one.
+    fn drop_varying_fields(&self, change: &Change, parts: &mut Vec<Part>) -> bool {
+        let count = parts.len();
+        let varies = |field: &FieldView| {
+            let sides = [&change.before, &change.after];
+            sides.iter().all(|side| side.pointer(field.path.as_str()).is_some_and(is_varying))
+        };
+        parts.retain(|part| self.is_full() || !part.field().is_some_and(varies));
+        parts.len() < count
     }
 
     /// The change without secrets, and without the annotations that a build has added.
@@ -193,6 +229,8 @@ impl Describer<'_> {
             return (vec![self.file_diff(&path)], omitted);
         } else if built::has_no_text(effect, change) || item.verb == "unbuilt" {
             Vec::new()
+        } else if change.id.group == MODULE_GROUP && change.id.kind == CHECK {
+            new_object::problems_of_check(change)
         } else if !is_one_sided {
             let (mut parts, omitted) = self.changed_fields(change);
             // What a rule is about comes first, and labels come last.
@@ -206,11 +244,14 @@ impl Describer<'_> {
         } else if change.after.is_null() {
             new_object::of_deleted(change)
         } else {
-            let (fields, are_all) = new_object::essentials(change, &item.causes);
-            if !are_all {
+            let (metadata, is_whole) = new_object::metadata_fields(change);
+            if !is_whole || new_object::is_secret(change) {
                 omitted.insert(Omission::Body, 1);
             }
-            fields
+            let body = |change: &Change| new_object::body_fields(change, &item.causes);
+            let mut parts = bulk::fold(change, body, &mut omitted);
+            parts.extend(metadata.into_iter().map(Part::Field));
+            return (parts, omitted);
         };
         (fields.into_iter().map(Part::Field).collect(), omitted)
     }
@@ -220,10 +261,16 @@ impl Describer<'_> {
         if self.is_full() {
             return (changed_fields(change).into_iter().map(Part::Field).collect(), Omitted::new());
         }
-        let (mut fields, omitted) = self.noise.fields(change);
-        let schema_note = noise::shorten_schema(change, &mut fields);
-        let parts = fields.into_iter().map(Part::Field).chain(schema_note.map(Part::Counted));
-        (parts.collect(), omitted)
+        let mut omitted = Omitted::new();
+        let mut noise = Omitted::new();
+        let without_noise = |change: &Change| {
+            let fields;
+            (fields, noise) = self.noise.fields(change);
+            fields
+        };
+        let parts = bulk::fold(change, without_noise, &mut omitted);
+        omitted.append(&mut noise);
+        (parts, omitted)
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -232,20 +279,15 @@ impl Describer<'_> {
 
     /// No object explains the edit of such a file, so its lines are all that there is to show.
     fn file_diff(&self, path: &str) -> Part {
-        if self.context.shows_sources {
+        let plan = self.page.plan;
+        let file = plan.effect.files().iter().find(|file| file.path == path);
+        let has_hunks =
+            file.is_none() && plan.proposal.sources.iter().any(|edit| edit.path == path);
+        if self.context.shows_sources || has_hunks || file.is_some_and(edits::is_long) {
             return Part::Note(vec![Span::text("Its diff is below.")]);
         }
-        let Some(file) = self.page.plan.effect.files().iter().find(|file| file.path == path) else {
-            return Part::Note(vec![Span::text("Read it in Git.")]);
-        };
+        let Some(file) = file else { return Part::Note(vec![Span::text("Read it in Git.")]) };
         let file = self.masker.map_or_else(|| file.clone(), |masker| masker.file(file));
-        let [before, after] =
-            [&file.before, &file.after].map(|text| text.as_deref().unwrap_or_default());
-        let lines = diff::hunks(before, after).into_iter().flat_map(|hunk| hunk.lines);
-        let count = lines.filter(|line| line.side != diff::Side::Both).count();
-        if count > self.context.detail.limit(MAX_FILE_LINES) {
-            return Part::Counted(vec![Span::text(format!("{count} lines (--full shows them)"))]);
-        }
         let (path, label) = Default::default();
         Part::Field(FieldView {
             path,
@@ -265,22 +307,31 @@ impl Describer<'_> {
         change_notes::unknown_values(change, &fields, self.context.detail)
     }
 
-    /// A built Secret has only a digest of its values, which also covers its other fields.
+    /// A built Secret has only a digest of its values. In a plan, that also covers its other fields.
     fn secret_note(&self, change: &Change) -> Option<Line> {
-        if !secrets::may_differ(&change.before, &change.after) {
+        let Change { before, after, .. } = change;
+        // A manifest could have the annotations of a preview, so they count only where nobody signs.
+        let values_differ = self.page.draft.and_then(|_| secrets::values_differ(before, after));
+        if !values_differ.unwrap_or_else(|| secrets::may_differ(before, after)) {
             return None;
         }
         // Only Countersign's reader of given files writes a digest for each key.
         let is_given = self.page.draft == Some(DraftOf::Input);
         let (lead, keys) = if is_given {
-            ("Hidden values change: ", secrets::changed_keys(&change.before, &change.after))
+            ("Hidden values change: ", secrets::changed_keys(before, after))
         } else {
-            let is_only_cause = changed_fields(&self.shown_change(change)).is_empty();
-            let lead = match is_only_cause {
+            let mut keys = secrets::kept_keys(before, after);
+            let mut other_causes = changed_fields(&self.shown_change(change));
+            if values_differ.is_some() {
+                let varying = secrets::varying_keys(before, after);
+                keys.retain(|key| !varying.contains(key));
+                other_causes.retain(|field| !field.path.as_str().starts_with("/metadata/"));
+            }
+            let lead = match other_causes.is_empty() {
                 true => "A hidden value changes, among: ",
                 false => "Hidden values may change: ",
             };
-            (lead, secrets::kept_keys(&change.before, &change.after))
+            (lead, keys)
         };
         let names = comma_list(&keys, Detail::Full, |key| Span::name(key));
         (!keys.is_empty()).then(|| [vec![Span::text(lead)], names].concat())
@@ -289,7 +340,8 @@ impl Describer<'_> {
     fn notes(&self, item: &ChangeItem) -> Vec<Line> {
         let mut notes = item.notes.clone();
         // Nearly every workload has a Service, which a restart does not interrupt.
-        let is_harmful = item.class >= Class::Outage || Mark::of(item) == Mark::Delete;
+        let is_harmful =
+            (item.class >= Class::Outage && !item.is_refused) || Mark::of(item) == Mark::Delete;
         let names_users = is_harmful || self.context.is_verbose;
         let is_named = |id: &ResourceId| item.cascade.contains(id) || item.names(id);
         let users: Vec<&ResourceId> =
@@ -307,31 +359,40 @@ impl Describer<'_> {
     }
 }
 
-/// What concerns the plan as a whole.
+/// What the changes of a plan do as a whole.
 fn plan_notes(
-    page: &Page<'_>,
+    effect: &Effect,
     items: &[ChangeItem],
+    objects: &[ObjectChange],
     losses: &LostComments,
     context: ChangeContext<'_>,
 ) -> Vec<Part> {
-    let (effect, detail) = (&page.plan.effect, context.detail);
     let mut lines = Vec::new();
-    if context.is_verbose || items.iter().any(|item| item.class >= Class::Outage) {
-        lines.extend(notes::further_dependents(effect, items, detail));
+    let is_harmful = |item: &ChangeItem| item.class >= Class::Outage && !item.is_refused;
+    if context.is_verbose || items.iter().any(is_harmful) {
+        lines.extend(notes::further_dependents(effect, items, context.detail));
     }
-    lines.extend(notes::plan_notes(effect, items, losses, detail));
-    lines.extend(without_objects(effect, page));
-    if let Some(verdict) = page.verdict {
-        if let Some(cost) = verdict.cost.as_ref().filter(|cost| cost::differs(cost)) {
-            // Without prices, the capacity of a module or a stack only counts its rows again.
-            let has_prices = cost.units.iter().any(|unit| unit.priced);
-            if has_prices || effect.target.is_text() || context.is_verbose {
-                lines.extend(cost::lines(cost));
-            }
-        }
-        if context.is_verbose && page.draft.is_some() {
-            lines.extend(ways_on::settings_edits(verdict));
-        }
+    lines.extend(notes::plan_notes(effect, items, losses, context.detail));
+    let varying = Vec::from_iter(objects.iter().filter(|object| object.has_varying_values));
+    if !varying.is_empty() {
+        let names = comma_list(&varying, context.detail, |object| Span::Object(object.id.clone()));
+        let start = vec![Span::text("Values that are random or looked up are not compared: ")];
+        lines.push([start, names].concat());
+    }
+    // A build that shows no change does not prove that there is none.
+    if effect.changes.iter().all(|change| built::is_bookkeeping(effect, change)) {
+        lines.extend(built::lead(effect));
+    }
+    lines.into_iter().map(Part::Note).collect()
+}
+
+/// How a plan is applied, and what its author says about it.
+fn closing_notes(page: &Page<'_>, context: ChangeContext<'_>) -> Vec<Part> {
+    let effect = &page.plan.effect;
+    let detail = context.detail;
+    let mut lines = Vec::new();
+    if let Some(verdict) = page.verdict.filter(|_| context.is_verbose && page.draft.is_some()) {
+        lines.extend(ways_on::settings_edits(verdict));
     }
     lines.extend(module_code::lines(effect));
     lines.extend(tracking::lines(page.plan));
@@ -349,20 +410,4 @@ fn plan_notes(
     ];
     let quotes = quotes.into_iter().flatten().map(Part::Quote);
     lines.into_iter().map(Part::Note).chain(quotes).collect()
-}
-
-/// A build that shows no change does not prove that there is none, so this does not claim it.
-fn without_objects(effect: &Effect, page: &Page<'_>) -> Option<Line> {
-    if !effect.changes.iter().all(|change| built::is_bookkeeping(effect, change)) {
-        return None;
-    }
-    if let Some(line) = built::lead(effect) {
-        return Some(line);
-    }
-    let files = effect.files().iter().map(|file| &file.path);
-    let sources = countersign_plan::source_diff::beyond_whole_texts(page.plan);
-    let paths: Vec<&String> = sources.into_iter().map(|edit| &edit.path).chain(files).collect();
-    let names = comma_list(&paths, Detail::Folded, |path| Span::name(*path));
-    let start = vec![Span::text("No effect on an object is known, so read the diff of ")];
-    (!paths.is_empty()).then(|| [start, names].concat())
 }

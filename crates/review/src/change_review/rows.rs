@@ -12,6 +12,7 @@ use super::noise::Omitted;
 use super::object::{Description, Mark, ObjectChange, Part, Restart};
 use super::places::{Places, PlanSet};
 use super::plan_changes::PlanChanges;
+use super::releases::Release;
 use crate::Detail;
 use crate::field_change::FieldView;
 use crate::span::{Line, Span, comma_list, plural_of};
@@ -47,10 +48,14 @@ pub(crate) struct Row {
     pub(crate) description: Description,
     /// The numbers of its changes in the first plan that has them.
     pub(crate) numbers: Vec<usize>,
+    /// Whether it stands under the row of the release that deploys its objects.
+    pub(crate) is_nested: bool,
+    pub(super) release: Option<Release>,
+    pub(super) plans: PlanSet,
 }
 
-/// The changes of all plans, the worst first.
-pub(crate) fn merge_places<'e>(plans: &'e [PlanChanges<'_>]) -> Vec<Entry<'e>> {
+/// The changes of all plans, the worst first. Among equals, those in production come first.
+pub(crate) fn merge_places<'e>(plans: &'e [PlanChanges<'_>], places: &Places) -> Vec<Entry<'e>> {
     let mut keyed = Vec::new();
     for (position, plan) in plans.iter().enumerate() {
         // Environments often differ in their namespaces. Within one plan, a namespace tells objects apart.
@@ -91,7 +96,9 @@ pub(crate) fn merge_places<'e>(plans: &'e [PlanChanges<'_>]) -> Vec<Entry<'e>> {
             plans: members.iter().map(|(plan, _)| *plan).collect(),
         });
     }
-    entries.sort_by_cached_key(|entry| rank(&entry.first.description));
+    entries.sort_by_cached_key(|entry| {
+        (rank(&entry.first.description), !places.reach_production(&entry.plans))
+    });
     entries
 }
 
@@ -213,6 +220,9 @@ fn row(members: &[&Entry<'_>], description: Description, places: &Places) -> Row
         places: places.list(&plans),
         description,
         numbers: members.iter().flat_map(|entry| &entry.first.numbers).copied().collect(),
+        is_nested: false,
+        release: Release::of(members),
+        plans,
     };
     // The namespace of an object that exists is known; that of a new one is part of the change.
     let namespaces: BTreeSet<&str> =

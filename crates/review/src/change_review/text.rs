@@ -16,6 +16,8 @@ use crate::{Detail, terminal};
 
 /// The indent of what is told about a row.
 const DETAIL_INDENT: usize = 6;
+/// The indent of a row under that of its release.
+const NESTING_INDENT: usize = 4;
 /// Separates the columns of the first line of a row.
 const COLUMN_GAP: &str = "   ";
 
@@ -94,17 +96,18 @@ fn print_row(out: &mut TerminalWriter, row: &Row) {
 
     let mut effects = description.effects.join(&Span::text("; "));
     let mark = format!("{:>3} ", description.mark.sign());
+    let indent = if row.is_nested { NESTING_INDENT } else { 0 };
     let with_effects = format!("{head}{COLUMN_GAP}{}", out.plain(&effects));
-    if mark.len() + with_effects.width() <= out.width() {
+    if indent + mark.len() + with_effects.width() <= out.width() {
         head = with_effects;
         effects.clear();
     }
-    out.hanging(0, tone, &mark, &head, DETAIL_INDENT + 2);
+    out.hanging(indent, tone, &mark, &head, DETAIL_INDENT + 2);
     for line in [&row.members, &effects].into_iter().filter(|line| !line.is_empty()) {
-        out.sentence(DETAIL_INDENT, line, 2);
+        out.sentence(indent + DETAIL_INDENT, line, 2);
     }
     for part in &description.parts {
-        print_part(out, DETAIL_INDENT, part);
+        print_part(out, indent + DETAIL_INDENT, part);
     }
 }
 

@@ -1,15 +1,48 @@
-//! The closing line of a review, which counts as Terraform's does.
+//! The sums of a review: its cost, and the closing line, which counts as Terraform's does.
 
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP, OUTPUT, TARGET};
+use countersign_manifest::hook;
 
 use super::ChangeContext;
-use super::object::{Mark, ObjectChange};
+use super::object::{Mark, ObjectChange, Part};
+use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
+use crate::cost;
 use crate::span::{Line, Span};
 
 /// What is counted, in this order.
 const COUNTED: [&str; 6] = ["import", "add", "change", "move", "destroy", "forget"];
+
+/// The cost or capacity of all plans together.
+pub(super) fn cost(
+    plans: &[PlanChanges<'_>],
+    places: &Places,
+    context: ChangeContext<'_>,
+) -> Vec<Placed<Part>> {
+    let mut costs = Vec::new();
+    for (position, plan) in plans.iter().enumerate() {
+        let effect = &plan.page.plan.effect;
+        let Some(cost) = plan.page.verdict.and_then(|verdict| verdict.cost.as_ref()) else {
+            continue;
+        };
+        // Without prices, the capacity of a module or a stack only counts its rows again.
+        let has_prices = cost.units.iter().any(|unit| unit.priced);
+        let is_telling = has_prices || effect.target.is_text() || context.is_verbose;
+        // A plan that repeats the edits of another has no objects left.
+        let happens = effect.will_not_apply.is_empty() && !plan.objects.is_empty();
+        if is_telling && happens && cost::differs(cost) {
+            costs.push((position, cost));
+        }
+    }
+    let total = cost::sum(costs.iter().map(|(_, cost)| *cost));
+    if !cost::differs(&total) {
+        return Vec::new();
+    }
+    let places = places.unless_all(&PlanSet::from_iter(costs.iter().map(|(plan, _)| *plan)));
+    let lines = cost::lines(&total).into_iter();
+    lines.map(|line| Placed { item: Part::Note(line), places: places.clone() }).collect()
+}
 
 /// `Plan: 3 to add, 3 to destroy. Policies pass.`
 pub(super) fn line(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Option<Line> {
@@ -57,6 +90,8 @@ fn counts_as(object: &ObjectChange) -> &'static [&'static str] {
         ("import", _) => &["import"],
         ("move", _) => &["move"],
         ("forget" | "leave", _) => &["forget"],
+        // A hook runs again, and nothing is lost.
+        ("replace", _) if hook::is_made_anew(&object.change.after) => &["change"],
         (_, Mark::Create) => &["add"],
         (_, Mark::Update) => &["change"],
         (_, Mark::Delete) => &["destroy"],

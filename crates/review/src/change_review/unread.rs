@@ -3,10 +3,10 @@
 
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
-use countersign_manifest::document::json::text;
+use countersign_plan::built::gap::BuildGap;
 
 use super::{ChangeContext, group_by};
-use crate::built::{self, Story};
+use crate::built::Story;
 use crate::change::ChangeItem;
 use crate::span::{Line, Span, comma_list};
 use crate::{Detail, labels, unbuilt};
@@ -91,28 +91,6 @@ pub(super) fn lines(
 
 /// Why an application cannot be built, without its name.
 fn reason_of<'e>(effect: &'e Effect, item: &ChangeItem) -> &'e str {
-    let Some(change) = effect.changes.get(item.index) else { return "" };
-    let record = if change.after.is_null() { &change.before } else { &change.after };
-    let reason = text(record, "/reason");
-    match reason.split_once(": ") {
-        Some((_, rest)) if built::is_application(&item.id) => rest,
-        Some(_) | None => reason,
-    }
-}
-
-/// `base/kustomization.yaml:3: "wbe.yaml does not exist"`, for each error.
-pub(super) fn build_errors(effect: &Effect) -> Vec<Line> {
-    let mut lines = Vec::new();
-    for error in effect.build_errors() {
-        let mut line = match error.subject.as_str() {
-            "" => vec![Span::text("Error")],
-            application => vec![Span::text("Error of "), built::name_application(application)],
-        };
-        if !error.file.is_empty() {
-            line.extend([Span::text(" in "), Span::name(error.place())]);
-        }
-        line.extend([Span::text(": "), Span::prose(&error.message)]);
-        lines.push(line);
-    }
-    lines
+    let change = effect.changes.get(item.index);
+    change.map_or("", |change| BuildGap::of(&change.before, &change.after).reason)
 }

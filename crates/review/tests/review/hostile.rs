@@ -106,29 +106,34 @@ fn a_hostile_plan_on_a_terminal_is_only_text() {
 }
 
 #[test]
-fn a_hostile_plan_in_the_comment_stays_in_its_cells() {
+fn a_hostile_plan_in_the_comment_stays_in_its_items() {
     let masker = countersign_project::custody::masked::Masker::with_secrets([]);
     let text = with(|page| {
         countersign_review::markdown_of_check(std::slice::from_ref(page), false, &masker)
             .to_string()
     });
-    assert_stays_in_cells(&text);
+    assert_stays_in_items(&text);
 }
 
-/// Fails if the Markdown of the hostile plan has any element but its table of two rows.
-pub(super) fn assert_stays_in_cells(text: &str) {
+/// Fails if the Markdown of the hostile plan has any element but its list of two rows.
+pub(super) fn assert_stays_in_items(text: &str) {
     assert_harmless(text);
-    let (mut rows, mut is_fenced) = (0, false);
+    let (mut rows, mut depth, mut is_fenced) = (0, 0, false);
     for event in Parser::new_ext(text, Options::all()) {
         match event {
             Event::Html(html) | Event::InlineHtml(html) => {
-                let ours = ["<br>", "<details>", "<summary>", "</summary>", "</details>"];
-                assert!(ours.contains(&html.trim()), "{html}");
+                let summary = html.trim().strip_prefix("<details><summary>");
+                let count = summary.and_then(|rest| rest.strip_suffix("</summary>"));
+                let is_count = count.is_some_and(|count| !count.contains(['<', '@']));
+                assert!(is_count || ["<br>", "</details>"].contains(&html.trim()), "{html}");
             }
+            Event::Start(Tag::Table(_)) => panic!("a table in {text}"),
             Event::Start(Tag::Link { .. } | Tag::Image { .. } | Tag::Heading { .. }) => {
                 panic!("{event:?} in {text}")
             }
-            Event::Start(Tag::TableRow) => rows += 1,
+            Event::Start(Tag::List(_)) => depth += 1,
+            Event::End(TagEnd::List(_)) => depth -= 1,
+            Event::Start(Tag::Item) if depth == 1 => rows += 1,
             Event::Start(Tag::CodeBlock(_)) => is_fenced = true,
             Event::End(TagEnd::CodeBlock) => is_fenced = false,
             Event::Text(said) if !is_fenced => {

@@ -204,10 +204,10 @@ fn an_object_of_a_cluster_has_the_notes_of_its_server() {
 }
 
 #[test]
-fn several_plans_are_one_table() {
+fn several_plans_are_one_list() {
     let (one, two) = (scale_web(), drop_pg());
     let text = super::markdown(&[page(&one), page(&two)], Detail::Folded);
-    assert_eq!(text.matches("| Object |").count(), 1);
+    assert_eq!(text.matches("\n\n- ").count(), 1, "{text}");
     assert_eq!(text.matches("\nPlan `").count(), 2);
     assert_eq!(text.matches("`sha256 ").count(), 2);
 }

@@ -178,7 +178,7 @@ fn a_value_that_is_known_only_after_the_apply_is_named() {
 }
 
 #[test]
-fn a_large_new_object_shows_what_makes_it_dangerous() {
+fn a_new_object_shows_its_body_and_first_what_makes_it_dangerous() {
     let pod = json!({"hostPID": true, "containers": [{"name": "main", "image": "agent:1", "args": vec!["-v"; 10]}]});
     let object =
         json!({"apiVersion": "apps/v1", "kind": "DaemonSet", "spec": {"template": {"spec": pod}}});
@@ -189,8 +189,9 @@ fn a_large_new_object_shows_what_makes_it_dangerous() {
         json!(null),
         object,
     )]);
-    assert!(text.contains("+ hostPID  true") && text.contains("+ image  agent:1"), "{text}");
-    assert!(text.contains("the rest of 1 new object"), "{text}");
+    let places =
+        ["+ hostPID  true", "+ args  [-v, -v", "+ image  agent:1"].map(|field| text.find(field));
+    assert!(places[0].is_some() && places.is_sorted(), "{text}");
 }
 
 #[test]
@@ -202,7 +203,7 @@ fn new_properties_of_a_definition_are_counted_and_a_new_constraint_is_shown() {
     let id = "apiextensions.k8s.io/CustomResourceDefinition//shelves.example";
     let text = text_of(&[update(id, definition(json!({"size": {}})), definition(properties))]);
     assert!(text.contains("+ versions[v1].size.maximum  5"), "{text}");
-    assert!(text.contains("descriptions: 9 ") && !text.contains("new0"), "{text}");
+    assert!(text.contains("9 schema lines") && !text.contains("new0"), "{text}");
 }
 
 #[test]
@@ -217,7 +218,7 @@ fn a_built_secret_names_its_keys_and_not_its_digest() {
 }
 
 #[test]
-fn one_of_everything_is_one_table() {
+fn one_of_everything_is_one_list() {
     let [text, markdown] = print(&[drop_pg()], ChangeContext::default());
     assert_snapshot!(format!("{text}\n{markdown}"));
 }
@@ -290,9 +291,9 @@ fn a_hostile_plan_on_a_terminal_is_only_text() {
 }
 
 #[test]
-fn a_hostile_plan_in_markdown_stays_in_its_cells() {
+fn a_hostile_plan_in_markdown_stays_in_its_items() {
     let text = hostile_review(|review| review.markdown());
-    hostile::assert_stays_in_cells(&text);
+    hostile::assert_stays_in_items(&text);
 }
 
 fn manifest(id: &str, metadata: Value, spec: Value) -> Value {
@@ -370,4 +371,94 @@ fn what_sops_writes_anew_is_noise_and_a_new_recipient_is_not() {
 fn a_deleted_object_shows_the_annotation_that_may_keep_it() {
     let kept = json!({"annotations": {"helm.sh/resource-policy": "keep"}});
     assert_snapshot!(text_of(&[delete("/PersistentVolumeClaim/shop/data", kept, json!({}))]));
+}
+
+#[test]
+fn a_new_version_of_a_definition_is_named_without_its_schema() {
+    let version = |name: &str| {
+        let properties: Value =
+            (0..300).map(|number| (format!("field{number}"), json!({"type": "string"}))).collect();
+        json!({"name": name, "served": true, "schema": {"openAPIV3Schema": {"properties": properties}}})
+    };
+    let definition = |versions: Value| json!({"spec": {"versions": versions}});
+    let id = "apiextensions.k8s.io/CustomResourceDefinition//crates.example";
+    let both = json!([version("v1"), version("v2")]);
+    let updated = update(id, definition(json!([version("v1")])), definition(both.clone()));
+    for change in [updated, create(id, json!({}), json!({"versions": both}))] {
+        let text = text_of(&[change]);
+        assert!(text.contains("v2") && text.contains("schema lines"), "{text}");
+        assert!(text.lines().count() < 15, "{text}");
+    }
+}
+
+#[test]
+fn a_long_text_is_folded_unless_it_is_a_script() {
+    let lines: String = (0..200).map(|number| format!("line {number}\n")).collect();
+    let data = json!({"board.txt": lines, "start": format!("#!/bin/sh\nrm -r /data\n{lines}")});
+    let text =
+        text_of(&[update("/ConfigMap/shop/web", json!({"data": {}}), json!({"data": data}))]);
+    assert!(text.contains("board.txt: 200 lines (--full shows them)"), "{text}");
+    assert!(text.contains("+rm -r /data") && text.matches("line 199").count() == 1, "{text}");
+}
+
+#[test]
+fn a_release_is_the_heading_of_its_objects_and_its_tag_is_no_second_image() {
+    let release = |tag: &str| json!({"spec": {"values": {"image": {"tag": tag}}}});
+    let workload = |instance: &str, field: &str, value: Value| json!({"metadata": {"labels": {"app.kubernetes.io/instance": instance}}, "spec": {field: value}});
+    let reader =
+        |tag: &str| workload("reader", "image", json!(format!("registry.example/reader:{tag}")));
+    let other = |replicas: u32| workload("other", "replicas", json!(replicas));
+    assert_snapshot!(
+        print(
+            &[plan(
+                "prod",
+                &[
+                    update("apps/Deployment/shop/other", other(1), other(2)),
+                    update("apps/Deployment/shop/reader", reader("4.2.0"), reader("4.3.0")),
+                    update(
+                        "helm.toolkit.fluxcd.io/HelmRelease/shop/reader",
+                        release("4.2.0"),
+                        release("4.3.0")
+                    ),
+                ]
+            )],
+            ChangeContext::default()
+        )
+        .join("\n")
+    );
+}
+
+#[test]
+fn a_random_value_is_not_compared_and_no_other_value_passes_for_one() {
+    let data = |value: &str| json!({"data": {"seed": format!("unknown--varies-{value}")}});
+    let text = text_of(&[update("/ConfigMap/shop/web", data("0a"), data("0b"))]);
+    assert!(text.contains("not compared: ConfigMap shop/web") && !text.contains('~'), "{text}");
+    let text = text_of(&[update("/ConfigMap/shop/web", data("0a"), data("0b.evil.example"))]);
+    assert!(text.contains("evil.example"), "{text}");
+}
+
+#[test]
+fn only_a_preview_can_say_that_the_values_of_a_secret_stay() {
+    let secret = |version: &str| {
+        let annotations = json!({"countersign.invalid/digest": version, "countersign.invalid/values-digest": "same"});
+        let metadata = json!({"annotations": annotations, "labels": {"team": version}});
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"login": ""}})
+    };
+    let changes = [update("/Secret/shop/mail", secret("a"), secret("b"))];
+    assert!(!text_of(&changes).contains("login"));
+    let saved = plan("prod", &changes);
+    let text = countersign_review::text_for_author(&[page(&saved)], Style::default(), None);
+    assert!(text.contains("Hidden values may change: login"), "{text}");
+}
+
+#[test]
+fn the_comment_folds_nothing_of_a_dangerous_row() {
+    let ports =
+        |first: u32| -> Value { (0..20).map(|n| (format!("port{n}"), json!(first + n))).collect() };
+    let mut group =
+        update("opentofu/aws_security_group//aws_security_group.web", ports(1), ports(101));
+    let [_, harmless] = print(&[plan("prod", &[group.clone()])], ChangeContext::default());
+    group["flags"] = json!(["exposure"]);
+    let [_, exposed] = print(&[plan("prod", &[group])], ChangeContext::default());
+    assert!(harmless.contains("<details>") && !exposed.contains("<details>"), "{exposed}");
 }

@@ -1,0 +1,120 @@
+//! Folds what is too long to read: the schemas of definitions, dashboards and other long texts.
+
+use std::sync::Arc;
+
+use countersign_manifest::document::effect::Change;
+use countersign_plan::diff::{self, Side};
+use serde_json::Value;
+
+use super::group_by;
+use super::noise::{Omission, Omitted};
+use super::object::Part;
+use crate::field_change::FieldView;
+use crate::span::Span;
+
+/// A schema is folded if more of its lines change.
+const MAX_SCHEMA_LINES: usize = 5;
+/// A text is folded if more of its lines change.
+const MAX_TEXT_LINES: usize = 60;
+
+pub(super) fn is_definition(change: &Change) -> bool {
+    change.id.group == "apiextensions.k8s.io" && change.id.kind == "CustomResourceDefinition"
+}
+
+/// The fields that `fields_of` finds in a change, with notes in place of bulk.
+pub(super) fn fold(
+    change: &Change,
+    mut fields_of: impl FnMut(&Change) -> Vec<FieldView>,
+    omitted: &mut Omitted,
+) -> Vec<Part> {
+    let fields = fields_of(change);
+    if !is_definition(change) {
+        return fold_texts(change, fields);
+    }
+    let mut shown = fields_of(&without_schemas(change));
+    let schema_lines = count_lines(&fields).saturating_sub(count_lines(&shown));
+    if schema_lines <= MAX_SCHEMA_LINES {
+        return fields.into_iter().map(by_property).collect();
+    }
+    // What can make an existing object invalid stays, if it is short.
+    let mut constraints = Vec::from_iter(fields.into_iter().filter(is_constraint));
+    if change.before.is_null() || count_lines(&constraints) > MAX_SCHEMA_LINES {
+        constraints.clear();
+    }
+    omitted.insert(Omission::SchemaLine, schema_lines.saturating_sub(count_lines(&constraints)));
+    shown.append(&mut constraints);
+    let mut parts: Vec<Part> = shown.into_iter().map(by_property).collect();
+    // Without a size, the definitions of a chart can share a row.
+    if !change.before.is_null() {
+        parts.push(Part::Counted(vec![Span::text("The schema changes (--full shows it).")]));
+    }
+    parts
+}
+
+fn without_schemas(change: &Change) -> Change {
+    let mut stripped = change.clone();
+    for side in [&mut stripped.before, &mut stripped.after] {
+        let versions = Arc::make_mut(side).pointer_mut("/spec/versions");
+        let versions = versions.and_then(Value::as_array_mut).into_iter().flatten();
+        for version in versions.filter_map(Value::as_object_mut) {
+            version.remove("schema");
+        }
+    }
+    stripped
+}
+
+/// Whether a field of a schema is neither a new property nor a description.
+fn is_constraint(field: &FieldView) -> bool {
+    let path = field.path.as_str();
+    // A property may itself be named `description`.
+    let is_property = path.rsplit('/').nth(1) == Some("properties");
+    // Generators spell out that a list is atomic, which it is anyway.
+    let is_default = path.ends_with("/x-kubernetes-list-type")
+        && (field.before.as_deref(), field.after.as_deref()) == (None, Some("atomic"));
+    let is_addition =
+        if is_property { field.before.is_none() } else { field.is_description() || is_default };
+    path.contains("/schema/") && !is_addition
+}
+
+/// Labels a field of a schema by the property that it describes.
+fn by_property(field: FieldView) -> Part {
+    let label = field.label.replace(".schema.openAPIV3Schema.properties.", ".");
+    Part::Field(FieldView { label: label.replace(".properties.", "."), ..field })
+}
+
+/// The fields of JSON or YAML inside a text all have the path of that text.
+fn fold_texts(change: &Change, fields: Vec<FieldView>) -> Vec<Part> {
+    if !matches!(change.id.kind.as_str(), "ConfigMap" | "GrafanaDashboard") {
+        return fields.into_iter().map(Part::Field).collect();
+    }
+    let mut parts = Vec::new();
+    for (path, fields) in group_by(fields.into_iter().map(|field| (field.path.clone(), field))) {
+        let mut sides = [&change.after, &change.before].into_iter();
+        let text = sides.find_map(|side| side.pointer(path.as_str())?.as_str());
+        let name = path.segments().last().unwrap_or_default();
+        let lines = count_lines(&fields);
+        // A script is a command, however long it is.
+        let is_data = text.is_some_and(|text| !text.starts_with("#!")) && !name.ends_with(".sh");
+        if is_data && lines > MAX_TEXT_LINES {
+            let size = Span::text(format!(": {lines} lines (--full shows them)"));
+            parts.push(Part::Counted(vec![Span::name(name), size]));
+        } else {
+            parts.extend(fields.into_iter().map(Part::Field));
+        }
+    }
+    parts
+}
+
+/// How many lines come or go.
+fn count_lines(fields: &[FieldView]) -> usize {
+    let count = |field: &FieldView| {
+        if !field.is_text {
+            return 1;
+        }
+        let [before, after] =
+            [&field.before, &field.after].map(|text| text.as_deref().unwrap_or_default());
+        let lines = diff::hunks(before, after).into_iter().flat_map(|hunk| hunk.lines);
+        lines.filter(|line| line.side != Side::Both).count()
+    };
+    fields.iter().map(count).sum()
+}

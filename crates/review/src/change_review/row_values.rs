@@ -1,0 +1,130 @@
+//! The values that the rows of a review show, to tell which edited lines they account for.
+
+use std::collections::{HashMap, HashSet};
+
+use countersign_plan::diff::{self, Segment, Side};
+use serde_json::Value;
+
+use super::rows::Entry;
+use crate::text_diff::DiffLine;
+
+/// A value that comes or goes, with the name of its field. An item of a list has no name.
+#[derive(PartialEq, Eq, Hash)]
+struct Assignment {
+    is_new: bool,
+    name: String,
+    value: String,
+}
+
+/// The changed values of all rows.
+#[derive(Default)]
+pub(super) struct RowValues {
+    /// How many lines each can still account for.
+    assignments: HashMap<Assignment, usize>,
+    /// The names and the values of those.
+    terms: HashSet<String>,
+    /// Their words, and those in the names of the objects.
+    words: HashSet<String>,
+}
+
+impl RowValues {
+    pub(super) fn new(entries: &[Entry<'_>]) -> Self {
+        let mut values = Self::default();
+        for entry in entries.iter().filter(|entry| entry.first.has_effect()) {
+            let change = &entry.first.change;
+            values.words.extend(words(&change.id.name).map(str::to_owned));
+            for difference in diff::structural(&change.before, &change.after) {
+                let name = match difference.segments.last() {
+                    Some(Segment::Member(name)) => name.as_str(),
+                    Some(Segment::Item(_) | Segment::OnlyItem(_)) | None => "",
+                };
+                for (is_new, side) in [(false, &difference.before), (true, &difference.after)] {
+                    side.iter().for_each(|value| values.add(is_new, name, value));
+                }
+            }
+        }
+        values
+    }
+
+    fn add(&mut self, is_new: bool, name: &str, value: &Value) {
+        self.terms.insert(name.to_owned());
+        self.words.extend(words(name).map(str::to_owned));
+        let value = match value {
+            Value::Object(members) => {
+                return members.iter().for_each(|(name, member)| self.add(is_new, name, member));
+            }
+            Value::Array(items) => return items.iter().for_each(|item| self.add(is_new, "", item)),
+            Value::String(text) => text.clone(),
+            Value::Null | Value::Bool(_) | Value::Number(_) => value.to_string(),
+        };
+        self.words.extend(words(&value).map(str::to_owned));
+        self.terms.insert(value.clone());
+        let assignment = Assignment { is_new, name: name.to_owned(), value };
+        *self.assignments.entry(assignment).or_default() += 1;
+    }
+
+    /// Whether a word that a diff adds or removes is in the rows.
+    pub(super) fn share_a_word_with(&self, lines: &[DiffLine]) -> bool {
+        let [old, new] = [false, true].map(|wanted| -> HashSet<&str> {
+            let side = changed_lines(lines).filter(|(is_new, _)| *is_new == wanted);
+            let code = side.filter(|(_, text)| !text.starts_with('#'));
+            code.flat_map(|(_, text)| words(text)).collect()
+        });
+        old.symmetric_difference(&new).any(|word| self.words.contains(*word))
+    }
+
+    /// Whether each changed line is a field of a row, with the same value. A field counts only once.
+    pub(super) fn take_fields(&mut self, lines: &[DiffLine]) -> bool {
+        let assignments = assignments(lines, ':');
+        let mut has_all = !assignments.is_empty();
+        for assignment in assignments {
+            match self.assignments.get_mut(&assignment) {
+                Some(count @ 1..) => *count -= 1,
+                Some(_) | None => has_all = false,
+            }
+        }
+        has_all
+    }
+
+    /// Whether each changed line of HCL sets an attribute or a value that a row has. Its expression
+    /// rarely equals the value.
+    pub(super) fn have_attributes(&self, lines: &[DiffLine]) -> bool {
+        let is_shown = |term: &String| !term.is_empty() && self.terms.contains(term);
+        let assignments = assignments(lines, '=');
+        !assignments.is_empty()
+            && assignments.iter().all(|line| is_shown(&line.name) || is_shown(&line.value))
+    }
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty())
+}
+
+/// Each with whether it is new.
+fn changed_lines(lines: &[DiffLine]) -> impl Iterator<Item = (bool, &str)> {
+    lines.iter().filter_map(|line| match line {
+        DiffLine::Text(side, _, text) if *side != Side::Both => {
+            Some((*side == Side::After, text.trim()))
+        }
+        DiffLine::Text(..) | DiffLine::Meta(_) => None,
+    })
+}
+
+/// Reads the changed lines as `name: value` or `name = value`. Leaves out those that only open or close
+/// a block. A comment stays a part of its line, which then equals no field.
+fn assignments(lines: &[DiffLine], separator: char) -> Vec<Assignment> {
+    let mut found = Vec::new();
+    for (is_new, text) in changed_lines(lines) {
+        let text = text.strip_prefix("- ").unwrap_or(text);
+        let is_frame = matches!(text, "" | "---" | "}" | "]") || text.ends_with([separator, '{']);
+        if is_frame && !text.contains('#') {
+            continue;
+        }
+        let parts = text.split_once(&format!("{separator} ")).filter(|_| !text.contains(" #"));
+        let (name, value) = parts.unwrap_or(("", text));
+        let [name, value] =
+            [name, value].map(|part| part.trim().trim_matches(['"', '\'']).to_owned());
+        found.push(Assignment { is_new, name, value });
+    }
+    found
+}

@@ -1,0 +1,105 @@
+//! A review has every edit that Git shows, and its first line covers the whole change.
+
+use proptest::sample::subsequence;
+use proptest::test_runner::{Config, TestRng, TestRunner};
+
+use super::super::shop::Shop;
+use super::{assert_prints, commit, committed, repository, run_git, web};
+
+/// Each file, a part of its text, and what an edit makes of that. The new text has a word of its own.
+const EDITS: [(&str, &str, &str); 8] = [
+    ("deploy/dev/web.yaml", "web:1.0", "web:edit-a"),
+    ("deploy/prod/web.yaml", "web:1.0", "web:edit-b"),
+    ("deploy/staging/web.yaml", "replicas: 2", "replicas: 3 # edit-c"),
+    ("deploy/prod/flags.yaml", "kind:", "# edit-d\nkind:"),
+    ("deploy/dev/flags.yaml", "a: b", "a: edit-e"),
+    ("jsonnet/prod.libsonnet", "small", "edit-f"),
+    ("infra/main.tf", "true", "edit-g"),
+    ("deploy/prod/web.yaml", "name: web, image", "name: web, args: [edit-h], image"),
+];
+
+fn in_three_environments() -> Shop {
+    let flags =
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: flags, namespace: shop}\ndata: {a: b}\n";
+    let module = "resource \"terraform_data\" \"a\" {\n  provisioner \"local-exec\" {\n    command = \"true\"\n  }\n}\n";
+    let shop =
+        repository(&[("jsonnet/prod.libsonnet", "{size: 'small'}\n"), ("infra/main.tf", module)]);
+    for environment in ["dev", "prod", "staging"] {
+        shop.write(&format!("shop/deploy/{environment}/web.yaml"), web(2, "1.0"));
+        shop.write(&format!("shop/deploy/{environment}/flags.yaml"), flags);
+    }
+    run_git(&shop, &["init", "--quiet", "--initial-branch", "main"]);
+    commit(&shop, "Start");
+    shop
+}
+
+fn replace(shop: &Shop, path: &str, old: &str, new: &str) {
+    let path = format!("shop/{path}");
+    let text = std::fs::read_to_string(shop.path(&path)).unwrap();
+    shop.write(&path, text.replace(old, new));
+}
+
+#[test]
+fn every_edit_in_the_diff_of_git_is_in_the_review() {
+    let shop = in_three_environments();
+    run_git(&shop, &["tag", "start"]);
+    let config =
+        Config { cases: 6, max_shrink_iters: 10, failure_persistence: None, ..Config::default() };
+    let seed = TestRng::deterministic_rng(config.rng_algorithm);
+    let edits = subsequence(EDITS.to_vec(), 2..=EDITS.len());
+    let result = TestRunner::new_with_rng(config, seed).run(&edits, |edits| {
+        run_git(&shop, &["reset", "--quiet", "--hard", "start"]);
+        for (path, old, new) in &edits {
+            replace(&shop, path, old, new);
+        }
+        commit(&shop, "Edit");
+        let of_git = run_git(&shop, &["show", "--format="]);
+        for format in ["text", "markdown"] {
+            let review = shop.run(&["diff", "HEAD", "-o", format]).exits(0).stdout;
+            for word in ('a'..='h').map(|letter| format!("edit-{letter}")) {
+                assert_eq!(review.contains(&word), of_git.contains(&word), "{word}\n{review}");
+            }
+            if format == "text" {
+                let first = review.lines().next().unwrap();
+                let changes_prod = edits.iter().any(|(path, ..)| *path == "deploy/prod/web.yaml");
+                assert!(first.len() <= 100 && first.contains("prod") == changes_prod, "{review}");
+            }
+        }
+        Ok(())
+    });
+    result.unwrap();
+}
+
+#[test]
+fn the_capacity_of_several_environments_is_added_up() {
+    let shop = in_three_environments();
+    let edit_all = |old: &str, new: &str| {
+        for environment in ["dev", "prod", "staging"] {
+            replace(&shop, &format!("deploy/{environment}/web.yaml"), old, new);
+        }
+    };
+    edit_all("name: web, image", "name: web, resources: {requests: {cpu: 1}}, image");
+    commit(&shop, "Ask for a core");
+    edit_all("replicas: 2", "replicas: 7");
+    assert_prints(&shop.run(&["diff"]).exits(0), &["+15 CPU cores"]);
+}
+
+#[test]
+fn a_change_that_will_not_apply_has_its_errors_and_no_effects() {
+    let shop = committed();
+    replace(&shop, "k8s/web.yaml", "replicas: 2", "replicas: '0'");
+    insta::assert_snapshot!(shop.run(&["diff"]).exits(0).stdout);
+}
+
+#[test]
+fn the_diff_of_a_file_that_nothing_reads_has_no_secret() {
+    let shop = committed();
+    shop.write(
+        "shop/settings.libsonnet",
+        "{\n  size: 'large',\n  password: 'CANARY8f3kq92mzx',\n}\n",
+    );
+    for format in ["text", "markdown", "html"] {
+        let review = shop.run(&["diff", "-o", format]).exits(0).stdout;
+        assert!(review.contains("large") && !review.contains("CANARY"), "{review}");
+    }
+}
