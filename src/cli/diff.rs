@@ -32,7 +32,7 @@ use report::Report;
 /// it uses the project's targets and policies.
 ///
 /// Example: countersign diff main...HEAD --fail-on data-loss,deny
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct DiffArgs {
     /// A commit, `A..B` or `A...B`; the old one of two CloudFormation templates, or of two files or
     /// directories of rendered manifests; or the output of `terraform show -json`, or a directory
@@ -159,6 +159,7 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
     if let Some(count) = args.history {
         return run_history(args, count.get(), rules, session);
     }
+    let args = &args.with_base_of_job(session);
     let input = args.input(&rules, session)?;
     if !args.paths.is_empty() && matches!(input, Input::Manifests { .. } | Input::ModulePlans(_)) {
         return Err(WorkflowError::new(Code::Usage, "paths after `--` need commits, not files")
@@ -214,6 +215,15 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
 }
 
 impl DiffArgs {
+    /// In the job of a pull request, the default of `--base` is the commit that the check compares with.
+    fn with_base_of_job(&self, session: &mut Session<'_, '_>) -> Self {
+        let mut args = self.clone();
+        if args.first.is_none() && args.base.is_none() {
+            args.base = super::ci::comment::base_of_job(session).map(|base| base.to_string());
+        }
+        args
+    }
+
     /// The files of Terraform plans, if all arguments name some. More than two can be nothing else.
     fn module_plans(
         &self,

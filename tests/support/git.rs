@@ -24,6 +24,7 @@ pub(crate) fn git_environment(home: &Path) -> GitEnvironment {
         program: "git".into(),
         environment: environment(home),
         timeout: Duration::from_secs(60),
+        may_prompt: false,
         interrupted: Arc::new(|| false),
         clock: Arc::new(countersign_project::clock::now),
     }

@@ -1,6 +1,7 @@
 //! Exit codes and hints for ledger errors.
 
 use countersign_core::document::exit_code::Code;
+use countersign_project::git::REFUSED_PUSH_HINT;
 
 use crate::{HolderStatus, LedgerError};
 
@@ -44,6 +45,9 @@ impl LedgerError {
             Self::Format { .. } => "use the version of countersign that wrote it",
             Self::Damaged { .. } => {
                 "restore it from a backup; an empty ledger would let spent approvals count again"
+            }
+            Self::Unusable { source, .. } if crate::git::is_refused_push(&**source) => {
+                REFUSED_PUSH_HINT
             }
             Self::Unusable { .. } => {
                 "check that it exists and that you can reach, read and write it; a local directory must be private to you, on a disk with free space"

@@ -12,7 +12,9 @@ use std::time::Duration;
 use rustix::buffer::spare_capacity;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
+use rustix::process::{
+    Pid, Signal, WaitId, WaitIdOptions, getpgrp, kill_process, kill_process_group, waitid,
+};
 use zeroize::Zeroizing;
 
 use crate::clock::Deadline;
@@ -85,6 +87,12 @@ pub fn command(program: impl AsRef<OsStr>, environment: &[(OsString, OsString)])
     command.env_clear().envs(environment.iter().map(|(name, value)| (name, value)));
     command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
+}
+
+/// Lets a [`command`] prompt. Only our own process group may read the terminal, so Ctrl-C reaches the
+/// program directly, and a limit ends only the program, without its children.
+pub fn share_terminal(command: &mut Command) {
+    command.process_group(getpgrp().as_raw_nonzero().get());
 }
 
 /// Runs a [`command`] with these parts as its input. An exit status other than 0 is no error here.
@@ -172,7 +180,9 @@ fn has_exited(child: &Child) -> bool {
 }
 
 fn signal_group(child: &Child, signal: Signal) {
-    let _gone = kill_process_group(Pid::from_child(child), signal);
+    let id = Pid::from_child(child);
+    // A program that shares the terminal has no group of its own.
+    let _gone = kill_process_group(id, signal).or_else(|_| kill_process(id, signal));
 }
 
 /// The pipes of a child, each `None` once it is closed, and what went through them.

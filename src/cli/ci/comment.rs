@@ -2,7 +2,10 @@
 
 use std::io::Read as _;
 
+use countersign_commands::diff::Checkout;
 use countersign_core::document::exit_code::Code;
+use countersign_gate::request::{NamedBase, choose_base};
+use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_setup::host::{Api, COMMENT_MARK, JOB_TOKEN};
 use countersign_terminal::session::Session;
@@ -36,8 +39,36 @@ pub(super) fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> 
     if session.environment(JOB_TOKEN).is_none() {
         session.note(&format!("Nothing is posted, because {JOB_TOKEN} is not set."));
     }
+    if is_late(&event, session) {
+        session.note("This job is about an older commit, so it leaves the comment as it is.");
+        return Ok(Code::Ok);
+    }
     post(&shorten(format!("{COMMENT_MARK}\n{review}")), &event, session)?;
     Ok(Code::Ok)
+}
+
+/// Whether the pull request has a newer commit, whose job may have commented already.
+fn is_late(event: &CiEvent, session: &Session<'_, '_>) -> bool {
+    let (Some(number), Some(head)) = (event.number, &event.head) else { return false };
+    let newest = Api::of_job(session.context()).and_then(|api| api.head_of_request(number));
+    newest.is_some_and(|newest| newest != *head)
+}
+
+/// In the job of a pull request, the commit that the check would compare with. `None` elsewhere.
+pub(in crate::cli) fn base_of_job(session: &mut Session<'_, '_>) -> Option<ObjectId> {
+    let event = CiEvent::read(session).ok().filter(|event| event.branch.is_some())?;
+    let checkout = Checkout::open(&session.workflow()).ok()?;
+    let named = NamedBase {
+        option: None,
+        request_head: event.head.as_deref(),
+        branch: event.target.as_deref(),
+        commit: event.base.as_deref(),
+    };
+    let base = choose_base(checkout.tree(), named);
+    if let Err(error) = &base {
+        session.warn(&format!("The base of the pull request is not used: {}.", error.message()));
+    }
+    base.ok()
 }
 
 fn shorten(text: String) -> String {

@@ -1,6 +1,6 @@
 //! `countersign ci`: pipeline steps that work the same on GitHub, GitLab, Gitea and locally.
 
-mod comment;
+pub(super) mod comment;
 mod event;
 mod expire;
 mod merged;

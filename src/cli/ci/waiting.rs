@@ -12,7 +12,7 @@ use countersign_project::git::{ObjectId, RefName, RefPushStatus, RefUpdate, Repo
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_setup::host::Api;
-use countersign_setup::pipeline::{Applier, find_applier};
+use countersign_setup::pipeline::{Applier, find_applier, mark_commit};
 use countersign_terminal::session::Session;
 
 use super::event::CiEvent;
@@ -177,6 +177,8 @@ impl Mark {
             return Ok(());
         }
         let remote = repository.default_remote().map_err(|error| error.to_string())?;
+        let commit = mark_commit(repository, &self.name, self.commit.as_ref(), commit)
+            .map_err(|error| error.to_string())?;
         let update = RefUpdate {
             name: self.name.clone(),
             expected: self.commit.clone(),

@@ -6,7 +6,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_project::config::PipelineSettings;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_setup::host::{Api, JOB_TOKEN};
-use countersign_setup::pipeline::find_applier;
+use countersign_setup::pipeline::{find_applier, is_mark_behind};
 use countersign_terminal::session::Session;
 
 use super::GIT_TIMEOUT;
@@ -27,10 +27,7 @@ pub(super) fn run(session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> 
         None => match find_applier(tree.top(), &PipelineSettings::default())
             .and_then(|applier| applier.mark)
         {
-            Some(mark) => {
-                let tried = tree.repository().remote_ref(&branches.remote, &mark.parse()?)?;
-                tried.is_some_and(|tried| tried != protected.head)
-            }
+            Some(mark) => is_mark_behind(tree.repository(), &mark.parse()?, &protected.head)?,
             None => false,
         },
     };

@@ -59,6 +59,21 @@ fn project_with_telltale() -> Team {
 }
 
 #[test]
+fn a_program_that_is_linked_from_a_virtual_environment_runs_in_the_sandbox() {
+    let team = with_app(without_project);
+    // The layout of pipx.
+    team.ok(&format!(
+        r#"{} -m venv --without-pip ../venv; mkdir ../linked
+        echo 'import os; os.system("sh render")' >"$(echo ../venv/lib/python*/site-packages)/shop.py"
+        printf '#!%s\nimport shop\n' "$(realpath ../venv)/bin/python" >../venv/bin/print-shop
+        chmod +x ../venv/bin/print-shop; ln -s "$(realpath ../venv)/bin/print-shop" ../linked"#,
+        python()
+    ));
+    let diff = "PATH=$(realpath ../linked):$PATH; cd app; cs diff --render print-shop";
+    team.says(&format!("{NEW_CLAIM}; {diff}"), 0, "uploads -> files");
+}
+
+#[test]
 fn diff_reviews_what_a_command_prints_without_a_project() {
     let team = with_app(without_project);
     team.says(&format!("{NEW_CLAIM}; cs diff --fail-on data-loss"), 1, "Not understood");

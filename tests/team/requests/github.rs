@@ -38,6 +38,9 @@ fn a_job_comments_once_on_its_own_server_and_then_edits_its_comment() {
 
     let address = format!("https://127.0.0.1:{}", port.trim());
     std::fs::write(folder.join("event.json"), r#"{"number": 12}"#).unwrap();
+    // Only Git knows the server's authority.
+    let settings = format!("[http \"{address}\"]\nsslCAInfo = ~/authority.pem\n");
+    std::fs::write(folder.join(".gitconfig"), settings).unwrap();
     // The first is longer than a comment may be, and than an argument of a program.
     for review in ["é".repeat(70_000), "@done\n".to_owned()] {
         std::fs::write(folder.join("review.md"), review).unwrap();
@@ -48,7 +51,6 @@ fn a_job_comments_once_on_its_own_server_and_then_edits_its_comment() {
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap())
             .env("HOME", folder)
-            .env("CURL_CA_BUNDLE", folder.join("authority.pem"))
             .env("GITHUB_SERVER_URL", &address)
             .env("GITHUB_API_URL", format!("{address}/api/v3"))
             .envs([("GITHUB_REPOSITORY", "shop/web"), ("GITHUB_EVENT_PATH", "event.json")])

@@ -5,6 +5,13 @@ gitea() { "$PYTHON" "$TESTS/gitea.py" "$@"; }
 status() { gitea api "$@" | jq .status; }
 dispatch() { same "$(status alice-dev POST "repos/team/$1/actions/workflows/$2/dispatches" '{"ref": "main"}')" 204; }
 
+# The last merge that was tried. Its mark must start no workflow.
+marked() {
+  git fetch -q origin countersign-merged
+  git log -1 --format=%s FETCH_HEAD | grep -qF '[skip ci]'
+  git log -1 --format=%P FETCH_HEAD | awk '{ print $NF }'
+}
+
 # try_merge PERSON FORCE [NUMBER]: the answer, once Gitea has examined the newest commit.
 try_merge() {
   local answer
@@ -78,9 +85,16 @@ a_team_works_on_a_real_gitea() {
   says '"status": 405'
   exits 0 countersign status
   says "countersign approve --pr 2"
-  git config --global "url.$(git remote get-url origin).insteadOf" "$URL/team/shop.git"
-  exits 0 approve alice one "$URL/team/shop/pulls/2"
-  says "The check is running again"
+  # Her key for SSH has a passphrase, and is in no agent.
+  cp "$HOME/.ssh/id_ed25519" "$ROOT/locked"
+  ssh-keygen -q -p -a 1 -N "open sesame" -f "$ROOT/locked"
+  ssh-keyscan -p 2222 127.0.0.1 >"$ROOT/known"
+  git config --global core.sshCommand "ssh -F none -i $ROOT/locked -o IdentitiesOnly=yes -o UserKnownHostsFile=$ROOT/known"
+  git config --global url.ssh://git@127.0.0.1:2222/team/shop.git.insteadOf "$URL/team/shop.git"
+  exits 1 approve alice one "$URL/team/shop/pulls/2"
+  says ssh-add
+  SIGN=at_a_terminal exits 0 approve alice one "$URL/team/shop/pulls/2"
+  says "Enter passphrase" "The check is running again"
   exits 0 gitea work request
   same "$(gitea api carol-dev GET repos/team/shop/issues/2/comments | jq '.body | length')" 1
   exits 0 try_merge carol-dev false
@@ -90,7 +104,10 @@ a_team_works_on_a_real_gitea() {
   exits 0 gitea work watch
   exits 0 gitea work merged
   says "Applied plans/pr-2-one"
-  same "$(tip countersign-merged)" "$(tip main)"
+  same "$(marked)" "$(tip main)"
+  dispatch shop-applier watch.yml
+  exits 0 gitea work watch
+  same "$(gitea api alice-dev GET repos/team/shop-applier/actions/runs | jq '[.body.workflow_runs[] | select(.path | startswith("merged"))] | length')" 1
   git pull -q
   countersign audit -o json >"$ROOT/audit"
   same "$(jq -c '.rows[] | select(.kind == "approved") | [.requester, .approvers, .result]' "$ROOT/audit")" '["carol",["alice"],"applied"]'
@@ -102,6 +119,26 @@ a_team_works_on_a_real_gitea() {
   same "$(status alice-dev PATCH repos/team/shop/branch_protections/main '{"enable_push": true}')" 200
   exits 1 countersign -q doctor
   says "somebody can bypass the check" "Problems: 1,"
+  lacks "has not seen the newest merge"
+  remove_as_the_manual_says
+}
+
+# The steps of "Stop using Countersign". Afterwards the repository has nothing of it, and takes a push.
+remove_as_the_manual_says() {
+  shop() { gitea api alice-dev "$1" "repos/team/shop$2" | jq --exit-status 'select(.status < 300) | .body // []'; }
+  for name in main countersign-{ledger,records,merged}; do shop DELETE "/branch_protections/$name"; done
+  for name in $(shop GET /actions/secrets | jq -r '.[].name | select(startswith("COUNTERSIGN_"))'); do shop DELETE "/actions/secrets/$name"; done
+  for id in $(shop GET /keys | jq '.[] | select(.title == "countersign" or .title == "countersign-read") | .id'); do shop DELETE "/keys/$id"; done
+  shop DELETE -applier
+  # shellcheck disable=SC2016
+  sed -n '/^## Stop using Countersign/,/^In a cluster/p' "$TESTS/../../../docs/reference/operations.md" |
+    sed -n '/```sh/,/```$/{/```/d;p}' >"$ROOT/steps"
+  bash -e "$ROOT/steps"
+  same "$(git ls-tree -r --name-only origin/main | xargs)" ".gitattributes manifests/a.yaml manifests/b.yaml"
+  same "$(git cat-file -s origin/main:.gitattributes)" 0
+  same "$(git ls-remote origin | grep -c countersign || true) $(git for-each-ref | grep -c countersign || true)" "0 0"
+  same "$(shop GET /actions/secrets) $(shop GET /keys) $(shop GET /branch_protections)" "[] [] []"
+  [ ! -e "$HOME/.local/state/countersign/keys/shop" ] && [ ! -e .git/countersign ]
 }
 
 gitea_plans_a_root_module_with_a_key_that_only_reads() {
@@ -164,7 +201,7 @@ the_workflows_of_github_run() {
   says "Applied plans/pr-1-one"
   exits 0 workflow countersign-expire schedule '{}' "$(tip main)"
   exits 0 workflow countersign-drift schedule '{}' "$(tip main)"
-  same "$(tip countersign-merged) $(grep -c dispatches "$ROOT/writes")" "$(tip main) 0"
+  same "$(marked) $(grep -c dispatches "$ROOT/writes")" "$(tip main) 0"
 
   # A merge by a workflow's token starts nothing.
   change carol two b 2
@@ -219,10 +256,10 @@ github_applies_waiting_merges_one_by_one() {
 
   JOB_CONTEXT="{\"GITHUB_API_URL\": \"$URL/nowhere\"}" exits 1 by_hand ""
   says "earlier merges wait for the next job"
-  same "$(tip countersign-merged)" "$start"
+  same "$(marked)" "$start"
   exits 0 by_hand ""
   same "$(grep -o 'Applied plans/to-.' "$ROOT/said" | cut -d / -f 2 | xargs)" "to-2 to-3 to-4"
-  same "$(tip countersign-merged)" "$(tip main)"
+  same "$(marked)" "$(tip main)"
   exits 0 by_hand "$(tip to-3)"
   says "applied already"
 }
@@ -254,7 +291,7 @@ a_comment_needs_no_project_and_no_secret() {
   done
   exits 0 gh api repos/team/shop/issues/1/comments --jq '"\(length) comment: \(.[0].body)"'
   says "1 comment" "ConfigMap shop/a"
-  CI_PROJECT_DIR=$PWD CI_MERGE_REQUEST_DIFF_BASE_SHA=$(tip main) exits 0 bash "$ROOT/gitlab.sh"
+  CI_PROJECT_DIR=$PWD exits 0 bash "$ROOT/gitlab.sh"
   grep -q "ConfigMap shop/a" countersign.md
 
   as alice

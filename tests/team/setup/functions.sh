@@ -100,6 +100,9 @@ digests() { countersign -q status --requests -o json | jq -r --arg branch "$1" '
 # in_the_past ARGUMENT...: Countersign, with its clock set back by a little over a minute.
 in_the_past() { ARGUMENTS=$(printf '%s\n' "$@") "$TEST_PROGRAM" --exact team::setup::child_runs_in_the_past --ignored >/dev/null; }
 
+# at_a_terminal ARGUMENT...: Countersign, with a person who knows the passphrase and says yes.
+at_a_terminal() { "$PYTHON" "$TESTS/terminal.py" "open sesame" countersign "$@"; }
+
 # expired FUNCTION ARGUMENT...: the function signs an approval that has just expired.
 expired() { SIGN=in_the_past "$@" --expires-in 1m; }
 

@@ -118,6 +118,13 @@ scripts! {
         our_job_is_added_only_if_the_pipelines_of_the_team_stay_the_same,
         the_full_set_up_stops_before_it_makes_a_project,
     ]
+    hosts: [
+        a_link_is_reached_by_the_transport_that_works_now,
+        no_token_goes_to_a_host_that_only_a_link_names,
+        the_commits_of_the_set_up_and_of_the_jobs_follow_the_rules_of_the_host,
+        the_sandbox_is_installed_where_it_can_be_and_stops_no_job,
+        a_comment_has_only_the_change_of_its_request_and_of_its_newest_commit,
+    ]
     protection: [
         github_is_checked_first_and_locked_last,
         gitlab_community_is_checked_first_and_locked_last,

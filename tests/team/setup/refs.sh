@@ -464,7 +464,7 @@ only_what_is_dangerous_or_unknown_needs_a_signature() {
   says "has the class outage"
 }
 
-# requires_review HOST
+# requires_review HOST WARNING
 requires_review() {
   "serve_$1"
   facts '{"passed": "check"}'
@@ -475,15 +475,16 @@ requires_review() {
   exits 1 countersign -q doctor
   says "that nobody has reviewed"
   countersign -q ci setup "$1" --program "$ROOT/program"
-  protect
+  exits 0 protect
+  says "$2"
   exits 0 countersign doctor
   says "main requires a review"
 }
 
-github_must_review_what_nobody_signs() { requires_review github; }
+github_must_review_what_nobody_signs() { requires_review github "create and approve pull requests' is turned off"; }
 
 gitlab_must_review_what_nobody_signs() {
-  requires_review gitlab
+  requires_review gitlab "affects other workflows: a merge request needs an approval"
   facts '{"free": true}'
   exits 1 protect
   says "cannot require a review"

@@ -214,7 +214,7 @@ def gitlab(method, path, query, body):
         case ["pipelines", _], "GET":
             return {"user": {"username": FACTS["pusher"]}}
         case ["merge_requests", _], "GET":
-            return {"head_pipeline": {"id": 1}}
+            return {"head_pipeline": {"id": 1}} | FACTS["pull"]
         # lib/api/ci/jobs.rb
         case ["jobs", "5", "retry"], "POST":
             return {"id": 6}

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::secret_values::SecretError;
 use countersign_project::files::FileError;
-use countersign_project::git::GitError;
+use countersign_project::git::{GitError, REFUSED_PUSH_HINT};
 use countersign_project::workflow_error::WorkflowError;
 use thiserror::Error;
 
@@ -122,10 +122,7 @@ impl RequestError {
             }
             Self::Detached => "check the branch out: `git switch BRANCH`",
             Self::Moved(_) => "`git pull`, then run the same command again",
-            Self::NotPushed(..) => "fetch the branch, then run the same command again",
-            Self::RecordsNotPushed(..) => {
-                "get write access to the repository, then run the same command again"
-            }
+            Self::NotPushed(..) | Self::RecordsNotPushed(..) => REFUSED_PUSH_HINT,
             Self::Replanned => "run the same command again",
             Self::InTheWay(_) => "move or delete that file: `plans` must be a directory of plans",
             Self::Objects(_) => {

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use countersign_project::attestations::changes_in;
 use countersign_project::files;
 use countersign_project::git::{
-    COMMIT_ADDRESS, CommitAuthor, CreatedCommit, Edit, NewCommit, ObjectId, RefName, RefPushStatus,
-    RefUpdate, Remote, Repository,
+    CommitAuthor, CreatedCommit, Edit, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate,
+    Remote, Repository,
 };
 
 use super::WorkTree;
@@ -22,7 +22,7 @@ const MAX_FILE_SIZE: u64 = 1 << 30;
 pub enum Identity {
     /// The one that Git is configured with.
     User,
-    /// [`COMMIT_ADDRESS`], unless the commit is signed: a forge checks the signer's address.
+    /// One that bots ignore: see [`Repository::commit_ignored_by_bots`].
     Countersign,
     /// The one that Git is configured with, and no mark for bots. They leave a branch with such a
     /// commit alone, so that their next update does not drop a rejection.
@@ -151,20 +151,15 @@ pub fn push_commit(
     edits: Vec<Edit>,
     (subject, identity): (&str, Identity),
 ) -> Result<CreatedCommit, RequestError> {
-    let signs = repository.signs_commits()?;
-    let mut author = author(repository)?;
-    if identity == Identity::Countersign && !signs {
-        COMMIT_ADDRESS.clone_into(&mut author.address);
-    }
     // Without this mark, Dependabot stops updating a branch that has commits of others.
     let is_dependabot =
         to.branch.short().starts_with("dependabot") && identity != Identity::Rejecter;
     let message = format!("{subject}{}", if is_dependabot { "\n\n[dependabot skip]" } else { "" });
+    let author = CommitAuthor::countersign();
     let new = NewCommit { parent: Some(&to.parent), edits, author, message };
-    let made = repository.commit(&new)?;
-    let commit = match signs {
-        true => repository.sign_commit(&made.commit, &new)?,
-        false => made.commit,
+    let made = match identity {
+        Identity::Countersign => repository.commit_ignored_by_bots(&new)?,
+        Identity::User | Identity::Rejecter => repository.commit(&new)?,
     };
     let expected = repository.remote_ref(&to.remote, &to.branch)?;
     // Do not overwrite remote commits that the checkout lacks.
@@ -173,7 +168,7 @@ pub fn push_commit(
     {
         return Err(RequestError::Moved(to.branch.short().to_owned()));
     }
-    let update = RefUpdate { name: to.branch.clone(), expected, new: commit.clone() };
+    let update = RefUpdate { name: to.branch.clone(), expected, new: made.commit.clone() };
     let refused = |why: String| RequestError::NotPushed(to.branch.short().to_owned(), why);
     let pushed = repository.push(&to.remote, &[update], false);
     match pushed.map_err(|error| refused(countersign_core::error_chain::to_line(&error)))?.pop() {
@@ -186,13 +181,5 @@ pub fn push_commit(
         }
         Some(RefPushStatus::Aborted) | None => return Err(refused("no reason given".to_owned())),
     }
-    Ok(CreatedCommit { commit, blobs: made.blobs })
-}
-
-fn author(repository: &Repository) -> Result<CommitAuthor, RequestError> {
-    let mut settings = repository.config_values(&["user.name", "user.email"])?;
-    Ok(match (settings.remove("user.name"), settings.remove("user.email")) {
-        (Some(name), Some(address)) => CommitAuthor { name, address },
-        (Some(_), None) | (None, Some(_)) | (None, None) => CommitAuthor::countersign(),
-    })
+    Ok(made)
 }

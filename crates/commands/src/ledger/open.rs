@@ -190,6 +190,7 @@ pub fn git_environment(timeout: Duration, session: &Session<'_>) -> GitEnvironme
         program: "git".into(),
         environment: session.environment.clone(),
         timeout,
+        may_prompt: session.can_prompt(),
         interrupted: Arc::new(move || interrupted.load(Ordering::SeqCst)),
         clock: Arc::clone(&session.clock),
     }

@@ -7,3 +7,4 @@ pub mod own_clone;
 pub(crate) mod own_runner;
 pub mod rejections;
 pub mod upstream;
+pub mod web_address;

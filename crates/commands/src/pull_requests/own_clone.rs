@@ -5,16 +5,20 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use countersign_change::request::{NumberedRequest, RequestId, RequestRef, WorkTree, config_at};
+use countersign_change::request::{
+    NumberedRequest, RequestError, RequestId, RequestRef, WorkTree, config_at,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
+use countersign_core::error_chain;
 use countersign_project::files::{self, Mode};
-use countersign_project::git::{ObjectId, RefName, Repository};
+use countersign_project::git::{GitError, ObjectId, RefName, Repository};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
 use url::Url;
 
+use super::web_address::web_address;
 use crate::ledger::open::git_environment;
 use crate::rules::rule_history;
 use crate::session::checkout;
@@ -41,7 +45,7 @@ impl RequestUrl {
     /// # Errors
     /// It is the address of something else.
     pub fn parse(text: &str) -> Result<Option<Self>, WorkflowError> {
-        if !text.starts_with("https://") && !text.starts_with("http://") {
+        if !is_web(text) {
             return Ok(None);
         }
         Self::split(text).map(Some).ok_or_else(|| {
@@ -75,13 +79,22 @@ pub fn open(url: &RequestUrl, session: &mut Session<'_>) -> Result<Arc<Context>,
     );
     let clone =
         session.ensure_state(Code::Error)?.folder().ensure_folder(&format!("clones/{name}"))?;
-    let repository = Repository::create_in(clone.path(), git_environment(GIT_TIMEOUT, session))?;
+    let mut repository =
+        Repository::create_in(clone.path(), git_environment(GIT_TIMEOUT, session))?;
     let trusted_ref: RefName = TRUSTED_REF.parse()?;
     let remembered = repository.resolve(&trusted_ref)?;
-    let fetched = match remembered {
-        Some(_) => NumberedRequest::fetch(&repository, url.number)?,
-        None => fetch_first(&repository, url)?,
-    };
+    let addresses = addresses_to_try(&repository, url, session)?;
+    let mut fetched = fetch_from_any(&repository, &addresses, url.number);
+    // Only a fetch shows whether the repository uses SHA-1 or SHA-256.
+    if remembered.is_none()
+        && let Err(failures) = &fetched
+        && failures.iter().any(|error| is_git_error(error, GitError::is_other_object_format))
+    {
+        clone.remove_folder(".git")?;
+        repository = repository.recreate_in_other_format()?;
+        fetched = fetch_from_any(&repository, &addresses, url.number);
+    }
+    let fetched = fetched.map_err(|failures| unreachable_error(url, &failures))?;
     let tip = fetched.tip.clone();
     for name in
         repository.head_branch()?.into_iter().chain([repository.tracking_ref("HEAD")?.parse()?])
@@ -115,29 +128,97 @@ pub fn open(url: &RequestUrl, session: &mut Session<'_>) -> Result<Arc<Context>,
     Ok(context)
 }
 
-/// Finds out how this user reaches the repository. HTTPS would read a public repository without a
-/// password, and then fail to push, so it comes first only if Git has one.
-fn fetch_first(
+/// The ways in which this user may reach the repository, the likeliest first. They are chosen anew on
+/// each run, because networks and logins change.
+fn addresses_to_try(
     repository: &Repository,
     url: &RequestUrl,
-) -> Result<NumberedRequest, WorkflowError> {
+    session: &Session<'_>,
+) -> Result<Vec<String>, GitError> {
     let web = format!("{}.git", url.repository);
-    if let ("https", Some(host)) = (url.repository.scheme(), url.repository.host_str())
-        && !repository.knows_url(&web)?
-    {
-        repository
-            .set_default_remote_url(&format!("ssh://git@{host}{}.git", url.repository.path()))?;
-        if let Ok(fetched) = NumberedRequest::fetch(repository, url.number) {
-            return Ok(fetched);
+    let mut addresses = Vec::from_iter(ssh_address_of_checkout(url, session));
+    // HTTPS would read a public repository without a password, and then fail to push.
+    let has_password = repository.knows_url(&web)?;
+    if has_password {
+        addresses.push(web.clone());
+    }
+    addresses.extend(usual_ssh_address(&url.repository).filter(|ssh| !addresses.contains(ssh)));
+    if !has_password {
+        addresses.push(web);
+    }
+    Ok(addresses)
+}
+
+/// The remote of the checkout that the user is in, if that is the same repository. It may have an alias
+/// or a port that no web address shows.
+fn ssh_address_of_checkout(url: &RequestUrl, session: &Session<'_>) -> Option<String> {
+    let environment = git_environment(checkout::LOCAL_TIMEOUT, session);
+    let checkout = Repository::open(&session.directory, environment).ok()?;
+    let remote = checkout.default_remote_url().ok()??;
+    let is_same =
+        || web_address(&remote, &checkout).is_some_and(|web| web == url.repository.as_str());
+    (!is_web(&remote) && is_same()).then_some(remote)
+}
+
+fn usual_ssh_address(repository: &Url) -> Option<String> {
+    let host = repository.host_str().filter(|_| repository.scheme() == "https")?;
+    // GitHub, "Feature overview for GitHub Enterprise Cloud with data residency".
+    let user = host.strip_suffix(".ghe.com").unwrap_or("git");
+    Some(format!("ssh://{user}@{host}{}.git", repository.path()))
+}
+
+fn is_web(address: &str) -> bool {
+    address.starts_with("https://") || address.starts_with("http://")
+}
+
+/// Leaves the first address that works as the clone's remote. The error has the failure of each.
+fn fetch_from_any(
+    repository: &Repository,
+    addresses: &[String],
+    number: u64,
+) -> Result<NumberedRequest, Vec<RequestError>> {
+    let mut failures = Vec::new();
+    for address in addresses {
+        match fetch_from(repository, address, number) {
+            Ok(fetched) => return Ok(fetched),
+            Err(error) => failures.push(error),
         }
     }
-    repository.set_default_remote_url(&web)?;
-    NumberedRequest::fetch(repository, url.number).map_err(|error| {
-        let origin = url.repository.origin().ascii_serialization();
-        WorkflowError::from_error(Code::Error, &error)
-            .hint("give Git a login for this host, as `gh auth setup-git` does")
-            .hint(format!("or name its SSH address: `git config --global url.ssh://git@HOST:PORT/.insteadOf {origin}/`"))
-    })
+    Err(failures)
+}
+
+fn fetch_from(
+    repository: &Repository,
+    address: &str,
+    number: u64,
+) -> Result<NumberedRequest, RequestError> {
+    let has_worked = repository.default_remote_url()?.is_some_and(|last| last == address)
+        && repository.resolve(&TRUSTED_REF.parse()?)?.is_some();
+    repository.set_default_remote_url(address)?;
+    // A host that SSH knows may get the user's token. So a link must not make SSH ask to accept one.
+    if repository.environment().may_prompt && !is_web(address) && !has_worked {
+        match NumberedRequest::fetch(&repository.without_prompts(), number) {
+            Err(error) if is_git_error(&error, GitError::is_ssh_login_refused) => {}
+            result => return result,
+        }
+    }
+    NumberedRequest::fetch(repository, number)
+}
+
+fn is_git_error(error: &RequestError, is_of_kind: fn(&GitError) -> bool) -> bool {
+    matches!(error, RequestError::Git(error) if is_of_kind(error))
+}
+
+fn unreachable_error(url: &RequestUrl, failures: &[RequestError]) -> WorkflowError {
+    let origin = url.repository.origin().ascii_serialization();
+    let is_refused =
+        failures.iter().any(|error| is_git_error(error, GitError::is_ssh_login_refused));
+    let about_agent = "without a terminal, a key with a passphrase must be in the agent: `ssh-add`";
+    WorkflowError::new(Code::Error, "the pull request cannot be fetched")
+        .hint(if is_refused { about_agent } else { "" })
+        .because_all(failures.iter().map(|failure| error_chain::to_line(failure)))
+        .hint("give Git a login for this host, as `gh auth setup-git` does, or run this in a clone that you can push from")
+        .hint(format!("or name its SSH address: `git config --global url.ssh://git@HOST:PORT/.insteadOf {origin}/`"))
 }
 
 /// The repository's project. Of several, it is the one that has planned the pull request.
@@ -210,6 +291,17 @@ fn ensure_trust_follows(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_user_of_ssh_is_git_except_on_ghe_com() {
+        for (web, ssh) in [
+            ("https://git.example/a/b", Some("ssh://git@git.example/a/b.git")),
+            ("https://corp.ghe.com/a/b", Some("ssh://corp@corp.ghe.com/a/b.git")),
+            ("http://git.example/a/b", None),
+        ] {
+            assert_eq!(usual_ssh_address(&web.parse().unwrap()).as_deref(), ssh);
+        }
+    }
 
     #[test]
     fn an_address_names_its_repository_and_number() {

@@ -60,6 +60,10 @@ impl<'t> RejectionCopies<'t> {
             .pop()
         {
             Some(RefPushStatus::Accepted) => Ok(()),
+            Some(RefPushStatus::Refused(why)) => Err(
+                countersign_change::request::RequestError::RecordsNotPushed(name.to_string(), why)
+                    .into(),
+            ),
             Some(_) | None => {
                 Err(WorkflowError::new(Code::Error, format!("origin did not take {name}")))
             }

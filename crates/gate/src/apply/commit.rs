@@ -40,10 +40,6 @@ pub struct CommitBase {
     pub plan: String,
     /// The plan's executable files, relative to the target's folder.
     pub executable: BTreeSet<String>,
-    /// The configured Git user, if any.
-    pub author: Option<CommitAuthor>,
-    /// Whether git is configured to sign commits.
-    pub signs: bool,
 }
 
 /// A commit that is not on any branch yet.
@@ -87,17 +83,13 @@ impl CommitBase {
             bytes: envelope.to_vec(),
             executable: false,
         });
-        let author = self.author.clone().unwrap_or_else(|| fallback_author(&receipt.principal));
+        let author = fallback_author(&receipt.principal);
         let message = commit_message(plan.signed(), receipt, quorum);
         let new = NewCommit { parent: Some(&self.head), edits, author, message };
         // Commit what was written even after an interrupt.
         let repository = self.repository.uninterruptible();
         let made = repository.commit(&new)?;
-        let id = match self.signs {
-            true => repository.sign_commit(&made.commit, &new)?,
-            false => made.commit,
-        };
-        Ok(PendingCommit { id, edits: new.edits, blobs: made.blobs })
+        Ok(PendingCommit { id: made.commit, edits: new.edits, blobs: made.blobs })
     }
 
     fn edit(&self, file: &FileChange) -> Result<Edit, GitError> {

@@ -49,7 +49,7 @@ pub struct GitLocation {
     pub remote: String,
     /// The branch, without `refs/heads/`.
     pub branch: String,
-    /// The author of ledger commits.
+    /// The author of ledger commits, where Git is not configured with one.
     pub author: CommitAuthor,
     /// How long a lock stays valid without renewal.
     pub lease: Duration,
@@ -267,6 +267,11 @@ impl Store for GitStore {
         self.fetch(Depth::Full)?;
         self.is_ancestor(&earlier, &tip)
     }
+}
+
+/// Whether the cause of [`StoreError::Unusable`] is that the remote has refused a push.
+pub(crate) fn is_refused_push(cause: &(dyn std::error::Error + 'static)) -> bool {
+    matches!(cause.downcast_ref(), Some(GitLedgerError::Refused(_)))
 }
 
 fn unusable(place: &str, error: impl std::error::Error + Send + Sync + 'static) -> StoreError {

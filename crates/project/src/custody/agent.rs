@@ -114,7 +114,8 @@ pub struct Agent {
 /// The keys loaded in an agent.
 #[derive(Clone, Debug)]
 pub struct AgentKeys {
-    /// Usable keys in the agent's order, each with its untrusted comment.
+    /// Usable keys in the agent's order, each with its untrusted comment. All but plain Ed25519
+    /// keys sign through `ssh-keygen`.
     pub keys: Vec<(PublicKey, String)>,
     /// How many other keys it has.
     pub others: usize,
@@ -150,9 +151,8 @@ impl Agent {
             let blob = wire.string().map_err(broken)?;
             let comment = String::from_utf8_lossy(wire.string().map_err(broken)?).into_owned();
             match PublicKey::from_blob(blob) {
-                // Security keys use a different signature format and sign through `ssh-keygen`.
-                Ok(key) if !key.is_security_key() => holding.keys.push((key, comment)),
-                Ok(_) | Err(_) => holding.others += 1,
+                Ok(key) => holding.keys.push((key, comment)),
+                Err(_) => holding.others += 1,
             }
         }
         wire.end().map_err(broken)?;

@@ -313,7 +313,12 @@ fn search_folder(path: &Path, found: &mut KeySearch) -> Result<(), SignerError> 
 }
 
 fn add_candidate(found: &mut KeySearch, candidate: Candidate) {
-    if found.candidates.iter().all(|known| known.public != candidate.public) {
-        found.candidates.push(candidate);
+    // With its file, `ssh-keygen` asks for the touch and the PIN itself. An agent may be unable to.
+    let is_handle = candidate.public.is_security_key()
+        && matches!(&candidate.location, KeySpec::File(path) if path.is_file());
+    match found.candidates.iter_mut().find(|known| known.public == candidate.public) {
+        Some(known) if is_handle => *known = candidate,
+        Some(_) => {}
+        None => found.candidates.push(candidate),
     }
 }

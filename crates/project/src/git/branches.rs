@@ -23,7 +23,7 @@ impl Repository {
         let arguments =
             [&["ls-remote", "--symref", "--", remote.as_str(), "HEAD"], patterns].concat();
         let call = GitCommand::new(format!("git ls-remote {remote}"), &arguments);
-        let listed = self.run(call)?.into_text()?;
+        let listed = self.run(call.with_login())?.into_text()?;
         let mut found = RemoteRefs::default();
         for (value, name) in listed.lines().filter_map(|line| line.split_once('\t')) {
             match value.strip_prefix("ref: ") {
@@ -55,7 +55,7 @@ impl Repository {
         ];
         let wanted: String = commits.iter().map(|commit| format!("{commit}\n")).collect();
         let call = GitCommand::new(format!("git fetch from {remote}"), &arguments);
-        self.run(call.stdin(wanted.into()))?.into_stdout().map(drop)
+        self.run(call.stdin(wanted.into()).with_login())?.into_stdout().map(drop)
     }
 
     /// Whether a commit that `head` has and `base` lacks changes something beneath `path`.

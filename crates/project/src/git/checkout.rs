@@ -62,7 +62,8 @@ impl Repository {
     ) -> Result<Option<ObjectId>, GitError> {
         let call =
             GitCommand::new(format!("git ls-remote {remote}"), &["ls-remote", "--quiet", "--"]);
-        let text = self.run(call.argument(remote.as_str()).argument(name.as_str()))?.into_text()?;
+        let call = call.argument(remote.as_str()).argument(name.as_str());
+        let text = self.run(call.with_login())?.into_text()?;
         // The pattern also matches longer names with the same suffix.
         let exact = text.lines().filter_map(|line| line.split_once('\t'));
         let found = exact.filter(|(_, found)| *found == name.as_str()).map(|(id, _)| id).next();

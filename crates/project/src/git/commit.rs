@@ -1,10 +1,20 @@
 //! Creates commits directly in the object store, without touching the index, work tree or branches.
-//! They are unreferenced until pushed.
+//! They are unreferenced until pushed. Each has the identity and the signature that `git commit` would
+//! give it, because a Git host may have rules about both.
 
 use super::Repository;
 use super::error::GitError;
 use super::name::{ObjectId, check_path};
 use super::run::GitCommand;
+
+/// What errors call the step that signs.
+pub(super) const SIGNING: &str = "git commit-tree --gpg-sign";
+/// What the errors of a push advise if the Git host has refused it.
+pub const REFUSED_PUSH_HINT: &str = "that takes write access; if the Git host has a rule about commits, set `user.name`, `user.email` and `commit.gpgsign` in Git to follow it; then run the same command again";
+
+const USER_NAME: &str = "user.name";
+const USER_EMAIL: &str = "user.email";
+const SIGNS: &str = "commit.gpgsign";
 
 /// A commit to create.
 #[derive(Clone, Debug)]
@@ -13,7 +23,7 @@ pub struct NewCommit<'c> {
     pub parent: Option<&'c ObjectId>,
     /// Changes to the parent's tree, at most one per path.
     pub edits: Vec<Edit>,
-    /// The author and committer.
+    /// The author and committer, where Git is not configured with any.
     pub author: CommitAuthor,
     /// The subject, optionally followed by a blank line and a body.
     pub message: String,
@@ -38,7 +48,7 @@ pub enum Edit {
     },
 }
 
-/// The address in Countersign's own commits. Renovate can be told to ignore it.
+/// The address in commits where Git has none, and in those that Renovate is told to ignore.
 pub const COMMIT_ADDRESS: &str = "countersign@localhost";
 
 /// The author of a commit.
@@ -66,21 +76,88 @@ pub struct CreatedCommit {
     pub blobs: Vec<ObjectId>,
 }
 
+/// Whose address a commit has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Address {
+    Configured,
+    /// [`COMMIT_ADDRESS`], unless the commit is signed: a Git host checks the signer's address.
+    IgnoredByBots,
+}
+
+/// All of a commit but its files.
+struct Header<'h> {
+    parents: &'h [&'h ObjectId],
+    fallback_author: &'h CommitAuthor,
+    address: Address,
+    message: &'h str,
+    /// In seconds since 1970.
+    date: i64,
+}
+
 impl Repository {
-    /// Creates an unsigned commit regardless of configuration; see [`Repository::sign_commit`].
+    /// Creates a commit with some edits.
     ///
     /// # Errors
-    /// [`GitError`]; unreferenced objects may be left behind.
+    /// [`GitError`], also if signing fails; unreferenced objects may be left behind.
     pub fn commit(&self, new: &NewCommit<'_>) -> Result<CreatedCommit, GitError> {
-        let asked = fast_import_stream(
-            new,
-            self.environment.clock.as_ref()().unix_seconds(),
-            &self.null_id(),
-        )?;
-        // `fast-import` needs one process in total; `hash-object`, `mktree` and `commit-tree` need
-        // one per object.
-        let arguments = ["fast-import", "--quiet", "--done", "--date-format=raw-permissive"];
-        let answer = self.run(GitCommand::new("git fast-import", &arguments).stdin(asked))?;
+        self.commit_edits(new, Address::Configured)
+    }
+
+    /// Like [`Repository::commit`], for a branch that a bot is to keep updating. Unless the commit is
+    /// signed, it has the address [`COMMIT_ADDRESS`].
+    ///
+    /// # Errors
+    /// As [`Repository::commit`].
+    pub fn commit_ignored_by_bots(&self, new: &NewCommit<'_>) -> Result<CreatedCommit, GitError> {
+        self.commit_edits(new, Address::IgnoredByBots)
+    }
+
+    /// Creates a commit with the files of a commit or tree. `date` is in seconds since 1970.
+    ///
+    /// # Errors
+    /// As [`Repository::commit`].
+    pub fn commit_of_tree(
+        &self,
+        files: &ObjectId,
+        parents: &[&ObjectId],
+        message: &str,
+        date: i64,
+    ) -> Result<ObjectId, GitError> {
+        let fallback_author = &CommitAuthor::countersign();
+        let address = Address::Configured;
+        self.write_commit(files, &Header { parents, fallback_author, address, message, date })
+    }
+
+    /// Whether `commit.gpgsign` is enabled.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn signs_commits(&self) -> Result<bool, GitError> {
+        Ok(is_true(self.config_values(&[SIGNS])?.get(SIGNS)))
+    }
+
+    fn commit_edits(
+        &self,
+        new: &NewCommit<'_>,
+        address: Address,
+    ) -> Result<CreatedCommit, GitError> {
+        let CreatedCommit { commit: draft, blobs } = self.write_files(new)?;
+        let header = Header {
+            parents: new.parent.as_slice(),
+            fallback_author: &new.author,
+            address,
+            message: &new.message,
+            date: (self.environment.clock)().unix_seconds(),
+        };
+        Ok(CreatedCommit { commit: self.write_commit(&draft, &header)?, blobs })
+    }
+
+    /// Writes the blobs and trees, with a draft of the commit. `fast-import` needs one process for all
+    /// of them, but knows nothing of identities and signatures.
+    fn write_files(&self, new: &NewCommit<'_>) -> Result<CreatedCommit, GitError> {
+        let stream = fast_import_stream(new, &self.null_id())?;
+        let arguments = ["fast-import", "--quiet", "--done"];
+        let answer = self.run(GitCommand::new("git fast-import", &arguments).stdin(stream))?;
         let puts = new.edits.iter().filter(|edit| matches!(edit, Edit::Put { .. })).count();
         answer.parse(|bytes| {
             let lines = str::from_utf8(bytes).ok()?.lines();
@@ -91,37 +168,39 @@ impl Repository {
         })
     }
 
-    /// Whether `commit.gpgsign` is enabled.
-    ///
-    /// # Errors
-    /// [`GitError`].
-    pub fn signs_commits(&self) -> Result<bool, GitError> {
-        const NAME: &str = "commit.gpgsign";
-        let value = self.config_values(&[NAME])?.remove(NAME).unwrap_or_default();
-        Ok(["true", "yes", "on", "1"].contains(&value.to_lowercase().as_str()))
-    }
+    /// Makes every commit that is pushed.
+    fn write_commit(&self, files: &ObjectId, header: &Header<'_>) -> Result<ObjectId, GitError> {
+        let mut settings = self.config_values(&[USER_NAME, USER_EMAIL, SIGNS])?;
+        settings.retain(|_, value| !value.is_empty());
+        let signs = is_true(settings.get(SIGNS));
+        let description = if signs { SIGNING } else { "git commit-tree" };
+        let mut call = GitCommand::new(description, &[]).with_date(header.date);
 
-    /// Creates a signed copy of a commit, using `gpg.format` and `user.signingkey`.
-    ///
-    /// # Errors
-    /// [`GitError`], including if the signing program fails. There is no passphrase prompt.
-    pub fn sign_commit(
-        &self,
-        commit: &ObjectId,
-        new: &NewCommit<'_>,
-    ) -> Result<ObjectId, GitError> {
-        let NewCommit { parent, edits: _, author, message } = new;
-        let (name, address) =
-            (format!("user.name={}", author.name), format!("user.email={}", author.address));
-        let tree = format!("{commit}^{{tree}}");
-        let mut arguments = vec!["-c", &name, "-c", &address, "commit-tree", "--gpg-sign"];
-        for parent in parent.iter() {
-            arguments.extend(["-p", parent.as_str()]);
+        // Git would guess from the machine's name, or fail. It prefers its variables, `author.*` and
+        // `committer.*` to these two settings.
+        let CommitAuthor { name, address } = header.fallback_author;
+        let address = self.environment.variable("EMAIL").unwrap_or(address);
+        for (setting, fallback) in [(USER_NAME, name.as_str()), (USER_EMAIL, address)] {
+            if !settings.contains_key(setting) {
+                call = call.argument("-c").argument(format!("{setting}={fallback}"));
+            }
         }
-        arguments.push(&tree);
-        let call = GitCommand::new("git commit-tree --gpg-sign", &arguments);
-        let answer = self.run(call.stdin(format!("{}\n", message.trim_end()).into_bytes()))?;
-        answer.parse(|bytes| String::from_utf8_lossy(bytes).trim().parse().ok())
+        if header.address == Address::IgnoredByBots && !signs {
+            call = call.with_address(COMMIT_ADDRESS);
+        }
+
+        call = call.argument("commit-tree");
+        if signs {
+            call = call.argument("--gpg-sign").with_login();
+        }
+        for parent in header.parents {
+            call = call.argument("-p").argument(parent.as_str());
+        }
+        let mut message = header.message.to_owned();
+        message.retain(|c| c == '\n' || !c.is_control());
+        let call = call.argument(format!("{files}^{{tree}}"));
+        let answer = self.run(call.stdin(format!("{}\n", message.trim_end()).into()))?;
+        answer.into_text()?.trim_end().parse()
     }
 
     /// Deletes a local ref regardless of its current value.
@@ -137,9 +216,13 @@ impl Repository {
     }
 }
 
+fn is_true(setting: Option<&String>) -> bool {
+    setting.is_some_and(|value| ["true", "yes", "on", "1"].contains(&value.to_lowercase().as_str()))
+}
+
 /// Builds the input for `git fast-import`.
-fn fast_import_stream(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<Vec<u8>, GitError> {
-    let NewCommit { parent, edits, author, message } = new;
+fn fast_import_stream(new: &NewCommit<'_>, zero: &str) -> Result<Vec<u8>, GitError> {
+    let NewCommit { parent, edits, .. } = new;
     let mut to = b"feature get-mark\nfeature done\n".to_vec();
     let mut mark = 1_usize;
     let mut changes = Vec::new();
@@ -164,16 +247,8 @@ fn fast_import_stream(new: &NewCommit<'_>, seconds: i64, zero: &str) -> Result<V
     }
     // A temporary ref: it is reset before `fast-import` writes any refs.
     let name = "refs/countersign/new";
-    let plain = |text: &str| -> String {
-        text.chars().map(|c| if c.is_control() || "<>".contains(c) { '-' } else { c }).collect()
-    };
-    let person = format!("{} <{}> {seconds} +0000", plain(&author.name), plain(&author.address));
-    let whole = |c: char| c == '\n' || !c.is_control();
-    let message: String = message.chars().filter(|c| whole(*c)).collect();
-    let message = format!("{}\n", message.trim_end());
     let mut line = |text: &str| to.extend_from_slice(text.as_bytes());
-    line(&format!("commit {name}\nmark :1\nauthor {person}\ncommitter {person}\n"));
-    line(&format!("data {}\n{message}\n", message.len()));
+    line(&format!("commit {name}\nmark :1\ncommitter draft <> 0 +0000\ndata 0\n"));
     if let Some(parent) = parent {
         line(&format!("from {parent}\n"));
     }

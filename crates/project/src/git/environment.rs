@@ -1,5 +1,5 @@
-//! The environment and settings that make git behave consistently, never prompt, and run no code
-//! from the clone.
+//! The environment and settings that make git behave consistently, prompt only where a person can
+//! answer, and run no code from the clone.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -20,17 +20,23 @@ pub struct GitEnvironment {
     pub environment: Vec<(OsString, OsString)>,
     /// How long one run may take.
     pub timeout: Duration,
+    /// Whether a person is at the terminal, whom Git and SSH may ask for a password or passphrase.
+    pub may_prompt: bool,
     /// Returns true after an interrupt, which terminates git.
     pub interrupted: Arc<dyn Fn() -> bool + Send + Sync>,
     /// The clock for commit timestamps.
     pub clock: Arc<dyn Fn() -> Instant + Send + Sync>,
 }
 
-/// The `GIT_` variables that are passed through: transport, authentication and configuration. Those
+/// The `GIT_` variables that are passed through: transport, identity and configuration. Those
 /// that select a repository, index or object store are dropped.
-const INHERITED_VARS: [&str; 15] = [
+const INHERITED_VARS: [&str; 20] = [
     "GIT_ALLOW_PROTOCOL",
     "GIT_ASKPASS",
+    "GIT_AUTHOR_EMAIL",
+    "GIT_AUTHOR_NAME",
+    "GIT_COMMITTER_EMAIL",
+    "GIT_COMMITTER_NAME",
     "GIT_CONFIG_COUNT",
     "GIT_CONFIG_GLOBAL",
     "GIT_CONFIG_NOSYSTEM",
@@ -44,22 +50,22 @@ const INHERITED_VARS: [&str; 15] = [
     "GIT_SSH",
     "GIT_SSH_COMMAND",
     "GIT_SSH_VARIANT",
+    TERMINAL_PROMPT,
 ];
 /// Prefixes of further variables that are passed through.
 const INHERITED_PREFIXES: [&str; 5] =
     ["GIT_CONFIG_KEY_", "GIT_CONFIG_VALUE_", "GIT_HTTP_", "GIT_PROXY_SSL_", "GIT_SSL_"];
 
 /// Variables set for every run.
-const FORCED_VARS: [(&str, &str); 4] = [
-    ("LC_ALL", "C"),
-    ("GIT_TERMINAL_PROMPT", "0"),
-    ("GIT_NO_REPLACE_OBJECTS", "1"),
-    ("GIT_OPTIONAL_LOCKS", "0"),
-];
+const FORCED_VARS: [(&str, &str); 3] =
+    [("LC_ALL", "C"), ("GIT_NO_REPLACE_OBJECTS", "1"), ("GIT_OPTIONAL_LOCKS", "0")];
+
+/// With the value 0, git does not ask for a password.
+const TERMINAL_PROMPT: &str = "GIT_TERMINAL_PROMPT";
 
 /// Defaults that make ssh fail immediately instead of prompting on a terminal that its process
 /// group cannot read.
-const DEFAULT_VARS: [(&str, &str); 2] =
+const NO_SSH_PROMPT: [(&str, &str); 2] =
     [("SSH_ASKPASS", "false"), ("SSH_ASKPASS_REQUIRE", "force")];
 
 /// Settings that override all configuration files. Hooks, fsmonitor and maintenance are meant for
@@ -96,8 +102,14 @@ impl GitEnvironment {
         files.find(runs).unwrap_or_else(|| self.program.clone())
     }
 
-    /// The environment variables to pass to git.
-    pub(super) fn child_env(&self) -> Vec<(OsString, OsString)> {
+    /// The value of one of the user's variables, unless it is empty.
+    pub(super) fn variable(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.environment.iter().find(|(known, _)| known == name)?;
+        value.to_str().filter(|value| !value.is_empty())
+    }
+
+    /// The environment variables to pass to git, which may or may not use the terminal.
+    pub(super) fn child_env(&self, has_terminal: bool) -> Vec<(OsString, OsString)> {
         let mut found = Vec::new();
         for (name, value) in &self.environment {
             let text = name.to_string_lossy();
@@ -117,9 +129,13 @@ impl GitEnvironment {
             }
             found.push((name.clone(), value));
         }
-        for (name, value) in DEFAULT_VARS {
-            if !found.iter().any(|(known, _)| known == name) {
-                found.push((name.into(), value.into()));
+        if !has_terminal {
+            found.retain(|(name, _)| name != TERMINAL_PROMPT);
+            found.push((TERMINAL_PROMPT.into(), "0".into()));
+            for (name, value) in NO_SSH_PROMPT {
+                if !found.iter().any(|(known, _)| known == name) {
+                    found.push((name.into(), value.into()));
+                }
             }
         }
         found.extend(FORCED_VARS.map(|(name, value)| (name.into(), value.into())));
@@ -146,6 +162,7 @@ mod tests {
             program: "git".into(),
             environment: given.iter().map(|(name, value)| (name.into(), value.into())).collect(),
             timeout: Duration::from_secs(1),
+            may_prompt: false,
             interrupted: Arc::new(|| false),
             clock: Arc::new(crate::clock::now),
         }
@@ -180,7 +197,7 @@ mod tests {
             ("GIT_ALLOW_PROTOCOL", "https:ext:ssh"),
             ("SSH_ASKPASS", "ask"),
         ];
-        let mut found = git_environment(&given).child_env();
+        let mut found = git_environment(&given).child_env(false);
         found.sort();
         let mut expected = [
             ("HOME", "/h"),

@@ -82,6 +82,16 @@ impl GitError {
         self.says("does not support --atomic")
     }
 
+    /// Whether SSH has accepted the host's key, and could not sign in.
+    pub fn is_ssh_login_refused(&self) -> bool {
+        self.says("Permission denied (")
+    }
+
+    /// Whether one of the clone and the remote uses SHA-1, and the other SHA-256.
+    pub fn is_other_object_format(&self) -> bool {
+        self.says("mismatched algorithms")
+    }
+
     /// The status with which an HTTP server refused a request.
     pub fn http_status(&self) -> Option<u16> {
         let Self::Failed { words, .. } = self else { return None };
@@ -95,7 +105,11 @@ impl GitError {
             || self.says("Could not read from remote repository")
             || self.says("could not read Username")
             || self.says("Authentication failed");
-        if is_about_remote {
+        if matches!(self, Self::Failed { what, .. } if what == super::commit::SIGNING) {
+            "`commit.gpgsign` is on, so check that `git commit` can sign here; without a terminal, the key must be in its agent"
+        } else if self.is_ssh_login_refused() {
+            "check your login for the remote: `git ls-remote`; without a terminal, a key with a passphrase must be in the agent: `ssh-add`"
+        } else if is_about_remote {
             "check the network and your login for the remote: `git ls-remote`"
         } else {
             "check that git works here: `git status`"

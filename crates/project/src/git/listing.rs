@@ -52,6 +52,18 @@ impl Repository {
         Self::open(folder, environment)
     }
 
+    /// Replaces an empty repository of [`Repository::create_in`] with one that has the other of the
+    /// object formats SHA-1 and SHA-256. The caller has removed its `.git`.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn recreate_in_other_format(&self) -> Result<Self, GitError> {
+        let format = if self.id_len == 40 { "sha256" } else { "sha1" };
+        let arguments = ["init", "--quiet", "--template=", "--object-format", format];
+        self.run(GitCommand::new("git init", &arguments))?.into_stdout()?;
+        Self::open(&self.folder, self.environment.clone())
+    }
+
     /// Commits every file of a disposable work tree, ignored or not.
     ///
     /// # Errors

@@ -1,9 +1,9 @@
 //! What a repository without a checkout needs in order to follow a branch and pass it on.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 use super::run::GitCommand;
-use super::{Commit, CommitAuthor, Difference, GitError, ObjectId, Repository};
+use super::{Commit, Difference, GitError, ObjectId, Repository};
 use crate::files::Scratch;
 
 impl Repository {
@@ -60,37 +60,6 @@ impl Repository {
         self.run(update.with_index(&index).stdin(entries.into()))?.into_stdout()?;
         let write = GitCommand::new("git write-tree", &["write-tree"]).with_index(&index);
         self.run(write)?.into_text()?.trim_end().parse()
-    }
-
-    /// Writes an unreferenced commit of the files of a commit or tree. It is signed, by the configured
-    /// user, if `commit.gpgsign` is on. `date` is in seconds since 1970.
-    ///
-    /// # Errors
-    /// [`GitError`].
-    pub fn commit_of_tree(
-        &self,
-        files: &ObjectId,
-        parents: &[&ObjectId],
-        message: &str,
-        date: i64,
-    ) -> Result<ObjectId, GitError> {
-        let tree = self.tree_of(files)?;
-        let mut call = GitCommand::new("git commit-tree", &["commit-tree"]);
-        let mut user = BTreeMap::new();
-        if self.signs_commits()? {
-            call = call.argument("--gpg-sign");
-            user = self.config_values(&["user.name", "user.email"])?;
-        }
-        for parent in parents {
-            call = call.argument("-p").argument(parent.as_str());
-        }
-        let own = CommitAuthor::countersign();
-        let author = CommitAuthor {
-            name: user.remove("user.name").unwrap_or(own.name),
-            address: user.remove("user.email").unwrap_or(own.address),
-        };
-        let call = call.argument(tree.as_str()).with_author(&author, date);
-        self.run(call.stdin(format!("{message}\n").into()))?.into_text()?.trim_end().parse()
     }
 
     /// The YAML files of a commit or tree that contain one of `words`, each with its text.

@@ -1,5 +1,6 @@
-//! All access to the `git` program. Each run has time and output limits, runs no hooks, never
-//! prompts, and changes only what the caller specifies. Credentials are redacted from its messages.
+//! All access to the `git` program. Each run has time and output limits, runs no hooks, and
+//! changes only what the caller specifies. Credentials are redacted from its messages. Only fetches,
+//! pushes and signatures may prompt, and only at a terminal.
 //!
 //! Works with git 2.39 and newer.
 
@@ -27,6 +28,7 @@ mod run;
 mod redact;
 mod environment;
 mod submodules;
+mod transport;
 mod version;
 
 use std::collections::HashMap;
@@ -36,7 +38,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 pub use autocrlf::AutoCrlf;
 pub use branches::RemoteRefs;
 pub use checkout::WorkTreeLocation;
-pub use commit::{COMMIT_ADDRESS, CommitAuthor, CreatedCommit, Edit, NewCommit};
+pub use commit::{COMMIT_ADDRESS, CommitAuthor, CreatedCommit, Edit, NewCommit, REFUSED_PUSH_HINT};
 pub use differences::{Difference, Entry, MergeOutcome, MergedTree};
 pub use environment::GitEnvironment;
 pub use error::GitError;
@@ -46,6 +48,7 @@ pub use name::{ObjectId, RefName, Remote};
 pub use object::{EntryKind, TreeEntry};
 pub use redact::redact_urls;
 pub use remote::{Depth, PushError, RefPushStatus, RefUpdate, Refspec};
+pub use transport::HttpSettings;
 pub use walk::Commit;
 
 use run::{GitCommand, GitOutput};
@@ -109,6 +112,13 @@ impl Repository {
         let surroundings =
             GitEnvironment { interrupted: Arc::new(|| false), ..self.environment.clone() };
         Self { environment: surroundings, ..self.clone() }
+    }
+
+    /// A handle that fails where Git or SSH would ask something.
+    #[must_use]
+    pub fn without_prompts(&self) -> Self {
+        let environment = GitEnvironment { may_prompt: false, ..self.environment.clone() };
+        Self { environment, ..self.clone() }
     }
 
     /// The same repository, with another time limit for each run.

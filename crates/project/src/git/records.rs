@@ -58,9 +58,8 @@ impl Repository {
             remote.as_str(),
         ];
         arguments.extend(refspecs.iter().map(String::as_str));
-        self.run(GitCommand::new(format!("git fetch from {remote}"), &arguments))?
-            .into_stdout()
-            .map(drop)
+        let call = GitCommand::new(format!("git fetch from {remote}"), &arguments);
+        self.run(call.with_login())?.into_stdout().map(drop)
     }
 
     /// The commit of each local ref below a prefix, by the rest of its name.
@@ -92,7 +91,7 @@ impl Repository {
         let lease = format!("--force-with-lease={name}:{expected}");
         let arguments = ["push", "--quiet", "--no-verify", &lease, "--", remote.as_str()];
         let call = GitCommand::new(format!("git push to {remote}"), &arguments);
-        self.run(call.argument(format!(":{name}")))?.into_stdout().map(drop)
+        self.run(call.argument(format!(":{name}")).with_login())?.into_stdout().map(drop)
     }
 
     /// Points a local ref at a commit, regardless of its current value.

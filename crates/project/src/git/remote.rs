@@ -116,7 +116,7 @@ impl Repository {
         for Refspec { from, to } in refs {
             call = call.argument(format!("+{from}:{to}"));
         }
-        self.run(call)?.into_stdout().map(|_| ())
+        self.run(call.with_login())?.into_stdout().map(|_| ())
     }
 
     /// Updates each remote ref only if it has its expected value; with `atomic`, all or none.
@@ -148,7 +148,7 @@ impl Repository {
         for RefUpdate { name, new, .. } in updates {
             call = call.argument(format!("{new}:{name}"));
         }
-        let answer = self.run(call).map_err(|error| match error {
+        let answer = self.run(call.with_login()).map_err(|error| match error {
             GitError::Program { .. } | GitError::Name { .. } => PushError::NotSent(error),
             GitError::Failed { .. }
             | GitError::Timeout { .. }

@@ -2,10 +2,12 @@
 //! normally and left it running on purpose.
 
 use std::ffi::OsString;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::ExitStatus;
 
-use super::commit::CommitAuthor;
+use rustix::process::Signal;
+
 use super::environment::GitEnvironment;
 use super::error::GitError;
 use super::name::check_path;
@@ -25,6 +27,8 @@ pub(super) struct GitCommand {
     max_output: u64,
     /// Variables that the user's environment cannot set, such as that for another index.
     variables: Vec<(&'static str, OsString)>,
+    /// Whether it may need a password, a passphrase or a PIN.
+    needs_login: bool,
 }
 
 /// The output of a finished git command.
@@ -48,6 +52,7 @@ impl GitCommand {
             stdin: Vec::new(),
             max_output: MAX_STDOUT_BYTES,
             variables: Vec::new(),
+            needs_login: false,
         }
     }
 
@@ -73,17 +78,25 @@ impl GitCommand {
         self
     }
 
-    /// Sets the author and committer of a new commit, and its date in seconds since 1970.
-    pub(super) fn with_author(mut self, author: &CommitAuthor, date: i64) -> Self {
-        let date = format!("@{date} +0000");
-        self.variables.extend([
-            ("GIT_AUTHOR_NAME", (&author.name).into()),
-            ("GIT_AUTHOR_EMAIL", (&author.address).into()),
-            ("GIT_AUTHOR_DATE", (&date).into()),
-            ("GIT_COMMITTER_NAME", (&author.name).into()),
-            ("GIT_COMMITTER_EMAIL", (&author.address).into()),
-            ("GIT_COMMITTER_DATE", (&date).into()),
-        ]);
+    /// Lets the command prompt, if a person is at the terminal.
+    pub(super) fn with_login(mut self) -> Self {
+        self.needs_login = true;
+        self
+    }
+
+    /// Sets the address of a new commit's author and committer.
+    pub(super) fn with_address(mut self, address: &str) -> Self {
+        for name in ["GIT_AUTHOR_EMAIL", "GIT_COMMITTER_EMAIL"] {
+            self.variables.push((name, address.into()));
+        }
+        self
+    }
+
+    /// Sets the date of a new commit, in seconds since 1970.
+    pub(super) fn with_date(mut self, date: i64) -> Self {
+        for name in ["GIT_AUTHOR_DATE", "GIT_COMMITTER_DATE"] {
+            self.variables.push((name, format!("@{date} +0000").into()));
+        }
         self
     }
 
@@ -108,13 +121,27 @@ impl GitCommand {
         folder: &Path,
         environment: &GitEnvironment,
     ) -> Result<GitOutput, GitError> {
+        let again = self.has_terminal(environment).then(|| self.clone());
         let mut output = self.run_once(folder, environment)?;
+        // Ctrl-C also ends a git that has the terminal, even if it records work that must be recorded.
+        if let Some(again) = again
+            && output.status.signal() == Some(Signal::INT.as_raw())
+        {
+            if (environment.interrupted)() {
+                return Err(GitError::Interrupted(output.description));
+            }
+            output = again.run_once(folder, environment)?;
+        }
         // These are Git's codes for an option or a value that it does not know. Asking for the version
         // only now saves a process in every other run.
         if matches!(output.code, Some(128 | 129)) {
             output.stderr_lines.extend(environment.outdated_version());
         }
         Ok(output)
+    }
+
+    fn has_terminal(&self, environment: &GitEnvironment) -> bool {
+        self.needs_login && environment.may_prompt
     }
 
     /// Runs the command without looking for the cause of a failure.
@@ -124,9 +151,13 @@ impl GitCommand {
         environment: &GitEnvironment,
     ) -> Result<GitOutput, GitError> {
         let started = std::time::Instant::now();
-        let Self { description: what, arguments, stdin, max_output: most, variables } = self;
+        let has_terminal = self.has_terminal(environment);
+        let Self { description: what, arguments, stdin, max_output: most, variables, .. } = self;
         let mut command = subprocess::command(environment.resolve_program(), &[]);
-        command.envs(environment.child_env()).envs(variables);
+        if has_terminal {
+            subprocess::share_terminal(&mut command);
+        }
+        command.envs(environment.child_env(has_terminal)).envs(variables);
         command.args(GitEnvironment::options()).args(arguments).current_dir(folder);
         let (timeout, interrupted) = (environment.timeout, &|| (environment.interrupted)());
         match subprocess::run(

@@ -11,6 +11,7 @@ use countersign_core::trust::envelope::{Envelope, SealError, seal};
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::sign::Sign as _;
 use countersign_project::custody::agent::{Agent, AgentError};
+use countersign_project::custody::signer::{KeySearchPaths, KeySpec, find_keys};
 use countersign_project::files::FileError;
 
 use crate::support::ssh_agent::SshAgent;
@@ -126,6 +127,24 @@ fn answers(folder: &Path, name: &str, answer: Vec<u8>, slow: Option<Duration>) -
 
 fn string(text: &[u8]) -> Vec<u8> {
     [&u32::try_from(text.len()).unwrap().to_be_bytes()[..], text].concat()
+}
+
+#[test]
+fn a_security_key_is_found_in_the_agent_unless_it_has_a_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let point = public(1).to_blob().split_off(19);
+    let blob = [string(b"sk-ssh-ed25519@openssh.com"), string(&point), string(b"ssh:")].concat();
+    let key = PublicKey::from_blob(&blob).unwrap();
+    let list = string(&[vec![12, 0, 0, 0, 1], string(&blob), string(b"")].concat());
+    let socket = answers(folder.path(), "agent", list, None);
+    let places = KeySearchPaths { ssh: Some(folder.path()), agent: Some(&socket) };
+    let location = || find_keys(places).unwrap().candidates.pop().unwrap().location;
+    let handle = folder.path().join("id_ed25519_sk");
+    std::fs::write(handle.with_extension("pub"), key.to_openssh()).unwrap();
+    assert_eq!(location(), KeySpec::Agent(key.fingerprint()));
+    assert_eq!(places.agent_with(&key), Some(socket.clone()));
+    std::fs::write(&handle, "").unwrap();
+    assert_eq!(location(), KeySpec::File(handle));
 }
 
 #[test]

@@ -63,8 +63,6 @@ fn a_commit_touches_no_branch_no_index_and_no_file() {
     std::fs::write(folder.join("README"), "changed\n").unwrap();
     std::fs::write(folder.join("staged"), "").unwrap();
     git(&folder, &["add", "staged"]);
-    git(&folder, &["config", "commit.gpgsign", "true"]);
-    git(&folder, &["config", "gpg.program", "false"]);
     let state = || {
         let index = std::fs::read(folder.join(".git/index")).unwrap();
         (index, git(&folder, &["status", "--porcelain"]), git(&folder, &["for-each-ref"]))
@@ -81,6 +79,38 @@ fn a_commit_touches_no_branch_no_index_and_no_file() {
     assert_eq!(repository.resolve(&branch).unwrap(), None);
     assert_eq!(state(), before);
     assert_eq!(repository.head_branch().unwrap(), Some(RefName::branch("main").unwrap()));
+}
+
+#[test]
+fn a_commit_has_the_identity_and_the_signature_of_git_commit() {
+    let server = Server::new();
+    let folder = server.clone("one", &[]);
+    let key = crate::support::trust::keygen(&folder, "key", &["-t", "ed25519", "-N", ""]);
+    let mut environment = server.git_environment();
+    environment.environment.push(("GIT_COMMITTER_EMAIL".into(), "job@shop.test".into()));
+    let repository = Repository::open(&folder, environment).unwrap();
+    git(&folder, &["config", "user.email", "erin@shop.test"]);
+    git(&folder, &["config", "author.name", "Erin"]);
+    let shown = |commit: &ObjectId| {
+        let people = git(&folder, &["log", "-1", "--format=%an %ae %cn %ce", commit.as_str()]);
+        (people, git(&folder, &["cat-file", "commit", commit.as_str()]).contains("SSH SIGNATURE"))
+    };
+    let configured = "Erin erin@shop.test countersign job@shop.test".to_owned();
+    let ignored = "Erin countersign@localhost countersign countersign@localhost".to_owned();
+    let new = new(None, vec![put("a", b"1")]);
+    assert_eq!(shown(&repository.commit(&new).unwrap().commit), (configured.clone(), false));
+    assert_eq!(shown(&repository.commit_ignored_by_bots(&new).unwrap().commit), (ignored, false));
+
+    git(&folder, &["config", "commit.gpgsign", "true"]);
+    git(&folder, &["config", "gpg.format", "ssh"]);
+    assert!(repository.commit(&new).unwrap_err().hint().contains("commit.gpgsign"));
+    git(&folder, &["config", "user.signingkey", key.to_str().unwrap()]);
+    let edited = repository.commit(&new).unwrap().commit;
+    let for_bots = repository.commit_ignored_by_bots(&new).unwrap().commit;
+    let copied = repository.commit_of_tree(&edited, &[], "Copy", 0).unwrap();
+    for commit in [edited, for_bots, copied] {
+        assert_eq!(shown(&commit), (configured.clone(), true));
+    }
 }
 
 #[test]

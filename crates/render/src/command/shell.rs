@@ -168,18 +168,43 @@ fn sandbox(bubblewrap: PathBuf, work_dir: &Path, engine: &Engine) -> Sandbox {
     sandbox
 }
 
-/// A folder of the `PATH`, and what its programs need: the libraries beside it, as Node.js and Python
-/// have them, and the files that its symlinks lead to.
+/// A folder of the `PATH`, and what its programs need: the files that its symlinks lead to, and the
+/// virtual environments of Python that those are in, as pipx installs them.
 fn program_paths(folder: PathBuf) -> Vec<PathBuf> {
-    let mut paths = vec![folder.clone()];
-    if folder.ends_with("bin") {
-        paths.extend(["lib", "libexec"].map(|name| folder.with_file_name(name)));
-    }
+    let mut paths = with_libraries(&folder);
+    paths.extend(virtual_environment(&folder));
     for entry in folder.read_dir().into_iter().flatten().flatten() {
         if entry.file_type().is_ok_and(|kind| kind.is_symlink()) && entry.path().is_file() {
-            paths.push(real_path(&entry.path()));
+            let program = real_path(&entry.path());
+            paths.extend(program.parent().into_iter().flat_map(virtual_environment));
+            paths.push(program);
         }
     }
+    paths
+}
+
+/// A folder of programs, and the libraries beside it, as Node.js and Python have them.
+fn with_libraries(folder: &Path) -> Vec<PathBuf> {
+    let mut paths = vec![folder.to_owned()];
+    if folder.ends_with("bin") {
+        paths.extend(["lib", "lib64", "libexec"].map(|name| folder.with_file_name(name)));
+    }
+    paths
+}
+
+/// The parts of the virtual environment that has this folder of programs, and of the Python that it
+/// was made from. Empty for another folder. Source: PEP 405.
+fn virtual_environment(programs: &Path) -> Vec<PathBuf> {
+    let settings = programs.with_file_name("pyvenv.cfg");
+    let Ok(text) = std::fs::read_to_string(&settings) else { return Vec::new() };
+    let mut paths = with_libraries(programs);
+    paths.push(settings);
+    for (name, value) in text.lines().filter_map(|line| line.split_once('=')) {
+        if name.trim() == "home" {
+            paths.extend(with_libraries(Path::new(value.trim())));
+        }
+    }
+    paths.extend(real_path(&programs.join("python")).parent().into_iter().flat_map(with_libraries));
     paths
 }
 

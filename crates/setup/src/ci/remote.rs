@@ -3,6 +3,7 @@
 use countersign_change::request::{RemoteBranches, RequestError, WorkTree};
 use countersign_commands::ledger::open::git_environment;
 use countersign_commands::ledger::selection::LedgerSelection;
+use countersign_commands::pull_requests::web_address::web_address;
 use countersign_core::document::exit_code::Code;
 use countersign_core::trust::root::{MAX_BYTES, TrustRoot};
 use countersign_project::config::{Config, Ledger};
@@ -12,7 +13,6 @@ use countersign_terminal::session::Session;
 
 use super::approvers;
 use crate::GIT_TIMEOUT;
-use crate::pipeline;
 
 /// What the remote `origin` says, before anything is changed.
 pub(super) struct Remote {
@@ -40,7 +40,7 @@ impl Remote {
         let tree = WorkTree::discover(&session.directory, &environment).map_err(fault)?;
         let (repository, listed) = (tree.repository(), RemoteBranches::list(&tree).map_err(fault)?);
         let address = repository.address(&listed.remote).map_err(|error| fault(error.into()))?;
-        let url = pipeline::web_address(&address).unwrap_or_default();
+        let url = web_address(&address, repository).unwrap_or_default();
         let (branch, tip) = match listed.protected() {
             Ok(found) => {
                 repository

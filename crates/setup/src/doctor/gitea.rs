@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::Findings;
 use super::api::{Expected, check_deploy_keys, names};
 use crate::host::{Api, ApiError, at, encode, items};
-use crate::pipeline::{GITEA_CHECK, MERGED_BRANCH};
+use crate::pipeline::{GITEA_CHECK, MERGED_BRANCH, mark_subject};
 
 pub(super) fn check(
     api: &Api,
@@ -97,12 +97,12 @@ pub(super) fn check(
         "jobs that only read lack a key of their own",
         again,
     );
-    let tip = |name: &str| {
-        api.get(&format!("/branches/{}", encode(name)))
-            .map(|found| at(&found, "/commit/id").clone())
-    };
+    let newest = api.get(&format!("/branches/{}", encode(branch)))?;
+    let newest = at(&newest, "/commit/id").as_str().unwrap_or_default();
+    let mark = api.get(&format!("/branches/{MERGED_BRANCH}"))?;
+    let subject = at(&mark, "/commit/message").as_str().unwrap_or_default().trim_end();
     findings.advise(
-        tip(branch)? == tip(MERGED_BRANCH)?,
+        at(&mark, "/commit/id") == newest || subject == mark_subject(newest),
         "the applier has seen the newest merge",
         "the applier has not seen the newest merge",
         "wait five minutes; then check that the applier's repository has a runner",

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use countersign_change::request::{RemoteBranches, WorkTree};
 use countersign_commands::Session;
+use countersign_commands::pull_requests::web_address::web_address;
 use countersign_commands::rules::rule_history;
 use countersign_commands::session::checkout;
 use countersign_project::git::COMMIT_ADDRESS;
@@ -136,7 +137,8 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
             &again,
         );
     }
-    let api = Api::of_user(forge, pipeline::web_address(&address), session.shared_context());
+    let api =
+        Api::of_user(forge, web_address(&address, tree.repository()), session.shared_context());
     people::check_machines(trusted, &again, findings);
     people::check_logins(trusted, forge, api.as_ref().ok(), findings);
     if let Some((path, text)) = pipeline::renovate_config(top) {

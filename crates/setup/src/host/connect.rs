@@ -1,15 +1,15 @@
-//! Finds the address of a forge's API and a token for it: a person's, or that of a job.
+//! Finds the address of a forge's API and a login for it: a person's, or that of a job.
 
 use std::sync::Arc;
 
 use countersign_commands::Context;
 use url::Url;
 
-use super::http::{Client, run_program};
+use super::http::Client;
+use super::login::{Login, NamedBy};
 use super::{Api, ApiError, repository_path};
 use crate::pipeline::Forge;
 
-const PERSONAL_TOKEN: &str = "COUNTERSIGN_FORGE_TOKEN";
 /// The variable with the token by which a job comments.
 pub const JOB_TOKEN: &str = "COUNTERSIGN_API_TOKEN";
 
@@ -21,33 +21,24 @@ impl Api {
         context: Arc<Context>,
     ) -> Result<Self, ApiError> {
         let url = context.variable("COUNTERSIGN_FORGE_URL").or(url);
-        Self::at_address(forge, &url.ok_or(ApiError::NoAddress)?, context)
+        Self::at_address(forge, &url.ok_or(ApiError::NoAddress)?, NamedBy::User, context)
     }
 
     /// The API of the repository with this web address, as the user sees it.
     pub(super) fn at_address(
         forge: Forge,
         url: &str,
+        named_by: NamedBy,
         context: Arc<Context>,
     ) -> Result<Self, ApiError> {
         let (server, path) = split_web_address(forge, url).ok_or(ApiError::NoAddress)?;
-        let personal = || context.variable(PERSONAL_TOKEN).map(|token| token_header(forge, &token));
-        // A login through the browser gives an OAuth token, which GitLab takes only as a bearer's.
-        let of_tool = || {
-            token_of_tool(forge, &server, &context)
-                .map(|token| format!("Authorization: Bearer {token}"))
-        };
-        let credential = match forge {
-            Forge::Github => of_tool().or_else(personal),
-            Forge::Gitlab | Forge::Gitea => personal().or_else(of_tool),
-        };
-        let credential = credential.unwrap_or_default();
+        let login = Login::of_user(forge, &server, named_by, &context);
         Ok(Self {
             forge,
             root: api_root(forge, &server),
+            client: Client::new(&format!("{server}/{path}"), login, context),
             server,
             repository: repository_path(forge, &path),
-            client: Client { context, credential },
         })
     }
 
@@ -64,18 +55,20 @@ impl Api {
             let forge = if root.ends_with("/api/v1") { Forge::Gitea } else { Forge::Github };
             (forge, variable("GITHUB_SERVER_URL")?, Some(root), variable("GITHUB_REPOSITORY")?)
         };
-        let credential = match variable(JOB_TOKEN) {
-            Some(token) => token_header(forge, &token),
+        let login = match variable(JOB_TOKEN) {
+            Some(token) => Login::with_token(forge, &token),
             // GitLab's own token reads merge requests, and cannot comment.
-            None if forge == Forge::Gitlab => format!("JOB-TOKEN: {}", variable("CI_JOB_TOKEN")?),
+            None if forge == Forge::Gitlab => {
+                Login::Token(format!("JOB-TOKEN: {}", variable("CI_JOB_TOKEN")?))
+            }
             None => return None,
         };
         Some(Self {
             forge,
             root: root.unwrap_or_else(|| api_root(forge, &server)),
+            client: Client::new(&format!("{server}/{path}"), login, context),
             server,
             repository: repository_path(forge, &path),
-            client: Client { context, credential },
         })
     }
 }
@@ -94,7 +87,7 @@ fn split_web_address(forge: Forge, address: &str) -> Option<(String, String)> {
     }
 }
 
-fn api_root(forge: Forge, server: &str) -> String {
+pub(super) fn api_root(forge: Forge, server: &str) -> String {
     match (forge, server.strip_prefix("https://")) {
         (Forge::Github, Some(host)) if host == "github.com" || host.ends_with(".ghe.com") => {
             format!("https://api.{host}")
@@ -103,43 +96,6 @@ fn api_root(forge: Forge, server: &str) -> String {
         (Forge::Gitlab, _) => format!("{server}/api/v4"),
         (Forge::Gitea, _) => format!("{server}/api/v1"),
     }
-}
-
-fn token_header(forge: Forge, token: &str) -> String {
-    match forge {
-        Forge::Github => format!("Authorization: Bearer {token}"),
-        Forge::Gitlab => format!("PRIVATE-TOKEN: {token}"),
-        Forge::Gitea => format!("Authorization: token {token}"),
-    }
-}
-
-/// The token that `gh` or `glab` has for this server. A checkout or a link chooses the server, so their
-/// variables count only for the host that they are meant for, and only over HTTPS.
-fn token_of_tool(forge: Forge, server: &str, context: &Context) -> Option<String> {
-    let host = server.strip_prefix("https://")?;
-    let output = match forge {
-        Forge::Github => {
-            let variable =
-                context.environment("GH_TOKEN").or_else(|| context.environment("GITHUB_TOKEN"));
-            if variable.is_some() && host == "github.com" {
-                return variable;
-            }
-            run_program("gh", &["auth", "token", "--hostname", host], "", context)?
-        }
-        Forge::Gitlab => {
-            // `glab` would answer with one of these for every host.
-            let names = ["GITLAB_TOKEN", "GITLAB_ACCESS_TOKEN", "OAUTH_TOKEN"];
-            if let Some(token) = names.into_iter().find_map(|name| context.environment(name)) {
-                let meant =
-                    context.environment("GITLAB_HOST").unwrap_or_else(|| "gitlab.com".to_owned());
-                return [host, server].contains(&meant.trim_end_matches('/')).then_some(token);
-            }
-            run_program("glab", &["config", "get", "token", "--host", host], "", context)?
-        }
-        Forge::Gitea => return None,
-    };
-    let token = String::from_utf8(output.stdout).ok()?.trim().to_owned();
-    (output.status.success() && !token.is_empty()).then_some(token)
 }
 
 #[cfg(test)]

@@ -1,18 +1,22 @@
-//! Sends the requests of an API with `curl`, which uses the same proxies and certificates as Git.
+//! Sends the requests of an API, and handles redirects, pages, rate limits and short outages.
 //!
 //! Sources: GitHub, "Best practices for using the REST API"; GitLab, "REST API"; Gitea, "API Usage".
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::sync::Arc;
 use std::time::Duration;
 
 use countersign_commands::session::checkout;
 use countersign_commands::{Context, Session};
+use countersign_project::files::Scratch;
+use countersign_project::git::HttpSettings;
 use countersign_project::subprocess::{self, Limits, Output};
 use serde_json::Value;
 use url::Url;
 
-use super::ApiError;
+use super::login::Login;
+use super::{ApiError, curl};
 
 /// How often a request is sent at most, with redirects and repetitions.
 const MAX_TRIES: u32 = 4;
@@ -20,6 +24,7 @@ const MAX_TRIES: u32 = 4;
 const MAX_WAIT_SECONDS: u64 = 120;
 /// What GitHub asks for after a secondary rate limit that names no time.
 const DEFAULT_WAIT_SECONDS: u64 = 60;
+const BODY_FILE: &str = "body";
 
 /// An HTTP method, with its body.
 #[derive(Clone, Copy)]
@@ -37,15 +42,20 @@ pub(super) struct Response {
     pub(super) body: String,
 }
 
-/// Sends requests with one credential.
+/// Sends requests with one login.
 #[derive(Clone)]
 pub(super) struct Client {
     pub(super) context: Arc<Context>,
-    /// The header with the token; empty for a stranger.
-    pub(super) credential: String,
+    pub(super) login: Login,
+    pub(super) settings: HttpSettings,
 }
 
 impl Client {
+    /// A client for the forge of the repository with this web address.
+    pub(super) fn new(repository: &str, login: Login, context: Arc<Context>) -> Self {
+        Self { settings: curl::settings_for(repository, &context), login, context }
+    }
+
     /// Returns the final response, after redirects, rate limits and short outages.
     pub(super) fn send(&self, method: Method<'_>, url: &Url) -> Result<Response, ApiError> {
         let mut url = url.clone();
@@ -89,49 +99,58 @@ impl Client {
             Method::Patch(body) => ("PATCH", Some(body)),
             Method::Put(body) => ("PUT", Some(body)),
         };
-        let mut arguments = vec!["--silent", "--show-error", "--include", "--globoff"];
-        // The header comes from the input, so that a token is no argument.
-        arguments.extend(["--no-location", "--header", "@-", "--request", name]);
-        arguments.extend(["--user-agent", concat!("countersign/", env!("CARGO_PKG_VERSION"))]);
-        arguments.extend(["--url", url.as_str()]);
-        let Some(body) = body else { return self.run_curl(&arguments) };
-
         // A comment can be longer than an argument may be.
+        let folder = body.map(|body| self.write_body(body)).transpose()?;
+        let file = folder.as_ref().map(|folder| folder.path().join(BODY_FILE));
+        let request = curl::Request { method: name, url, credential: None, body: file.as_deref() };
+        let output = match &self.login {
+            Login::Nobody => request.send(&self.settings, &self.context)?,
+            Login::Token(header) => {
+                let request = curl::Request { credential: Some(header), ..request };
+                request.send(&self.settings, &self.context)?
+            }
+            Login::Tool(tool) => tool.send(name, url, request.body, &self.context)?,
+        };
+        // `gh` and `glab` fail for a refusal. Otherwise a failure means that the answer is cut short.
+        let response = Response::parse(&String::from_utf8_lossy(&output.stdout));
+        response
+            .filter(|response| output.status.success() || response.status >= 400)
+            .ok_or_else(|| ApiError::NoAnswer(complaint(&output.stderr)))
+    }
+
+    fn write_body(&self, body: &Value) -> Result<Scratch, ApiError> {
         let not_written =
             |why: String| ApiError::NoAnswer(format!("the request cannot be written: {why}"));
         let folder = checkout::temp_folder("api", &Session::silent(&self.context))
             .map_err(|error| not_written(error.message().to_owned()))?;
         folder
-            .write("body", body.to_string().as_bytes())
+            .write(BODY_FILE, body.to_string().as_bytes())
             .map_err(|error| not_written(error.to_string()))?;
-        let file = format!("@{}", folder.path().join("body").display());
-        arguments.extend(["--header", "Content-Type: application/json", "--data-binary", &file]);
-        self.run_curl(&arguments)
-    }
-
-    fn run_curl(&self, arguments: &[&str]) -> Result<Response, ApiError> {
-        let output = run_program("curl", arguments, &self.credential, &self.context)
-            .ok_or_else(|| ApiError::NoAnswer("curl is missing, or got no answer".to_owned()))?;
-        let response = Response::parse(&String::from_utf8_lossy(&output.stdout));
-        response.filter(|_| output.status.success()).ok_or_else(|| {
-            let complaint = String::from_utf8_lossy(&output.stderr);
-            ApiError::NoAnswer(complaint.lines().next().unwrap_or("there was no answer").to_owned())
-        })
+        Ok(folder)
     }
 }
 
-/// `None` if the program cannot be started, or does not end in time.
+/// The first line of a program's errors that says something. `glab` puts a heading above it.
+fn complaint(stderr: &[u8]) -> String {
+    let text = String::from_utf8_lossy(stderr);
+    let line = text.lines().map(str::trim).find(|line| !["", "ERROR"].contains(line));
+    line.unwrap_or("there was no answer").to_owned()
+}
+
+/// Runs outside of every checkout, whose remotes and settings `gh` and `glab` would read.
 pub(super) fn run_program(
     program: &str,
     arguments: &[&str],
+    environment: &[(OsString, OsString)],
     input: &str,
     context: &Context,
-) -> Option<Output> {
-    let mut command = subprocess::command(program, &context.environment);
+) -> Result<Output, ApiError> {
+    let mut command = subprocess::command(program, environment);
     command.args(arguments).current_dir("/");
     let interrupted = &|| context.is_interrupted();
     let limits = Limits { timeout: Duration::from_secs(60), max_output: 64 << 20, interrupted };
-    subprocess::run(&mut command, &[input.as_bytes()], limits).ok()
+    subprocess::run(&mut command, &[input.as_bytes()], limits)
+        .map_err(|_| ApiError::NoAnswer(format!("{program} is missing, or got no answer")))
 }
 
 impl Response {

@@ -1,7 +1,9 @@
 //! The client for the APIs of GitHub, GitLab and Gitea.
 
 mod connect;
+mod curl;
 mod http;
+mod login;
 mod pull_requests;
 mod rerun;
 
@@ -17,6 +19,7 @@ pub use pull_requests::COMMENT_MARK;
 pub use rerun::{Rerun, rerun_check};
 
 use self::http::{Client, Method, Response};
+use self::login::Login;
 use crate::pipeline::Forge;
 
 /// A list with more pages is an error, because a part of it would pass for the whole.
@@ -29,7 +32,9 @@ pub enum ApiError {
     #[error("set COUNTERSIGN_FORGE_URL to the web address of the repository")]
     NoAddress,
     /// The user has no token.
-    #[error("sign in to `gh`, or set COUNTERSIGN_FORGE_TOKEN to an administrator's access token")]
+    #[error(
+        "sign in to `gh` or `glab`, or set COUNTERSIGN_FORGE_TOKEN to an administrator's access token"
+    )]
     NoToken,
     /// The user's token shows only a part of the settings.
     #[error("sign in as an administrator of the repository")]
@@ -137,7 +142,7 @@ impl Api {
     /// The public SSH keys of an account, as lines of `.pub` files.
     pub(crate) fn keys_of(&self, login: &str) -> Result<Vec<String>, ApiError> {
         // This page needs no token, unless the server shows nothing to strangers.
-        let stranger = Client { credential: String::new(), ..self.client.clone() };
+        let stranger = Client { login: Login::Nobody, ..self.client.clone() };
         if let Ok(url) = format!("{}/{login}.keys", self.server).parse()
             && let Ok(Response { status: 200, body, .. }) = stranger.send(Method::Get, &url)
             && !body.trim_start().starts_with('<')
@@ -176,7 +181,7 @@ impl Api {
 
     /// Fails unless the status is a success. `path` names the request in the error.
     fn send(&self, method: Method<'_>, url: &Url, path: &str) -> Result<Response, ApiError> {
-        if self.client.credential.is_empty() {
+        if matches!(self.client.login, Login::Nobody) {
             return Err(ApiError::NoToken);
         }
         let response = self.client.send(method, url)?;

@@ -44,6 +44,16 @@ impl Api {
         }
     }
 
+    /// The newest commit of a pull request, if the forge says.
+    pub fn head_of_request(&self, number: u64) -> Option<String> {
+        let (list, pointer) = match self.forge {
+            Forge::Github | Forge::Gitea => ("pulls", "/head/sha"),
+            Forge::Gitlab => ("merge_requests", "/sha"),
+        };
+        let request = self.get_existing(&format!("/{list}/{number}")).ok()?;
+        at(&request, pointer).as_str().map(str::to_owned)
+    }
+
     /// Anybody can write the mark, and could edit the review later if it went into their comment.
     fn find_own_comment(&self, list: &str) -> Result<Option<u64>, ApiError> {
         let (pointer, own_author) = match self.forge {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use countersign_commands::Context;
 use countersign_commands::approve::RequestToCheck;
+use countersign_commands::pull_requests::web_address::web_address;
 use countersign_core::document::exit_code::Code;
 use countersign_project::git::{ObjectId, Repository};
 use countersign_project::workflow_error::WorkflowError;
@@ -14,8 +15,9 @@ use serde_json::{Value, json};
 use url::Url;
 
 use super::http::Method;
+use super::login::NamedBy;
 use super::{Api, ApiError, at, items};
-use crate::pipeline::{Forge, GITEA_CHECK, find_committed, web_address};
+use crate::pipeline::{Forge, GITEA_CHECK, find_committed};
 
 /// The name of the job on GitHub and GitLab.
 const JOB: &str = "countersign";
@@ -45,18 +47,19 @@ pub fn rerun_check(
 ) -> Result<Rerun, WorkflowError> {
     let repository = tree.repository();
     let is_known = address.as_ref().is_none_or(|typed| is_known_host(typed, repository, &context));
+    let remote = repository.address(&repository.default_remote()?)?;
     let address = address.or_else(|| context.variable("COUNTERSIGN_FORGE_URL"));
-    let Some(address) =
-        address.or(web_address(&repository.address(&repository.default_remote()?)?))
-    else {
+    let Some(address) = address.or_else(|| web_address(&remote, repository)) else {
         return Ok(Rerun::NoHost);
     };
     let failure = WorkflowError::new(Code::Error, "the check could not be started");
     let (Some(forge), Some(number)) = (find_committed(repository, tip), request.number) else {
         return Err(failure.hint(format!("run it again in your pipeline at {address}")));
     };
-    let api =
-        if is_known { Api::at_address(forge, &address, context) } else { Err(ApiError::NoToken) };
+    let named_by = if is_known { NamedBy::User } else { NamedBy::Link };
+    // Git's settings for the address are those of this clone.
+    let context = Arc::new(context.with_empty_cache().in_folder(repository.folder().to_owned()));
+    let api = Api::at_address(forge, &address, named_by, context);
     let started = api.and_then(|api| api.rerun(number, &request.head));
     let Err(error) = started else { return Ok(Rerun::Started) };
     let address = address.trim_end_matches('/');
@@ -69,7 +72,7 @@ pub fn rerun_check(
             format!("re-run the check, or edit the description, at {address}/pulls/{number}")
         }
     });
-    Err(if !is_known {
+    Err(if !is_known && matches!(error, ApiError::NoToken) {
         failure.hint(format!(
             "or, to send your token to that host, set COUNTERSIGN_FORGE_URL={address}"
         ))
@@ -82,13 +85,13 @@ pub fn rerun_check(
     })
 }
 
-/// A link in a comment can name any host, and a token in a variable names none. So a token goes only to a
+/// A link in a comment can name any host, and a token in a variable names none. So such a token goes only to a
 /// host that the user has named, or for which Git has a login or SSH a known key.
 fn is_known_host(address: &str, repository: &Repository, context: &Context) -> bool {
     let origin = |text: &str| Url::parse(text).ok().map(|url| url.origin());
     let remote = repository.default_remote_url().ok().flatten().unwrap_or_default();
     context.variable("COUNTERSIGN_FORGE_URL").is_some_and(|named| origin(&named) == origin(address))
-        || remote.starts_with("ssh://")
+        || !remote.starts_with("http")
         || repository.knows_url(&remote).unwrap_or_default()
 }
 

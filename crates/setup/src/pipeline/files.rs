@@ -189,7 +189,9 @@ impl Pipeline {
         let mut values = Values::default();
         values.flags.insert(forge.name());
         values.flags.extend(self.has_drift_job.then_some("drift"));
-        values.flags.extend((needs.has_modules || needs.has_commands).then_some("sandbox"));
+        if needs.has_modules || needs.has_commands {
+            values.flags.extend(["sandbox", "installs"]);
+        }
         values.flags.extend(needs.has_modules_job().then_some("modules"));
         if needs.has_records_in_refs {
             values.flags.insert("refs");
@@ -208,6 +210,7 @@ impl Pipeline {
         values.set("APP_TOKEN", APP_TOKEN);
         values.set("MERGED", MERGED_BRANCH);
         values.set("MARK", mark_ref(*forge));
+        values.set("MARK_SUBJECT", super::mark_subject("$tip"));
         values.set("READ_ENVIRONMENT", READ_ENVIRONMENT);
         values.set("STAGE", serde_json::json!(stage).to_string());
         values.set("INSTALL", install_path(folder));
@@ -280,7 +283,9 @@ impl Pipeline {
 
     fn set_programs(&self, values: &mut Values) {
         let tools = &self.needs.tools;
-        values.flags.extend(tools.iter().flat_map(|tool| [tool.name, "tools", "downloads"]));
+        values
+            .flags
+            .extend(tools.iter().flat_map(|tool| [tool.name, "tools", "downloads", "installs"]));
         let words = |all: bool| -> String {
             tools
                 .iter()

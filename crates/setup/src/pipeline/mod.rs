@@ -4,6 +4,7 @@
 mod files;
 mod forge;
 pub(crate) mod gitlab;
+mod mark;
 mod needs;
 mod neighbours;
 mod program;
@@ -19,8 +20,10 @@ pub(crate) use files::{
     GITEA_CHECK, GITLAB_FILE, MERGED_BRANCH, Pipeline, READ_ENVIRONMENT, check_path,
     find_committed, find_installed, is_generated, pinned,
 };
+pub(crate) use forge::Forge;
 pub use forge::is_login;
-pub(crate) use forge::{Forge, web_address};
+pub(crate) use mark::mark_subject;
+pub use mark::{is_mark_behind, mark_commit};
 pub(crate) use needs::{Credential, Needs, Tool, ledgers};
 pub(crate) use neighbours::{RENOVATE_SETTING, code_owners, read_text, renovate_config};
 pub(crate) use program::{PROGRAM_REFS, Program};

@@ -202,10 +202,8 @@ fn shallow_single_branch_and_partial_clones_have_the_whole_ledger() {
 fn a_repository_of_sha256_and_a_user_without_a_name_write_too() {
     let server = Server::with_object_format("sha256");
     let (clone, ledger) = made(&server);
-    // Nobody has configured who they are, and signing would need a key.
-    git(&clone, &["config", "commit.gpgsign", "true"]);
+    // Nobody has configured who they are.
     git(&clone, &["config", "user.useConfigOnly", "true"]);
-    git(&clone, &["config", "gpg.program", "false"]);
     drop(locked(&ledger, "main", plan("a"), false));
     assert_eq!(server.tip(BRANCH).len(), 64);
     assert_eq!(found(&server.clone("other", &[]), &server).unwrap().locks().unwrap().len(), 1);

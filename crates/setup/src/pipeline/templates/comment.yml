@@ -41,8 +41,7 @@ jobs:
 #end
         shell: bash
         env:
-          BASE: ${{ github.event.pull_request.base.ref }}
           COUNTERSIGN_API_TOKEN: ${{ github.token }}
         run: |
           export PATH="$RUNNER_TEMP/bin:$PATH"
-          @COUNTERSIGN@ diff "origin/$BASE...HEAD" --download -o markdown | countersign ci comment
+          @COUNTERSIGN@ diff --download -o markdown | countersign ci comment

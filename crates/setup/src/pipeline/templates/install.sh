@@ -79,7 +79,24 @@ fi
 [ "$program" -ef "$bin/countersign" ] || install -m 755 "$program" "$bin/countersign"
 #end
 "$bin/countersign" --version || fail "Countersign $countersign_version does not run here; give 'countersign ci setup' --source, or a static build with --program"
-#if tools
+#if sandbox
+
+as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@" </dev/null; fi; }
+has_sandbox() { bwrap --unshare-user --ro-bind / / true; }
+add_sandbox() {
+  if command -v bwrap >/dev/null; then :
+  elif command -v apt-get >/dev/null; then as_root apt-get update -qq; as_root apt-get install -qq --yes bubblewrap
+  elif command -v dnf >/dev/null; then as_root dnf install --quiet --assumeyes bubblewrap
+  elif command -v apk >/dev/null; then as_root apk add --quiet bubblewrap
+  fi
+  # GitHub's own runners are made for one job, and restrict user namespaces.
+  if ! has_sandbox 2>/dev/null && [ "${RUNNER_ENVIRONMENT:-}" = github-hosted ]; then
+    as_root sysctl kernel.apparmor_restrict_unprivileged_userns=0
+  fi
+  has_sandbox
+}
+#end
+#if installs
 
 for tool; do
   case $tool in
@@ -125,14 +142,8 @@ for tool; do
 #end
 #if sandbox
   bwrap)
-    as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
-    works() { bwrap --unshare-user --ro-bind / / true; }
-    command -v bwrap >/dev/null || { as_root apt-get update -qq && as_root apt-get install -qq --yes bubblewrap; }
-    # GitHub's own runners are made for one job, and restrict user namespaces.
-    if ! works && [ "${RUNNER_ENVIRONMENT:-}" = github-hosted ]; then
-      as_root sysctl kernel.apparmor_restrict_unprivileged_userns=0
-    fi
-    works || fail "the sandbox for modules needs a runner that allows user namespaces"
+    # Most pull requests need no sandbox. Without one, Countersign runs no code of a pull request, and says so.
+    add_sandbox || echo "install: this runner has no sandbox, which needs bubblewrap and user namespaces" >&2
     ;;
 #end
   *) fail "$tool is not known here; run 'countersign ci setup' again" ;;

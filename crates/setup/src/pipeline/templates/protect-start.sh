@@ -4,6 +4,8 @@
 set -euo pipefail
 fail() { printf 'Error: %s\n' "$1" >&2; [ $# -lt 2 ] || printf 'Hint: %s\n' "${@:2}" >&2; exit 1; }
 refuse() { fail "$1; nothing was changed" "${@:2}"; }
+# Names a setting that your other workflows depend on too, before it is changed.
+affects() { echo "This affects other workflows: $1"; }
 need() { for program; do command -v "$program" >/dev/null || refuse "$program is not installed"; done; }
 cd @TOP@
 PATH=$PATH:@PROGRAM_FOLDER@
@@ -23,10 +25,18 @@ tip=$(git rev-parse FETCH_HEAD)
 
 # Until now anybody could push, so the rules so far are the starting point. Once the ledger is protected, this fails.
 record_start() { @COUNTERSIGN@ ledger start >/dev/null 2>&1 || true; }
-#if !gitea
 # The applier looks for merges after this one.
-mark_start() { git ls-remote --exit-code "$remote" @MARK@ >/dev/null || git push --quiet "$remote" "$tip:@MARK@"; }
+mark_start() {
+  local mark=$tip
+  ! git ls-remote --exit-code "$remote" @MARK@ >/dev/null || return 0
+#if !gitlab
+  # The push of the merge itself would start your workflows again.
+  local sign=--no-gpg-sign
+  [ "$(git config --bool commit.gpgsign)" != true ] || sign=--gpg-sign
+  mark=$(git commit-tree $sign -p "$tip" -m "@MARK_SUBJECT@" "$tip^{tree}")
 #end
+  git push --quiet "$remote" "$mark:@MARK@"
+}
 
 # A required check that cannot pass would block every merge, also that of its repair. Sets next_steps if it is too early.
 may_require_check() {

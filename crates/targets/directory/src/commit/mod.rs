@@ -13,15 +13,12 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_plan::Plan;
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::git::{
-    AutoCrlf, CommitAuthor, EntryKind, GitEnvironment, NewCommit, ObjectId, RefName, Remote,
-    Repository, TreeEntry, WorkTreeLocation,
+    AutoCrlf, EntryKind, GitEnvironment, ObjectId, RefName, Remote, Repository, TreeEntry,
+    WorkTreeLocation,
 };
 use countersign_project::secrets::manifest_files;
 
 use crate::preview as directory;
-
-const USER_NAME: &str = "user.name";
-const USER_EMAIL: &str = "user.email";
 
 /// Attributes that can make Git transform any file's content.
 const FILTERS: [&str; 3] = ["filter", "working-tree-encoding", "ident"];
@@ -62,45 +59,16 @@ pub fn find_base(plan: &Plan, asked: &CommitOptions<'_>) -> Result<CommitBase, C
     let (branch, attached) = resolve_branch(&repository, asked.branch)?;
     ensure_at_remote_tip(&repository, asked, &branch, &head)?;
     let target = format!("{}{}", within.prefix, asked.target.path.prefix());
-    let mut settings = repository.config_values(&[USER_NAME, USER_EMAIL, AutoCrlf::KEY])?;
+    let settings = repository.config_values(&[AutoCrlf::KEY])?;
     let autocrlf = AutoCrlf::parse(settings.get(AutoCrlf::KEY).map(String::as_str));
     ensure_no_conversion(plan, &repository, &target, autocrlf)?;
     let executable = ensure_target_clean(plan, asked, &repository, &head, &target)?;
-    let author = match (settings.remove(USER_NAME), settings.remove(USER_EMAIL)) {
-        (Some(name), Some(address)) => Some(CommitAuthor { name, address }),
-        (Some(_), None) | (None, Some(_)) | (None, None) => None,
-    };
-    let signs = repository.signs_commits()?;
-    if signs {
-        ensure_can_sign(&repository, &head, author.clone())?;
+    if repository.signs_commits()? {
+        // A throwaway commit shows a problem with signing before anything is written.
+        repository.commit_of_tree(&head, &[], "Try to sign", 0)?;
     }
     let plan = beside.prefix;
-    Ok(CommitBase {
-        repository,
-        top: within.top,
-        branch,
-        attached,
-        head,
-        target,
-        plan,
-        executable,
-        author,
-        signs,
-    })
-}
-
-/// Signs a throwaway commit, so that a signing problem surfaces before anything is written.
-fn ensure_can_sign(
-    repository: &Repository,
-    head: &ObjectId,
-    author: Option<CommitAuthor>,
-) -> Result<(), CommitError> {
-    let nobody =
-        || CommitAuthor { name: "countersign".to_owned(), address: "countersign".to_owned() };
-    let author = author.unwrap_or_else(nobody);
-    let (edits, message) = (Vec::new(), "Try to sign".to_owned());
-    repository.sign_commit(head, &NewCommit { parent: None, edits, author, message })?;
-    Ok(())
+    Ok(CommitBase { repository, top: within.top, branch, attached, head, target, plan, executable })
 }
 
 /// The branch that gets the commit, and whether it is checked out.

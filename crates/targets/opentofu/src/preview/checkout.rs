@@ -92,6 +92,7 @@ pub(super) fn open(module: &ModuleTarget<'_>) -> Result<Checkout<WorkTreeFiles>,
         program: "git".into(),
         environment: module.environment.clone(),
         timeout: GIT_TIMEOUT,
+        may_prompt: false,
         interrupted: Arc::new(move || interrupted.load(Ordering::SeqCst)),
         clock: Arc::new(countersign_project::clock::now),
     };

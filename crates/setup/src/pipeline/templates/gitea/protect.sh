@@ -101,16 +101,18 @@ git -C "$copy" diff --cached --quiet || git -C "$copy" -c user.name="$me" -c use
 git -C "$copy" push --quiet origin HEAD:refs/heads/main
 unset GIT_CONFIG_COUNT
 
+[ "$(jq .has_actions <<<"$settings")" = true ] || affects "Actions are turned on, so the other workflows of $project run too."
+affects "pull requests cannot be merged by rebase or fast-forward."
 # Each merge is one commit on the first parents, which the applier checks by itself.
 configure "$project" '{"has_actions": true, "has_pull_requests": true, "allow_rebase": false, "allow_fast_forward_only_merge": false}'
 record_start
-api GET "repos/$project/branches/@MERGED@" >/dev/null 2>&1 ||
-  api POST "repos/$project/branches" "{\"new_branch_name\": \"@MERGED@\", \"old_ref_name\": \"$tip\"}" >/dev/null
+mark_start
 for branch in "${ledgers[@]}"; do
   protect "$project" "$branch" '. + {enable_push: true, enable_push_whitelist: true, push_whitelist_deploy_keys: true,
     push_whitelist_usernames: [], push_whitelist_teams: [], enable_force_push: false,
     enable_merge_whitelist: true, merge_whitelist_usernames: [], merge_whitelist_teams: []}'
 done
+affects "no workflow can push to @BRANCH@, and a pull request must be up to date to be merged."
 protect "$project" @BRANCH@ '. + {enable_push: false, enable_force_push: false, block_on_outdated_branch: true,
   block_admin_merge_override: true, apply_to_admins: true}'
 #if review

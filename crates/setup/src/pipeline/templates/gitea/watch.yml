@@ -23,10 +23,9 @@ jobs:
           TOKEN: ${{ github.token }}
         run: |
           api() { curl --fail --silent --show-error --header "Authorization: token $TOKEN" "$GITHUB_SERVER_URL/api/v1/repos/$GITHUB_REPOSITORY/actions/$1" "${@:2}"; }
-          tip() { git ls-remote --exit-code origin "refs/heads/$1" | awk -v name="refs/heads/$1" '$2 == name { print $1 }'; }
-          new=$(tip @BRANCH@)
-          old=$(tip @MERGED@)
-          [ "$new" != "$old" ] || exit 0
+          tip=$(git ls-remote --exit-code origin refs/heads/@BRANCH@ | awk '$2 == "refs/heads/@BRANCH@" { print $1 }')
+          git fetch --quiet --no-tags --depth 1 origin refs/heads/@MERGED@
+          [ "$(git log -1 --format=%s FETCH_HEAD)" != "@MARK_SUBJECT@" ] && [ "$(git rev-parse FETCH_HEAD)" != "$tip" ] || exit 0
           running=$(api "tasks?limit=50" | jq 'any(.workflow_runs[]; .workflow_id == "merged.yml" and .status == "running")')
           [ "$running" = false ] || exit 0
           api workflows/merged.yml/dispatches --header "Content-Type: application/json" --data '{"ref": "main"}'

@@ -185,11 +185,14 @@ if may_require_check; then
   rules="$rules"', {"type": "required_status_checks", "parameters": {"strict_required_status_checks_policy": true,
     "required_status_checks": [{"context": "countersign", "integration_id": '"$reporter"'}]}}'
 fi
+affects "no workflow can push to @BRANCH@. Once the check is required, a pull request must be up to date to be merged."
 ruleset countersign "" "$rules" @BRANCH@
 #if review
 # With `sign-from`, that review is all that a routine change gets. So no workflow may give it.
 [ "$(api 'rules/branches/@BRANCH@?per_page=100' --jq 'any(.[].parameters; .required_approving_review_count > 0 and .dismiss_stale_reviews_on_push)')" = true ] ||
   fail "GitHub did not keep the required review"
+[ "$(if_there api actions/permissions/workflow --jq .can_approve_pull_request_reviews)" = false ] ||
+  affects "'Allow GitHub Actions to create and approve pull requests' is turned off. A workflow that opens pull requests then needs the token of an app."
 api actions/permissions/workflow --method PUT --silent -F can_approve_pull_request_reviews=false
 #end
 @PROTECT_END@

@@ -28,7 +28,8 @@ countersign:
       END_OF_INSTALL
       bash "$bin/install.sh" "$bin"@BUILD_TOOLS@
     - set -o pipefail
-    - @COUNTERSIGN@ diff "$CI_MERGE_REQUEST_DIFF_BASE_SHA...HEAD" --download -o markdown | countersign ci comment | tee "$CI_PROJECT_DIR/countersign.md"
+    - mkdir -p .git/info && echo /countersign.md >>.git/info/exclude
+    - @COUNTERSIGN@ diff --download -o markdown | countersign ci comment | tee "$CI_PROJECT_DIR/countersign.md"
   artifacts:
     when: always
     paths: [countersign.md]

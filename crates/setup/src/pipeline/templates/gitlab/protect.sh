@@ -99,6 +99,7 @@ expire=${COUNTERSIGN_EXPIRE_TOKEN:-}
 is_restricted='.ci_pipeline_variables_minimum_override_role as $role |
   if $role then $role != "developer" and .restrict_user_defined_variables != false else .restrict_user_defined_variables == true end'
 if ! holds "$is_restricted" <<<"$settings"; then
+  affects "Developers can no longer set the variables of a pipeline, whether by hand, in a schedule or through a trigger."
   api PUT "" "$(jq '.ci_pipeline_variables_minimum_override_role | {restrict_user_defined_variables: true} +
     if . then {ci_pipeline_variables_minimum_override_role: sub("developer"; "maintainer")} else {} end' <<<"$settings")" >/dev/null
   api GET "" | holds "$is_restricted" || fail "GitLab still lets Developers set the variables of a pipeline"
@@ -131,6 +132,7 @@ printf %s "$ledger" | for_applier variable COUNTERSIGN_LEDGER_TOKEN apply true
 [ ! -f "$keys/ci-applier" ] || for_applier variable COUNTERSIGN_MASKING_KEY apply true <@MASKING_KEY@
 #end
 # There, each job applies only its own push, so a newer one must not cancel it.
+affects "in @PUBLISHED@, a new pipeline no longer cancels older ones."
 for_applier api PUT "" '{"auto_cancel_pending_pipelines": "disabled"}' >/dev/null
 for_applier variable COUNTERSIGN_PROJECT apply true false <<<"$path"
 for name in $(list /variables | jq -r '.[].key | select(. == "COUNTERSIGN_APPLIER_KEY" or . == "COUNTERSIGN_LEDGER_TOKEN")'); do
@@ -172,6 +174,7 @@ protect() {
 record_start
 mark_start
 for branch in "${ledgers[@]}"; do protect "$branch" 40 0; done
+affects "nobody can push to @BRANCH@, and neither can a job."
 protect @BRANCH@ 0 30
 #if review
 # With `sign-from`, this review is all that a routine change gets.
@@ -186,6 +189,7 @@ if ! holds "$has_review" <<<"$approval_rules"; then
   fi >/dev/null
 fi
 list /approval_rules | holds "$has_review" || fail "GitLab did not keep the required review"
+affects "a merge request needs an approval of its newest commit, by somebody who has not committed to it."
 reviews='{"reset_approvals_on_push": true, "merge_requests_author_approval": false,
   "merge_requests_disable_committers_approval": true, "disable_overriding_approvers_per_merge_request": true}'
 api POST /approvals "$reviews" | holds "contains($reviews)" || fail "GitLab did not keep the settings of reviews"
@@ -222,6 +226,7 @@ has_check_passed() {
 is_member() { api GET "/members/all?per_page=100&query=$1" | holds 'any(.username | ascii_downcase == $name)' --arg name "$1"; }
 is_check_required() { api GET "" | holds '.only_allow_merge_if_pipeline_succeeds and .allow_merge_on_skipped_pipeline != true'; }
 if may_require_check; then
+  affects "a merge request needs a pipeline that has passed, so each of your jobs that fails stops the merge, and so does [skip ci]."
   api PUT "" '{"only_allow_merge_if_pipeline_succeeds": true, "allow_merge_on_skipped_pipeline": false}' >/dev/null
 else
   # That some pipeline must succeed does not mean that it has the check.
