@@ -72,7 +72,10 @@ impl RequestUrl {
 /// # Errors
 /// It cannot be fetched, or the approvers have changed without the approval of the remembered ones.
 pub fn open(url: &RequestUrl, session: &mut Session<'_>) -> Result<Arc<Context>, WorkflowError> {
-    session.progress("fetching the pull request");
+    // The line would be printed in the middle of a prompt of Git or SSH.
+    if !session.can_prompt() {
+        session.progress("fetching the pull request");
+    }
     let name = format!(
         "{:.16}",
         Digest::of(url.repository.as_str().to_lowercase().as_bytes()).to_string()
