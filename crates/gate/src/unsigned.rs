@@ -45,6 +45,9 @@ pub(crate) enum NeedsSignature {
     /// A change has a flag that is not harmless.
     #[error("{0} has the flag {1}")]
     Flag(String, Flag),
+    /// The class cannot tell who still needs a permission.
+    #[error("{0} takes a permission away")]
+    TakesPermission(String),
     /// No rule knows what a change does, or a file cannot be read.
     #[error("the effect of {0} is not fully known")]
     Unknown(String),
@@ -94,6 +97,9 @@ fn ensure_harmless(
     }
     if let Some(flag) = change.flags.iter().find(|flag| !HARMLESS_FLAGS.contains(flag)) {
         return Err(NeedsSignature::Flag(name, *flag));
+    }
+    if assessment.takes_permissions() {
+        return Err(NeedsSignature::TakesPermission(name));
     }
     let is_object =
         edited_file::path_of(&change.id).is_none() && !edited_file::is_unknown_effect(&change.id);

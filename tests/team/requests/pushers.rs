@@ -173,18 +173,6 @@ fn on_github_an_edit_whose_job_never_ran_waits_for_its_author() {
 }
 
 #[test]
-fn a_first_job_that_is_for_no_push_makes_its_sender_an_author_until_the_opener_starts_one() {
-    let forget = "git -C ../remote update-ref -d refs/countersign-pushes/7";
-    let request = Request::new("github");
-    request.ok(&format!("edit; own_plan; push; {forget}; waits bob reopened"));
-    request.needs_more_than_bob();
-
-    let request = Request::new("github");
-    request.ok(&format!("{forget}; waits bob edited; sign bob; waits bob edited"));
-    request.ok(": >../before; run updater opened");
-}
-
-#[test]
 fn running_a_cancelled_job_again_records_its_pusher() {
     let request = Request::new("github");
     request.ok("edit; own_plan; push; cp ../before ../first; edited=$(git rev-parse HEAD)

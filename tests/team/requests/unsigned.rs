@@ -51,3 +51,26 @@ fn a_routine_edit_carries_no_other_file_along() {
     team.ok("branch new; sed s/'name: a'/'name: c'/ manifests/a.yaml > staging/c.yaml
         sed -i 's|../base|&, c.yaml|' staging/kustomization.yaml; check");
 }
+
+#[test]
+fn a_lost_permission_needs_people_at_any_class() {
+    const OBJECTS: &str = "\
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: sync, namespace: shop}, spec: {
+  selector: {matchLabels: {app: sync}}, template: {metadata: {labels: {app: sync}},
+  spec: {serviceAccountName: sync, containers: [{name: sync, image: 'sync:1.0'}]}}}}
+---
+{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: sync, namespace: shop},
+  rules: [{apiGroups: [''], resources: [configmaps], verbs: [get, list]}]}
+---
+{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: sync, namespace: shop},
+  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: sync},
+  subjects: [{kind: ServiceAccount, name: sync, namespace: shop}]}
+";
+    let team = with_sign_from("prod staging");
+    team.ok("branch roles");
+    team.write("manifests/sync.yaml", OBJECTS);
+    team.ok(
+        "merge; branch narrow; sed -i 's/sync:1.0/sync:1.1/; s/get, list/get/' manifests/sync.yaml",
+    );
+    team.says("check", 11, "takes a permission away");
+}

@@ -90,6 +90,12 @@ pub(crate) const HOST_RULE: &str = "pod.host";
 /// The rule for other code in a pod that has access to the host.
 pub(crate) const HOST_CODE_RULE: &str = "pod.host-code";
 
+/// The rule for a role that allows less than it did.
+pub(crate) const ROLE_NARROWED_RULE: &str = "role.narrowed";
+
+/// The rule for a subject that a binding loses.
+pub(crate) const SUBJECT_REMOVED_RULE: &str = "binding.subject-removed";
+
 /// The explanation of a rolling restart.
 pub(crate) const RESTARTS_PODS: &str = "restarts its pods";
 
@@ -134,6 +140,12 @@ impl Assessment {
         let is_fallback =
             |reason: &Reason| FALLBACK_RULES.iter().any(|start| reason.rule.starts_with(start));
         self.unexamined && (self.reasons.is_empty() || self.reasons.iter().any(is_fallback))
+    }
+
+    /// Whether somebody may lose a permission. A low class then only says that no user was seen.
+    pub fn takes_permissions(&self) -> bool {
+        let rules = [ROLE_NARROWED_RULE, SUBJECT_REMOVED_RULE];
+        self.reasons.iter().any(|reason| rules.contains(&reason.rule.as_str()))
     }
 
     /// Whether the class is `data-loss` only because no rule knows the type that is deleted. Nothing

@@ -3,10 +3,6 @@
 //! They are those of whoever caused this job, unless the event shows that they were there before:
 //! then the job of their push was skipped or cancelled, or their record is gone. Such edits stay
 //! unclaimed, and anybody may be their author, until a person answers for them.
-//!
-//! The first job of a request may be for no push: a colleague changes the base of a stacked request,
-//! or reopens one that a workflow has opened. The edits are then the opener's. But the colleague could
-//! also have pushed them and deleted the record, and so is an author too, until the opener starts a job.
 
 use countersign_project::config::Requests;
 use countersign_project::git::{ObjectId, Repository};
@@ -58,20 +54,19 @@ impl PushRecord {
         let unexplained = version.unexplained(tree, &self.pushes)?;
         let has_new_edits = !unexplained.is_empty();
         let mut claimed = unexplained.clone();
-        let opener_to_add = self.opener_beside_sender(event, settings);
-        if has_new_edits && opener_to_add.is_none() {
+        if has_new_edits {
             self.keep_those_of_sender(&mut claimed, &version, tree, event, settings)?;
         }
         let unclaimed =
             unexplained.into_keys().filter(|path| !claimed.contains_key(path)).collect();
         let base = version.base.to_string();
         if !claimed.is_empty() {
-            for pusher in opener_to_add.into_iter().chain([&event.sender]) {
-                let (pusher, edits) = (pusher.clone(), claimed.clone());
-                self.pushes.push(Push { pusher, base: base.clone(), edits });
-            }
+            self.pushes.push(Push {
+                pusher: event.sender.clone(),
+                base: base.clone(),
+                edits: claimed,
+            });
         }
-        self.release_first_sender(event, settings);
         let head = Head {
             commit: event.head.to_string(),
             tree: tree.repository().tree_of(&event.head)?.to_string(),
@@ -85,31 +80,6 @@ impl PushRecord {
             None => self.heads.push(head),
         }
         Ok(())
-    }
-
-    /// The opener, if this is the request's first job and a colleague has caused it without a push.
-    fn opener_beside_sender<'e>(
-        &self,
-        event: &'e RequestEvent,
-        settings: &Requests,
-    ) -> Option<&'e String> {
-        let is_first = self.heads.is_empty() && event.trigger == Trigger::Other;
-        let is_colleague = !settings.is_bot(&event.sender) && !self.is_opener(&event.sender);
-        event.opener.as_ref().filter(|_| is_first && is_colleague)
-    }
-
-    /// Gives the opener alone the edits that they share with the sender of the first event, if this
-    /// event would have done so as the first. No other two pushes have the same edits.
-    fn release_first_sender(&mut self, event: &RequestEvent, settings: &Requests) {
-        let claims_all =
-            !settings.is_bot(&event.sender) || event.trigger == Trigger::Push { before: None };
-        if claims_all
-            && self.is_opener(&event.sender)
-            && let [of_opener, of_colleague, ..] = self.pushes.as_mut_slice()
-            && of_opener.edits == of_colleague.edits
-        {
-            of_colleague.pusher.clone_from(&of_opener.pusher);
-        }
     }
 
     /// Removes those of the new edits for which the sender of the event does not answer.

@@ -98,6 +98,84 @@ fn a_pod_with_host_access_gains_by_leaving_its_sandbox() {
 }
 
 #[test]
+fn a_pod_with_host_access_gains_by_every_lifted_restriction() {
+    let context = format!("{CONTAINER}/securityContext");
+    let pod = |field: &str| format!("/spec/template/spec{field}");
+    let annotations = "/spec/template/metadata".to_owned();
+    let profile = |name: &str| json!({"annotations": {"container.apparmor.security.beta.kubernetes.io/main": name}});
+    for (pointer, strict, loose, says) in [
+        (context.clone(), json!({}), json!({"runAsUser": 0}), "runs as root"),
+        (context.clone(), json!({}), json!({"runAsGroup": 0}), "joins the group 0"),
+        (pod("/securityContext"), json!({}), json!({"supplementalGroups": [999]}), "group 999"),
+        (context.clone(), json!({"capabilities": {"drop": ["NET_RAW"]}}), json!({}), "NET_RAW"),
+        (
+            context.clone(),
+            json!({"capabilities": {"drop": ["ALL"]}}),
+            json!({"capabilities": {"drop": ["ALL"], "add": ["DAC_OVERRIDE"]}}),
+            "DAC_OVERRIDE",
+        ),
+        (
+            format!("{CONTAINER}/ports"),
+            json!([{"containerPort": 2375, "hostPort": 2375, "hostIP": "127.0.0.1"}]),
+            json!([{"containerPort": 2375, "hostPort": 2375}]),
+            "port 2375 of the host to the network",
+        ),
+        (annotations, profile("localhost/strict"), profile("runtime/default"), "profile strict"),
+    ] {
+        let edit = |old: &Value, new: &Value| {
+            agent().live(AGENT, &pointer, old.clone()).update(AGENT, &pointer, new.clone()).run()
+        };
+        let lifted = edit(&strict, &loose);
+        let judged = lifted.of(AGENT);
+        assert!(judged.flags.contains(&Flag::Host), "{says}: {judged:?}");
+        assert!(judged.reasons.iter().any(|reason| reason.says.contains(says)), "{judged:?}");
+        assert!(!edit(&loose, &strict).of(AGENT).flags.contains(&Flag::Host), "{says}");
+    }
+
+    let is_flagged = |trial: Trial| trial.run().of(AGENT).flags.contains(&Flag::Host);
+    let runtime = pod("/runtimeClassName");
+    let sandboxed = agent().live(AGENT, &runtime, json!("gvisor"));
+    assert!(is_flagged(sandboxed.update(AGENT, &runtime, json!("runc"))));
+    let selector = pod("/nodeSelector");
+    let selected = || agent().live(AGENT, &selector, json!({"pool": "edge"}));
+    let tolerant = selected().live(AGENT, &pod("/tolerations"), json!([{"operator": "Exists"}]));
+    assert!(is_flagged(tolerant.update(AGENT, &selector, json!({}))));
+    assert!(!is_flagged(selected().update(AGENT, &selector, json!({}))));
+}
+
+#[test]
+fn a_script_from_another_volume_is_other_code() {
+    const VOLUMES: &str = "/spec/template/spec/volumes";
+    let volumes = |mut source: Value| {
+        source["name"] = json!("scripts");
+        json!([{"name": "logs", "hostPath": {"path": "/var/log"}}, source])
+    };
+    let mounts = json!([{"name": "scripts", "mountPath": "/scripts"}]);
+    for (source, is_other) in [
+        (json!({"configMap": {"name": "scripts-g9c8fd5m24"}}), false),
+        (json!({"configMap": {"name": "other"}}), true),
+        (json!({"nfs": {"server": "files", "path": "/"}}), true),
+        (json!({"image": {"reference": "other:1"}}), true),
+    ] {
+        let trial = agent()
+            .live(AGENT, &format!("{CONTAINER}/command"), json!(["sh", "/scripts/run.sh"]))
+            .live(AGENT, &format!("{CONTAINER}/volumeMounts"), mounts.clone())
+            .live(AGENT, VOLUMES, volumes(json!({"configMap": {"name": "scripts-7b4mkh2c6t"}})))
+            .update(AGENT, VOLUMES, volumes(source.clone()));
+        assert_eq!(trial.run().of(AGENT).flags.contains(&Flag::Host), is_other, "{source}");
+    }
+}
+
+#[test]
+fn reading_a_secret_by_its_name_in_every_namespace_is_an_escalation() {
+    let name = "rbac.authorization.k8s.io/ClusterRole//x";
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"],
+        "resourceNames": ["sops-age"]}]);
+    let trial = Trial::empty().with(object(RBAC, "ClusterRole", "", json!({"rules": []})));
+    assert!(trial.update(name, "/rules", rules).run().of(name).flags.contains(&Flag::Escalation));
+}
+
+#[test]
 fn capabilities_in_place_of_a_privileged_container_are_no_gain() {
     let context = format!("{CONTAINER}/securityContext");
     let trial = agent().live(AGENT, &context, json!({"privileged": true}));
@@ -140,6 +218,7 @@ fn a_role_that_narrows_with_a_new_image_for_its_holders_is_no_outage() {
     table.row("alone", &narrowed(), "O~", ".");
     let released = narrowed().update(WEB, &image, json!("web:9"));
     table.says(&released, "R~", "Deployment web is updated with it");
+    assert!(released.run().of(READER).takes_permissions());
     let other = narrowed().update("apps/Deployment/shop/worker", &image, json!("worker:9"));
     table.row("another workload", &other, "O~", ".");
     let subjects =
@@ -161,6 +240,8 @@ fn a_binding_of_an_account_that_does_not_exist_is_no_outage() {
     let directory = || Trial::shop().tree();
     let mut table = Table::default();
     table.says(&deletion(directory(), "shop"), "R~", "its accounts are not in this directory");
+    let outcome = deletion(directory(), "shop").run();
+    assert!(outcome.of("rbac.authorization.k8s.io/RoleBinding/shop/x").takes_permissions());
     table.row("a namespace of others", &deletion(directory(), "ci"), "O~", ".");
     let account = core("ServiceAccount", "shop", json!({"metadata": {"name": "resizer"}}));
     table.row("declared", &deletion(directory().with(account), "shop"), "O~", ".");

@@ -24,7 +24,7 @@ use super::change_kind::ChangeKind;
 use super::rule_context::{Findings, RuleContext};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::{Side, edge_types};
-use crate::objects::object_fields::annotation;
+use crate::objects::object_fields::{annotation, text};
 use crate::rules::quote;
 use crate::rules::references::type_name;
 
@@ -156,7 +156,9 @@ fn next_generation<'a>(context: &RuleContext<'a>) -> Option<&'a ResourceId> {
     let uses = [edge_types::CONFIG, edge_types::SECRET, edge_types::TLS];
     let is_needed = uses.into_iter().flat_map(|row| context.incoming(row)).any(|edge| edge.after);
     let has_own_rules = context.case.rules.has_own_entry(&type_name(&context.case.id));
-    (!is_needed && !has_own_rules).then_some(successor)
+    // Its users are outside the cluster, and its successor is another token.
+    let is_token = text(context.before(), "/type") == "kubernetes.io/service-account-token";
+    (!is_needed && !has_own_rules && !is_token).then_some(successor)
 }
 
 /// Why nothing changes without a deleted object, if that is so.

@@ -7,7 +7,8 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Flag;
 use serde_json::Value;
 
-use super::rbac_diff::{AddedPermissions, added_permissions};
+use super::rbac_diff::{AddedPermissions, Reach, added_permissions};
+use crate::objects::assessment::{ROLE_NARROWED_RULE, SUBJECT_REMOVED_RULE};
 use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::grants;
@@ -29,8 +30,13 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-fn flag_new_permissions(widened: AddedPermissions, rule: &str, out: &mut Findings) {
-    if let Some(permission) = widened.escalation {
+fn flag_new_permissions(
+    context: &RuleContext<'_>,
+    widened: AddedPermissions,
+    rule: &str,
+    out: &mut Findings,
+) {
+    if let Some(permission) = widened.takeover(Reach::of_role(context.kind())) {
         out.flag(Flag::Escalation, rule, format!("may {permission}, which is enough to take over"));
         out.flags(&[Flag::Privilege]);
     } else if let Some(permission) = widened.first {
@@ -45,7 +51,7 @@ fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
     check_aggregation_selectors(context, out);
     match context.verb {
         ChangeKind::Create => {
-            flag_new_permissions(added_permissions(&[], after), "role.widened", out)
+            flag_new_permissions(context, added_permissions(&[], after), "role.widened", out)
         }
         ChangeKind::Update => {
             if context.before().get("aggregationRule").is_some() && context.differs("/rules") {
@@ -62,7 +68,12 @@ fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
                 classify_narrowed_role(context, &lost, out);
             }
             if !grants::holders_have_it(context, Side::Before) {
-                flag_new_permissions(added_permissions(before, after), "role.widened", out);
+                flag_new_permissions(
+                    context,
+                    added_permissions(before, after),
+                    "role.widened",
+                    out,
+                );
             }
             check_aggregation(context, after, out);
         }
@@ -75,7 +86,7 @@ fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
             );
         }
         ChangeKind::Replace => {
-            flag_new_permissions(added_permissions(before, after), "role.widened", out)
+            flag_new_permissions(context, added_permissions(before, after), "role.widened", out)
         }
         ChangeKind::Delete | ChangeKind::NoOp => {}
     }
@@ -91,9 +102,9 @@ fn classify_narrowed_role(context: &RuleContext<'_>, lost: &str, out: &mut Findi
     match workloads.unwrap_or_default().first() {
         Some(workload) if !is_aggregated => {
             let says = format!("{says}; {} is updated with it", quote::object(workload));
-            out.add(DISRUPTIVE, POSSIBLE, "role.narrowed", says);
+            out.add(DISRUPTIVE, POSSIBLE, ROLE_NARROWED_RULE, says);
         }
-        Some(_) | None => out.add(OUTAGE, POSSIBLE, "role.narrowed", says),
+        Some(_) | None => out.add(OUTAGE, POSSIBLE, ROLE_NARROWED_RULE, says),
     }
 }
 
@@ -121,7 +132,7 @@ fn check_aggregation(context: &RuleContext<'_>, rules: &[Value], out: &mut Findi
     let gained = context.incoming(edge_types::AGGREGATES).any(|edge| edge.after && !edge.before);
     let lost = context.incoming(edge_types::AGGREGATES).any(|edge| edge.before && !edge.after);
     if gained || !new.is_subset(&old) {
-        flag_new_permissions(added_permissions(&[], rules), "role.aggregated", out);
+        flag_new_permissions(context, added_permissions(&[], rules), "role.aggregated", out);
     }
     if lost || !old.is_subset(&new) {
         out.add(
@@ -144,12 +155,14 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
     let role = |object| quote::name(text(object, "/roleRef/name"));
     let is_rebound = context.differs("/roleRef");
     let lost = old.iter().filter(|subject| is_rebound || !new.contains(*subject));
-    // The deletion of an account says what that does.
-    let mut lost = lost.filter(|subject| !grants::is_deleted(context, subject));
+    // The deletion of an account says what that does. But if the binding stays, the edit of the binding
+    // is the evidence that lowers that deletion, and so has to keep its own class.
+    let is_deleted = context.verb == ChangeKind::Delete;
+    let mut lost = lost.filter(|subject| !(is_deleted && grants::is_deleted(context, subject)));
     if let Some(subject) = lost.find(|subject| !is_held(context.before(), subject, Side::After)) {
         let says =
             format!("{} loses the role {}", describe_subject(subject), role(context.before()));
-        out.add(OUTAGE, POSSIBLE, "binding.subject-removed", says);
+        out.add(OUTAGE, POSSIBLE, SUBJECT_REMOVED_RULE, says);
     }
     let added = new.iter().filter(|subject| is_rebound || !old.contains(*subject));
     let added: Vec<&String> =
@@ -161,7 +174,7 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
     out.flags(&[Flag::Privilege]);
     let open_subject = added.iter().find(|subject| is_everybody(subject));
     let is_own_admin = open_subject.is_none() && administers_new_namespace(context);
-    match describe_escalation(context).filter(|_| !is_own_admin) {
+    match describe_escalation(context, open_subject.is_some()).filter(|_| !is_own_admin) {
         Some(cause) => out.flag(Flag::Escalation, rule, format!("{gives}, {cause}")),
         None if to_masters => out.flag(Flag::Escalation, rule, "binds the group system:masters"),
         None => out.flag(Flag::Privilege, rule, gives),
@@ -198,7 +211,7 @@ fn describe_subject(subject: &str) -> String {
 }
 
 /// Why the bound role allows privilege escalation, if it does. An unreadable role is assumed to.
-fn describe_escalation(context: &RuleContext<'_>) -> Option<String> {
+fn describe_escalation(context: &RuleContext<'_>, is_for_everybody: bool) -> Option<String> {
     let unseen =
         || Some("whose rules cannot be seen here and may be enough to take over".to_owned());
     let Some(role) = bound_role(&context.case.id, context.after()) else { return unseen() };
@@ -213,7 +226,9 @@ fn describe_escalation(context: &RuleContext<'_>) -> Option<String> {
         );
     }
     let Some(rules) = grants::rules_of(context, &role, Side::After) else { return unseen() };
-    added_permissions(&[], rules).escalation.map(|permission| format!("which may {permission}"))
+    let reach = if is_for_everybody { Reach::Wide } else { Reach::of_role(&role.kind) };
+    let permissions = added_permissions(&[], rules);
+    permissions.takeover(reach).map(|permission| format!("which may {permission}"))
 }
 
 fn check_service_account(context: &RuleContext<'_>, out: &mut Findings) {

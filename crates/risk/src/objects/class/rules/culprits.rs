@@ -5,7 +5,7 @@ use countersign_core::document::ids::{Pointer, ResourceId};
 use serde_json::{Value, json};
 
 use super::host_access::has_host_access;
-use super::rbac_diff::added_permissions;
+use super::rbac_diff::{Reach, added_permissions};
 use crate::objects::object_fields::{Workload, list, template};
 
 /// The smallest parts of `object` that suffice for the flag `host` or `escalation`.
@@ -15,8 +15,11 @@ pub fn dangerous_parts(id: &ResourceId, object: &Value) -> Vec<Pointer> {
         return ["roleRef", "subjects"].map(|name| Pointer::default().join(name)).into();
     }
     let Some(pod) = template(&id.group, &id.kind, object) else {
-        let escalates =
-            |role: &Value| added_permissions(&[], list(role, "/rules")).escalation.is_some();
+        let escalates = |role: &Value| {
+            added_permissions(&[], list(role, "/rules"))
+                .takeover(Reach::of_role(&id.kind))
+                .is_some()
+        };
         return smallest_parts(object, &Pointer::default(), &escalates);
     };
     let workload = Workload::from_kind(&id.group, &id.kind);

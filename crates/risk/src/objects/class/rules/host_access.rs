@@ -8,10 +8,11 @@ use countersign_manifest::document::effect::Flag;
 use countersign_manifest::document::json::to_text;
 use serde_json::Value;
 
+use super::other_code::describe_other_code;
 use crate::objects::assessment::{HOST_CODE_RULE, HOST_RULE};
 use crate::objects::class::rule_context::Findings;
 use crate::objects::object_fields::{
-    containers, image_name, is_true_at, list, members, security_setting, strings, text,
+    containers, is_true_at, list, members, security_setting, strings, text,
 };
 use crate::rules::quote;
 
@@ -49,14 +50,8 @@ const SAFE_SYSCTLS: [&str; 10] = [
 const CONTROL_PLANE_KEYS: [&str; 2] =
     ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
 
-/// The members of a container that can run a command of their own.
-const COMMAND_HOLDERS: [&str; 5] = [
-    "/lifecycle/postStart",
-    "/lifecycle/preStop",
-    "/livenessProbe",
-    "/readinessProbe",
-    "/startupProbe",
-];
+/// The name of a container follows.
+const APPARMOR_ANNOTATION: &str = "container.apparmor.security.beta.kubernetes.io/";
 
 /// How many gains are named. The changed fields show the others.
 const MAX_NAMED: usize = 3;
@@ -88,9 +83,12 @@ enum PowerKind {
     ReadsHostPath,
     WritesHostPath,
     PropagatesMounts,
+    PortOnNetwork,
+    /// The image decides which user runs.
+    MayBeRoot,
     Root,
+    Group,
     Escalates,
-    DefaultCapabilities,
     SelinuxType,
     ToleratesControlPlane,
 }
@@ -116,9 +114,11 @@ impl Power {
             PowerKind::ReadsHostPath => format!("can read {detail} of the host"),
             PowerKind::WritesHostPath => format!("can write to {detail} of the host"),
             PowerKind::PropagatesMounts => format!("can mount below {detail} of the host"),
-            PowerKind::Root => "may run as root".to_owned(),
+            PowerKind::PortOnNetwork => format!("serves port {detail} of the host to the network"),
+            PowerKind::MayBeRoot => "may run as root".to_owned(),
+            PowerKind::Root => "runs as root".to_owned(),
+            PowerKind::Group => format!("joins the group {detail}"),
             PowerKind::Escalates => "may raise its privileges".to_owned(),
-            PowerKind::DefaultCapabilities => "no longer drops all capabilities".to_owned(),
             PowerKind::SelinuxType => format!("runs with the SELinux type {detail}"),
             PowerKind::ToleratesControlPlane => "may run on the control plane".to_owned(),
         };
@@ -135,7 +135,6 @@ impl Power {
             PowerKind::Capability
                 | PowerKind::Unconfined
                 | PowerKind::Escalates
-                | PowerKind::DefaultCapabilities
                 | PowerKind::SelinuxType
         );
         let privileged = Self::new(&self.container, PowerKind::Privileged, "");
@@ -171,14 +170,18 @@ pub(super) fn compare(before: &Value, after: &Value, out: &mut Findings) {
     for gained in powers.iter().filter(|power| !is_held(power)).take(MAX_NAMED) {
         out.flag(Flag::Host, HOST_RULE, gained.describe());
     }
-    if !held.is_empty()
-        && let Some(code) = containers(after).find_map(|new| describe_other_code(before, new))
-    {
+    if held.is_empty() {
+        return;
+    }
+    if let Some(lost) = describe_lost_confinement(before, after) {
+        out.flag(Flag::Host, HOST_RULE, lost);
+    }
+    if let Some(code) = describe_other_code(before, after) {
         out.flag(Flag::Host, HOST_CODE_RULE, format!("{code}, in a pod with access to its node"));
     }
 }
 
-fn container<'t>(template: &'t Value, name: &str) -> Option<&'t Value> {
+pub(super) fn container<'t>(template: &'t Value, name: &str) -> Option<&'t Value> {
     containers(template).find(|container| text(container, "/name") == name)
 }
 
@@ -217,7 +220,7 @@ fn host_powers(template: &Value) -> BTreeSet<Power> {
         add_context_powers(text(container, "/name"), container.get("securityContext"), &mut powers);
     }
     for (key, value) in members(template, "/metadata/annotations") {
-        if let Some(name) = key.strip_prefix("container.apparmor.security.beta.kubernetes.io/")
+        if let Some(name) = key.strip_prefix(APPARMOR_ANNOTATION)
             && value == "unconfined"
         {
             powers.insert(Power::new(name, PowerKind::Unconfined, "AppArmor"));
@@ -267,8 +270,8 @@ fn supporting_powers(template: &Value) -> BTreeSet<Power> {
     if template.pointer("/spec/hostUsers") != Some(&Value::Bool(false)) {
         powers.insert(Power::new("", PowerKind::Unconfined, "hostUsers"));
     }
-    if text(template, "/spec/runtimeClassName").is_empty() {
-        powers.insert(Power::new("", PowerKind::Unconfined, "runtimeClassName"));
+    for group in list(template, "/spec/securityContext/supplementalGroups") {
+        powers.insert(Power::new("", PowerKind::Group, &to_text(group)));
     }
     for container in containers(template) {
         let name = text(container, "/name");
@@ -276,13 +279,25 @@ fn supporting_powers(template: &Value) -> BTreeSet<Power> {
         let setting = |name| security_setting(template, container, name).unwrap_or(&Value::Null);
         let is_other_user = setting("runAsUser").as_u64().is_some_and(|user| user != 0);
         if !is_other_user && *setting("runAsNonRoot") != true {
+            add(PowerKind::MayBeRoot, "");
+        }
+        if *setting("runAsUser") == 0 {
             add(PowerKind::Root, "");
+        }
+        if *setting("runAsGroup") == 0 {
+            add(PowerKind::Group, "0");
         }
         if *setting("allowPrivilegeEscalation") != false {
             add(PowerKind::Escalates, "");
         }
-        if !strings(setting("capabilities"), "/drop").any(|name| name.eq_ignore_ascii_case("ALL")) {
-            add(PowerKind::DefaultCapabilities, "");
+        for capability in default_capabilities(setting("capabilities")) {
+            add(PowerKind::Capability, capability);
+        }
+        for port in list(container, "/ports") {
+            let is_local = matches!(text(port, "/hostIP"), "127.0.0.1" | "::1");
+            if let Some(number) = host_port(port).filter(|_| !is_local) {
+                add(PowerKind::PortOnNetwork, &to_text(number));
+            }
         }
         if !matches!(text(setting("seccompProfile"), "/type"), "RuntimeDefault" | "Localhost") {
             add(PowerKind::Unconfined, "seccomp");
@@ -302,6 +317,18 @@ fn supporting_powers(template: &Value) -> BTreeSet<Power> {
         }
     }
     powers
+}
+
+/// Those of a container runtime's default capabilities that a container has.
+fn default_capabilities(settings: &Value) -> impl Iterator<Item = &'static str> {
+    let lists = move |pointer, wanted: &str| {
+        strings(settings, pointer)
+            .any(|name| name.trim_start_matches("CAP_").eq_ignore_ascii_case(wanted))
+    };
+    BASELINE_CAPABILITIES
+        .into_iter()
+        .chain(["NET_RAW"])
+        .filter(move |name| lists("/add", name) || !(lists("/drop", name) || lists("/drop", "ALL")))
 }
 
 /// A folder below a mounted one is another power, because it may be a link to any place.
@@ -324,10 +351,11 @@ fn mounted_host_path(template: &Value, mount: &Value) -> Option<String> {
 }
 
 pub(super) fn host_ports(template: &Value) -> impl Iterator<Item = &Value> {
-    containers(template)
-        .flat_map(|container| list(container, "/ports"))
-        .filter_map(|port| port.get("hostPort"))
-        .filter(|port| port.as_i64() != Some(0))
+    containers(template).flat_map(|container| list(container, "/ports")).filter_map(host_port)
+}
+
+fn host_port(port: &Value) -> Option<&Value> {
+    port.get("hostPort").filter(|number| number.as_i64() != Some(0))
 }
 
 fn tolerates_control_plane(template: &Value) -> bool {
@@ -338,57 +366,34 @@ fn tolerates_control_plane(template: &Value) -> bool {
     })
 }
 
-/// How a container runs another program than it did. A new tag, variable or option does not count.
-fn describe_other_code(before: &Value, new: &Value) -> Option<String> {
-    let name = quote::name(text(new, "/name"));
-    let Some(old) = container(before, text(new, "/name")) else {
-        return Some(format!("adds the container {name}"));
-    };
-    let repository = image_name(text(new, "/image"));
-    if repository != image_name(text(old, "/image")) {
-        return Some(format!("container {name} runs another image, {}", quote::name(repository)));
+/// A profile, sandbox or choice of nodes that the pods no longer have. What another one allows cannot be
+/// seen here, so a swap counts too.
+fn describe_lost_confinement(before: &Value, after: &Value) -> Option<String> {
+    let runtime = text(before, "/spec/runtimeClassName");
+    if !runtime.is_empty() && runtime != text(after, "/spec/runtimeClassName") {
+        return Some(format!("leaves the runtime class {}", quote::name(runtime)));
     }
-    let has_new_side_command = COMMAND_HOLDERS.iter().any(|holder| {
-        let command = format!("{holder}/exec/command");
-        new.pointer(&command).is_some() && new.pointer(&command) != old.pointer(&command)
+    let is_kept = |pointer, entry| members(after, pointer).any(|new| new == entry);
+    let mut selectors = members(before, "/spec/nodeSelector");
+    if tolerates_control_plane(after) && selectors.any(|old| !is_kept("/spec/nodeSelector", old)) {
+        return Some("may run on more nodes, also of the control plane".to_owned());
+    }
+    containers(after).find_map(|new| {
+        let name = text(new, "/name");
+        let old_profiles = profiles(before, container(before, name)?);
+        let lost = old_profiles.difference(&profiles(after, new)).next()?.clone();
+        Some(format!("container {} loses the profile {}", quote::name(name), quote::name(&lost)))
+    })
+}
+
+/// The profiles of AppArmor and seccomp that were written for a container.
+fn profiles(template: &Value, container: &Value) -> BTreeSet<String> {
+    let annotation = format!("{APPARMOR_ANNOTATION}{}", text(container, "/name"));
+    let annotated = members(template, "/metadata/annotations")
+        .filter(|(key, _)| *key == annotation)
+        .filter_map(|(_, value)| value.as_str()?.strip_prefix("localhost/"));
+    let in_fields = ["appArmorProfile", "seccompProfile"].into_iter().filter_map(|field| {
+        security_setting(template, container, field)?.get("localhostProfile")?.as_str()
     });
-    let is_other_command = command_line(old) != command_line(new) || has_new_side_command;
-    is_other_command.then(|| format!("container {name} runs another command"))
-}
-
-/// The arguments count only after a command, where they may be a script.
-fn command_line(container: &Value) -> Vec<String> {
-    let command = list(container, "/command");
-    let arguments = if command.is_empty() { &[] } else { list(container, "/args") };
-    command.iter().chain(arguments).map(|word| without_version(&to_text(word)).to_owned()).collect()
-}
-
-/// `--version=` for `--version=v1.2.3`, which is no more of a change than a new tag. Any other argument
-/// stays whole, so that neither a script nor an address can change unseen.
-fn without_version(argument: &str) -> &str {
-    let (option, value) = argument.split_at(argument.find('=').map_or(0, |at| at + 1));
-    let numbers: Vec<&str> = value.strip_prefix('v').unwrap_or(value).split('.').collect();
-    let is_version = numbers.len() == 3 && numbers.iter().all(|one| one.parse::<u32>().is_ok());
-    if is_version && option.ends_with("version=") { option } else { argument }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn only_a_version_in_a_privileged_command_is_routine() {
-        let command = |argument| command_line(&json!({"command": ["install", argument]}));
-        for (old, new, is_routine) in [
-            ("--version=v1.19.4", "--version=v1.20.0", true),
-            ("--chart-version=1.2.3", "--chart-version=2.0.0", true),
-            ("--version=v1.19.4", "--version=v1.20.0;id", false),
-            ("--server=10.0.1", "--server=10.0.2", false),
-            ("--version=v1.19.4", "--kernel-version=v1.19.4", false),
-        ] {
-            assert_eq!(command(old) == command(new), is_routine, "{new}");
-        }
-    }
+    annotated.chain(in_fields).map(str::to_owned).collect()
 }

@@ -12,6 +12,7 @@ mod definition;
 mod stricter_schema;
 mod evidence;
 pub(super) mod host_access;
+mod other_code;
 mod mesh_access;
 mod mesh_routes;
 pub(super) mod culprits;

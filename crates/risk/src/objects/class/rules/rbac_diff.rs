@@ -14,10 +14,32 @@ pub(in crate::objects::class) struct AddedPermissions {
     /// The first that is added.
     pub(in crate::objects::class) first: Option<String>,
     /// The first that allows privilege escalation.
-    pub(in crate::objects::class) escalation: Option<String>,
+    escalation: Option<String>,
+    /// The first that reads one Secret by its name.
+    named_secret: Option<String>,
+}
+
+/// How far the permissions of a role reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// Certain subjects have them in one namespace.
+    Namespace,
+    /// They hold in every namespace, or for everybody.
+    Wide,
+}
+
+impl Reach {
+    pub(super) fn of_role(kind: &str) -> Self {
+        if kind == "Role" { Self::Namespace } else { Self::Wide }
+    }
 }
 
 impl AddedPermissions {
+    /// The first that is enough to take over. Applications read their own Secrets by name all the time.
+    pub(super) fn takeover(&self, reach: Reach) -> Option<&String> {
+        self.escalation.as_ref().or(self.named_secret.as_ref().filter(|_| reach == Reach::Wide))
+    }
+
     fn add(&mut self, escalates: bool, describe: impl Fn() -> String) {
         self.first.get_or_insert_with(&describe);
         if escalates {
@@ -77,16 +99,32 @@ pub(in crate::objects::class) fn added_permissions(
             for resource in &resources {
                 for verb in &verbs {
                     for name in &named {
-                        if !before.iter().any(|old| allows(old, group, resource, verb, *name)) {
-                            let is_takeover = gains_takeover(before, group, resource, verb, *name);
-                            found.add(is_takeover, || describe(group, resource, verb, *name));
+                        if before.iter().any(|old| allows(old, group, resource, verb, *name)) {
+                            continue;
                         }
+                        let says = || describe(group, resource, verb, *name);
+                        let is_takeover = gains_takeover(before, group, resource, verb, *name);
+                        let is_one_secret =
+                            reads_secrets(group, resource, verb) && name.is_some_and(is_known_name);
+                        if is_takeover && is_one_secret {
+                            found.named_secret.get_or_insert_with(says);
+                        }
+                        found.add(is_takeover && !is_one_secret, says);
                     }
                 }
             }
         }
     }
     found
+}
+
+fn reads_secrets(group: &str, resource: &str, verb: &str) -> bool {
+    (group, resource) == ("", "secrets") && matches!(verb, "get" | "list" | "watch")
+}
+
+/// A name that is masked or filled in later may be that of any Secret.
+fn is_known_name(name: &str) -> bool {
+    quote::word(name).is_some() && !name.contains("unknown--")
 }
 
 /// Whether a new permission allows a takeover that the rules `before` did not allow in the same way.
@@ -97,16 +135,9 @@ fn gains_takeover(
     verb: &str,
     name: Option<&str>,
 ) -> bool {
-    let reads_secrets =
-        (group, resource) == ("", "secrets") && matches!(verb, "get" | "list" | "watch");
-    // A name that is masked or filled in later may be that of any Secret.
-    let is_known_name = |name: &str| quote::word(name).is_some() && !name.contains("unknown--");
-    if reads_secrets && name.is_some_and(is_known_name) {
-        return false;
-    }
     let equivalent_verbs: &[&str] = match verb {
         // A list or a watch has the values of the Secrets.
-        _ if reads_secrets => &["list", "watch"],
+        _ if reads_secrets(group, resource, verb) => &["list", "watch"],
         "update" | "patch" => &["update", "patch"],
         _ => &[],
     };

@@ -34,7 +34,8 @@ fn witness_of_absence<'a>(
     subject: &str,
 ) -> Option<&'a ResourceId> {
     let (namespace, name) = subject.strip_prefix("ServiceAccount ")?.split_once('/')?;
-    if namespace.is_empty() || name == "default" {
+    // The cluster itself brings accounts to its own namespaces.
+    if namespace.is_empty() || namespace.starts_with("kube-") || name == "default" {
         return None;
     }
     graph.request(|lists| required_lists::contents(lists, namespace));

@@ -1,0 +1,113 @@
+//! Tells whether a pod runs other code than it did, which matters where it has access to its node.
+
+use std::path::Path;
+
+use countersign_manifest::document::json::to_text;
+use serde_json::{Value, json};
+
+use super::host_access::container;
+use crate::objects::class::net_effect::generations::generated_stem;
+use crate::objects::object_fields::{containers, id, image_name, list, text};
+use crate::rules::quote;
+
+/// The members of a container that can run a command of their own.
+const COMMAND_HOLDERS: [&str; 5] = [
+    "/lifecycle/postStart",
+    "/lifecycle/preStop",
+    "/livenessProbe",
+    "/readinessProbe",
+    "/startupProbe",
+];
+
+/// How a pod runs another program than it did. A new tag, variable or option does not count.
+pub(super) fn describe_other_code(before: &Value, after: &Value) -> Option<String> {
+    let mut mounted = mounted_images(after);
+    if let Some(image) = mounted.find(|new| !mounted_images(before).any(|old| old == *new)) {
+        return Some(format!("mounts another image, {}", quote::name(image)));
+    }
+    containers(after).find_map(|new| describe_container(before, after, new))
+}
+
+fn mounted_images(template: &Value) -> impl Iterator<Item = &str> {
+    let images = list(template, "/spec/volumes").iter().filter_map(|volume| volume.get("image"));
+    images.map(|image| image_name(text(image, "/reference")))
+}
+
+fn describe_container(before: &Value, after: &Value, new: &Value) -> Option<String> {
+    let name = quote::name(text(new, "/name"));
+    let Some(old) = container(before, text(new, "/name")) else {
+        return Some(format!("adds the container {name}"));
+    };
+    let repository = image_name(text(new, "/image"));
+    if repository != image_name(text(old, "/image")) {
+        return Some(format!("container {name} runs another image, {}", quote::name(repository)));
+    }
+    let has_new_side_command = COMMAND_HOLDERS.iter().any(|holder| {
+        let command = format!("{holder}/exec/command");
+        new.pointer(&command).is_some() && new.pointer(&command) != old.pointer(&command)
+    });
+    if command_line(old) != command_line(new) || has_new_side_command {
+        return Some(format!("container {name} runs another command"));
+    }
+    let file = command_line(new).into_iter().find(|word| {
+        let source = source_of_file(after, new, word);
+        source.is_some() && source != source_of_file(before, old, word)
+    })?;
+    Some(format!("container {name} takes {} from another volume", quote::name(&file)))
+}
+
+/// Where a container gets a file from, if that is a volume. Each generation of a generated ConfigMap or
+/// Secret is the same source, as an edit of any other one is.
+fn source_of_file(template: &Value, container: &Value, path: &str) -> Option<Value> {
+    let mounts = list(container, "/volumeMounts").iter();
+    let mount = mounts
+        .filter(|mount| Path::new(path).starts_with(text(mount, "/mountPath")))
+        .max_by_key(|mount| text(mount, "/mountPath").len())?;
+    let mut volumes = list(template, "/spec/volumes").iter();
+    let volume = volumes.find(|volume| volume.get("name") == mount.get("name"))?;
+    for (kind, pointer) in [("ConfigMap", "/configMap/name"), ("Secret", "/secret/secretName")] {
+        if let Some(name) = volume.pointer(pointer).and_then(Value::as_str) {
+            let object = id("", kind, "", name);
+            return Some(json!([kind, generated_stem(&object).unwrap_or(name)]));
+        }
+    }
+    let (kind, settings) = volume.as_object()?.iter().find(|(member, _)| *member != "name")?;
+    // Images are compared without their tags, and the others begin empty.
+    let is_told_by_kind = matches!(kind.as_str(), "image" | "emptyDir");
+    Some(if is_told_by_kind { json!([kind]) } else { json!([kind, settings]) })
+}
+
+/// The arguments count only after a command, where they may be a script.
+fn command_line(container: &Value) -> Vec<String> {
+    let command = list(container, "/command");
+    let arguments = if command.is_empty() { &[] } else { list(container, "/args") };
+    command.iter().chain(arguments).map(|word| without_version(&to_text(word)).to_owned()).collect()
+}
+
+/// `--version=` for `--version=v1.2.3`, which is no more of a change than a new tag. Any other argument
+/// stays whole, so that neither a script nor an address can change unseen.
+fn without_version(argument: &str) -> &str {
+    let (option, value) = argument.split_at(argument.find('=').map_or(0, |at| at + 1));
+    let numbers: Vec<&str> = value.strip_prefix('v').unwrap_or(value).split('.').collect();
+    let is_version = numbers.len() == 3 && numbers.iter().all(|one| one.parse::<u32>().is_ok());
+    if is_version && option.ends_with("version=") { option } else { argument }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_version_in_a_privileged_command_is_routine() {
+        let command = |argument| command_line(&json!({"command": ["install", argument]}));
+        for (old, new, is_routine) in [
+            ("--version=v1.19.4", "--version=v1.20.0", true),
+            ("--chart-version=1.2.3", "--chart-version=2.0.0", true),
+            ("--version=v1.19.4", "--version=v1.20.0;id", false),
+            ("--server=10.0.1", "--server=10.0.2", false),
+            ("--version=v1.19.4", "--kernel-version=v1.19.4", false),
+        ] {
+            assert_eq!(command(old) == command(new), is_routine, "{new}");
+        }
+    }
+}
