@@ -287,7 +287,7 @@ pub(super) fn version_step(effect: &Effect) -> Option<VersionStep<'_>> {
     is_plain.then_some(VersionStep { noun, name, old, new })
 }
 
-/// What is downloaded anew, and which builds depend on the cluster.
+/// What was not built, and what is downloaded anew.
 pub(super) fn notes(effect: &Effect, detail: Detail) -> Vec<Line> {
     let mut users: BTreeMap<(&String, &str), Vec<Span>> = BTreeMap::new();
     for change in changes_of(effect, Record::RemoteSources) {
@@ -313,16 +313,20 @@ pub(super) fn notes(effect: &Effect, detail: Detail) -> Vec<Line> {
     if let more @ 1.. = users.len().saturating_sub(most) {
         notes.push(vec![Span::text(format!("and {more} more downloads."))]);
     }
+    notes
+}
+
+/// Which builds depend on the cluster. The plan does not say on what.
+pub(super) fn cluster_values_note(effect: &Effect, detail: Detail) -> Option<Line> {
     let conditional = changes_of(effect, Record::BuildInputs);
     let conditional: Vec<Span> = conditional.map(|change| application_of(&change.id)).collect();
-    // Most charts ask the cluster something, and the plan does not say what.
-    if !conditional.is_empty() && detail == Detail::Full {
-        let mut line = vec![Span::text(
-            "Built without values that only the cluster has, so the deployed objects may differ: ",
-        )];
-        line.extend(comma_list(&conditional, detail, Span::clone));
-        line.push(Span::text("."));
-        notes.push(line);
+    if conditional.is_empty() {
+        return None;
     }
-    notes
+    let mut line = vec![Span::text(
+        "Built without values that only the cluster has, so the deployed objects may differ: ",
+    )];
+    line.extend(comma_list(&conditional, detail, Span::clone));
+    line.push(Span::text("."));
+    Some(line)
 }

@@ -56,7 +56,7 @@ pub use view_model::{DraftOf, Page};
 pub use wrap::Style;
 
 /// Identifies the renderer in approvals. The version changes when plans are presented differently.
-pub const RENDERER: &str = "countersign-text/4";
+pub const RENDERER: &str = "countersign-text/5";
 
 /// How much a review shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

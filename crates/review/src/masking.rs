@@ -55,7 +55,16 @@ impl PageMasker {
     }
 
     pub(super) fn file(&self, file: &FileChange) -> FileChange {
-        mask_file(file, &self.data)
+        // The path may begin with the folder of the project.
+        let folder_ends = file.path.match_indices('/').map(|(at, _)| at + 1);
+        let mut tails = [0].into_iter().chain(folder_ends).filter_map(|at| file.path.get(at..));
+        if !tails.any(|path| self.data.declared().is_withheld(path)) {
+            return mask_file(file, &self.data);
+        }
+        let hide =
+            |text: &Option<String>, side| text.as_ref().map(|_| format!("(hidden, {side})\n"));
+        let (before, after) = (hide(&file.before, "old"), hide(&file.after, "new"));
+        FileChange { path: file.path.clone(), before, after }
     }
 
     pub(super) fn quote(&self, quote: &mut Quote) {

@@ -98,8 +98,18 @@ fn the_diff_of_a_file_that_nothing_reads_has_no_secret() {
         "shop/settings.libsonnet",
         "{\n  size: 'large',\n  password: 'CANARY8f3kq92mzx',\n}\n",
     );
+    shop.write("shop/db-password.txt", "CANARY-horse\n");
     for format in ["text", "markdown", "html"] {
         let review = shop.run(&["diff", "-o", format]).exits(0).stdout;
         assert!(review.contains("large") && !review.contains("CANARY"), "{review}");
     }
+}
+
+#[test]
+fn an_error_in_one_environment_hides_no_outage_in_another() {
+    let shop = in_three_environments();
+    replace(&shop, "deploy/dev/web.yaml", "replicas: 2", "replica: 5");
+    replace(&shop, "deploy/prod/web.yaml", "replicas: 2", "replicas: 0");
+    let review = shop.run(&["diff"]).exits(0).stdout;
+    assert!(review.starts_with("OUTAGE in prod") && review.contains("will be refused"), "{review}");
 }

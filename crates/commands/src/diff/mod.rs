@@ -20,6 +20,7 @@ use countersign_core::document::source_edit::SourceEdit;
 use countersign_gate::policy::evaluate::{WorkerLimits, evaluate_plan};
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Class;
+use countersign_manifest::object::is_manifest_name;
 use countersign_manifest::parallel;
 use countersign_plan::Plan;
 use countersign_policy::verdict::Verdict;
@@ -153,6 +154,13 @@ impl Draft {
     }
 }
 
+/// A file that has nothing but a secret has no key that would give it away, only its own name.
+fn is_named_like_a_secret(path: &str) -> bool {
+    const WORDS: [&str; 5] = ["secret", "passw", "token", "credential", ".key"];
+    let path = path.to_lowercase();
+    !is_manifest_name(&path) && WORDS.iter().any(|word| path.contains(word))
+}
+
 impl Diff {
     /// Whether the change touches no target.
     pub fn is_empty(&self) -> bool {
@@ -177,7 +185,8 @@ impl Diff {
         let deployed = self.unplanned.iter().filter(|change| {
             self.paths.get(&change.path).is_some_and(|state| *state != ReadState::NotDeployed)
         });
-        deployed.map(|change| change.edit(CONTEXT_LINES)).collect()
+        let readable = deployed.filter(|change| !is_named_like_a_secret(&change.path));
+        readable.map(|change| change.edit(CONTEXT_LINES)).collect()
     }
 
     /// Whether a part of the change could not be built, so that any effect may hide in it.

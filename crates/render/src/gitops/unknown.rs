@@ -6,6 +6,7 @@ use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::is_within;
 use countersign_project::config::TargetPath;
 use regex::bytes::Regex;
+use serde_json::Value;
 
 use super::discover::Node;
 use super::download::Revision;
@@ -33,6 +34,14 @@ fn repository_urls(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
+/// Whether an application names the root of a repository as its folder.
+fn deploys_root(spec: &Value) -> bool {
+    let listed = spec.get("sources").and_then(Value::as_array).into_iter().flatten();
+    let sources = [spec].into_iter().chain(spec.get("source")).chain(listed);
+    let mut paths = sources.filter_map(|source| source.get("path")?.as_str());
+    paths.any(|path| matches!(path.trim_matches('/'), "" | "."))
+}
+
 impl Engine {
     /// Whether a file is a plan or one of its signatures. A plan cannot bind itself.
     pub(crate) fn is_plan_file(&self, path: &str) -> bool {
@@ -53,7 +62,7 @@ impl Engine {
             return;
         }
         let is_incomplete = node.output.is_none() || node.inputs.is_partial;
-        if self.setup.is_preview && is_incomplete {
+        if self.setup.is_preview && is_incomplete && !deploys_root(node.application.spec()) {
             // "It may read any file" would make it a part of every review.
             node.inputs.paths.remove("");
         }

@@ -1,4 +1,4 @@
-//! Folds what is too long to read: the schemas of definitions, dashboards and other long texts.
+//! Folds what is too long to read: the schemas of definitions, and dashboards.
 
 use std::sync::Arc;
 
@@ -93,8 +93,9 @@ fn fold_texts(change: &Change, fields: Vec<FieldView>) -> Vec<Part> {
         let text = sides.find_map(|side| side.pointer(path.as_str())?.as_str());
         let name = path.segments().last().unwrap_or_default();
         let lines = count_lines(&fields);
-        // A script is a command, however long it is.
-        let is_data = text.is_some_and(|text| !text.starts_with("#!")) && !name.ends_with(".sh");
+        // Any other text may be a script or a list of permissions, however long it is.
+        let is_data =
+            text.is_some() && (change.id.kind == "GrafanaDashboard" || name.ends_with(".json"));
         if is_data && lines > MAX_TEXT_LINES {
             let size = Span::text(format!(": {lines} lines (--full shows them)"));
             parts.push(Part::Counted(vec![Span::name(name), size]));

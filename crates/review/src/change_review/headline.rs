@@ -160,7 +160,7 @@ fn plans_where(plans: &[PlanChanges<'_>], holds: impl Fn(&PlanChanges<'_>) -> bo
 }
 
 /// The word for the worst danger, and the sentence about it. What will not apply has no effects, so
-/// only a loss of data in another object matters more.
+/// only a loss of data in another object, or an outage in a plan that does apply, matters more.
 fn danger(
     plans: &[PlanChanges<'_>],
     entries: &[&Entry<'_>],
@@ -171,9 +171,13 @@ fn danger(
         |holds: fn(&ObjectChange) -> bool| entries.iter().position(|entry| holds(entry.first));
     let worst = match error_count {
         0 => Some(0),
-        _ => position_where(|object| {
-            object.description.risk.class == Class::DataLoss && !object.is_refused
-        }),
+        _ => {
+            let applying = plans_where(plans, |plan| plan.errors.is_empty());
+            entries.iter().position(|entry| match entry.first.description.risk.class {
+                Class::DataLoss => !entry.first.is_refused,
+                class => class >= Class::Outage && !entry.plans.is_disjoint(&applying),
+            })
+        }
     };
     let Some(worst) = worst else {
         let refused = entries.iter().enumerate().filter(|(_, entry)| entry.first.is_refused);
@@ -436,6 +440,11 @@ fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Line {
     }
     let has_noise =
         plans.iter().flat_map(|plan| &plan.objects).any(|object| !object.omitted.is_empty());
+    let has_varying_values =
+        plans.iter().flat_map(|plan| &plan.objects).any(|object| object.has_varying_values);
+    if has_varying_values && !has_noise {
+        return vec![Span::text("No value that can be compared changes.")];
+    }
     match (has_noise, plans.is_empty()) {
         (true, _) => {
             vec![Span::text("Only version labels, checksums, defaults or empty fields change.")]

@@ -167,7 +167,11 @@ impl Describer<'_> {
             description.effects.retain(|_| !description.risk.flags.is_empty());
             description.effects.push(vec![Span::text("runs with helm test")]);
         }
-        if item.is_refused {
+        if item.is_refused && self.context.shows_sources {
+            // An approver may overrule the check, and has to know what then follows.
+            let refusal = "will be refused, unless the check is wrong";
+            description.effects.insert(0, vec![Span::text(refusal)]);
+        } else if item.is_refused {
             description.drop_effects();
         } else if has_varying_values && item.verb == "update" && description.parts.is_empty() {
             if description.restart != Restart::None || item.class >= Class::Outage {
@@ -371,6 +375,10 @@ fn plan_notes(
     let is_harmful = |item: &ChangeItem| item.class >= Class::Outage && !item.is_refused;
     if context.is_verbose || items.iter().any(is_harmful) {
         lines.extend(notes::further_dependents(effect, items, context.detail));
+    }
+    // Most charts ask the cluster something, so only those who sign are told.
+    if context.shows_sources || context.detail == Detail::Full {
+        lines.extend(built::cluster_values_note(effect, context.detail));
     }
     lines.extend(notes::plan_notes(effect, items, losses, context.detail));
     let varying = Vec::from_iter(objects.iter().filter(|object| object.has_varying_values));

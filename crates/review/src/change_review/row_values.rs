@@ -90,9 +90,14 @@ impl RowValues {
     /// rarely equals the value.
     pub(super) fn have_attributes(&self, lines: &[DiffLine]) -> bool {
         let is_shown = |term: &String| !term.is_empty() && self.terms.contains(term);
+        // Some row has `true` or `1` by chance.
+        let is_distinct =
+            |value: &str| value.len() > "false".len() && value.parse::<f64>().is_err();
         let assignments = assignments(lines, '=');
         !assignments.is_empty()
-            && assignments.iter().all(|line| is_shown(&line.name) || is_shown(&line.value))
+            && assignments.iter().all(|line| {
+                is_shown(&line.name) || (is_distinct(&line.value) && is_shown(&line.value))
+            })
     }
 }
 

@@ -392,12 +392,12 @@ fn a_new_version_of_a_definition_is_named_without_its_schema() {
 }
 
 #[test]
-fn a_long_text_is_folded_unless_it_is_a_script() {
+fn a_long_dashboard_is_folded_and_a_script_is_not() {
     let lines: String = (0..200).map(|number| format!("line {number}\n")).collect();
-    let data = json!({"board.txt": lines, "start": format!("#!/bin/sh\nrm -r /data\n{lines}")});
+    let data = json!({"board.json": lines, "start": format!("rm -r /data\n{lines}")});
     let text =
         text_of(&[update("/ConfigMap/shop/web", json!({"data": {}}), json!({"data": data}))]);
-    assert!(text.contains("board.txt: 200 lines (--full shows them)"), "{text}");
+    assert!(text.contains("board.json: 200 lines (--full shows them)"), "{text}");
     assert!(text.contains("+rm -r /data") && text.matches("line 199").count() == 1, "{text}");
 }
 
