@@ -57,6 +57,10 @@ fn is_late(event: &CiEvent, session: &Session<'_, '_>) -> bool {
 /// In the job of a pull request, the commit that the check would compare with. `None` elsewhere.
 pub(in crate::cli) fn base_of_job(session: &mut Session<'_, '_>) -> Option<ObjectId> {
     let event = CiEvent::read(session).ok().filter(|event| event.branch.is_some())?;
+    // A fork's copy of the target branch may be far behind.
+    if event.upstream_project.is_some() {
+        return session.environment("CI_MERGE_REQUEST_DIFF_BASE_SHA")?.parse().ok();
+    }
     let checkout = Checkout::open(&session.workflow()).ok()?;
     let named = NamedBase {
         option: None,

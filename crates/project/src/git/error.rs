@@ -84,7 +84,8 @@ impl GitError {
 
     /// Whether SSH has accepted the host's key, and could not sign in.
     pub fn is_ssh_login_refused(&self) -> bool {
-        self.says("Permission denied (")
+        // A host that is not accepted yet can put any text into its reason for hanging up.
+        self.says("Permission denied (") && !self.says("Received disconnect")
     }
 
     /// Whether one of the clone and the remote uses SHA-1, and the other SHA-256.

@@ -156,7 +156,11 @@ fn sandbox(bubblewrap: PathBuf, work_dir: &Path, engine: &Engine) -> Sandbox {
     let mut sandbox =
         Sandbox::new(bubblewrap, work_dir.to_owned()).mounted_at(Path::new(MOUNT_POINT));
     let folders = std::env::split_paths(variable(engine, "PATH").unwrap_or_default());
-    for path in folders.filter(|folder| folder.is_absolute()).flat_map(program_paths) {
+    // A symlink in the repository may lead to any file.
+    let is_users = |folder: &PathBuf| {
+        folder.is_absolute() && !folder.ancestors().any(|above| private.contains(&real_path(above)))
+    };
+    for path in folders.filter(is_users).flat_map(program_paths) {
         let real = real_path(&path);
         let is_private = private.iter().any(|folder| real.starts_with(folder));
         let has_private = private.iter().chain(&home).any(|folder| folder.starts_with(&real));

@@ -114,7 +114,7 @@ impl Client {
         // `gh` and `glab` fail for a refusal. Otherwise a failure means that the answer is cut short.
         let response = Response::parse(&String::from_utf8_lossy(&output.stdout));
         response
-            .filter(|response| output.status.success() || response.status >= 400)
+            .filter(|response| output.status.success() || response.status >= 300)
             .ok_or_else(|| ApiError::NoAnswer(complaint(&output.stderr)))
     }
 
