@@ -1,8 +1,7 @@
 //! Tells whether a pod runs other code than it did, which matters where it has access to its node.
 
-use std::path::Path;
-
 use countersign_manifest::document::json::to_text;
+use countersign_manifest::kustomization::is_within;
 use serde_json::{Value, json};
 
 use super::host_access::container;
@@ -59,9 +58,10 @@ fn describe_container(before: &Value, after: &Value, new: &Value) -> Option<Stri
 /// Where a container gets a file from, if that is a volume. Each generation of a generated ConfigMap or
 /// Secret is the same source, as an edit of any other one is.
 fn source_of_file(template: &Value, container: &Value, path: &str) -> Option<Value> {
+    let path = path.strip_prefix('/')?;
     let mounts = list(container, "/volumeMounts").iter();
     let mount = mounts
-        .filter(|mount| Path::new(path).starts_with(text(mount, "/mountPath")))
+        .filter(|mount| is_within(path, text(mount, "/mountPath").trim_matches('/')))
         .max_by_key(|mount| text(mount, "/mountPath").len())?;
     let mut volumes = list(template, "/spec/volumes").iter();
     let volume = volumes.find(|volume| volume.get("name") == mount.get("name"))?;
