@@ -173,9 +173,10 @@ fn danger(
         0 => Some(0),
         _ => {
             let applying = plans_where(plans, |plan| plan.errors.is_empty());
-            entries.iter().position(|entry| match entry.first.description.risk.class {
-                Class::DataLoss => !entry.first.is_refused,
-                class => class >= Class::Outage && !entry.plans.is_disjoint(&applying),
+            entries.iter().position(|entry| {
+                let class = entry.first.description.risk.class;
+                (class == Class::DataLoss && !entry.first.is_refused)
+                    || (class == Class::Outage && !entry.plans.is_disjoint(&applying))
             })
         }
     };
