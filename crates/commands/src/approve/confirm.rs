@@ -52,7 +52,7 @@ pub(super) fn confirm_lapsed_rejections(
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
     for rejection in rejections {
-        session.warn(&Untrusted::prose(&rejection.to_string()).to_string());
+        session.warn(&Untrusted::prose(rejection.to_string()).to_string());
     }
     if rejections.is_empty()
         || args.acknowledge.contains(&Acknowledgement::Rejection)
