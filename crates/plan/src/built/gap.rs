@@ -1,7 +1,8 @@
 //! Decodes the record that a plan has for a part that cannot be built.
 //!
 //! The record has its application and its cause in one text, `APPLICATION: REASON; REASON`. The check
-//! compares stored plans with new builds, so that format is fixed. Nothing else may take it apart.
+//! compares stored plans with new builds, so that format is fixed. The risk rules, which are in a crate
+//! below this one, also read the application from its beginning.
 
 use countersign_manifest::kustomization::is_within;
 use countersign_risk::objects::object_fields::text;
