@@ -1,5 +1,6 @@
 //! Reads a plan with its change and its decisions from Git, wherever they are stored.
 
+use countersign_manifest::kustomization::is_within;
 use countersign_project::attestations::{Attestations, PlanFiles, parse_change};
 use countersign_project::config::Config;
 use countersign_project::files::Scratch;
@@ -56,7 +57,7 @@ impl RecordSet {
             has_its_document && !committed.files.contains_key(path)
         });
         let in_the_way = committed.paths().find(|file| {
-            records.beside.paths().any(|path| is_below(path, file) || is_below(file, path))
+            records.beside.paths().any(|path| is_within(path, file) || is_within(file, path))
         });
         match in_the_way {
             Some(path) => Err(RequestError::InTheWay(format!("{}{path}", tree.prefix()))),
@@ -153,7 +154,7 @@ impl RecordSet {
     /// The records at or below a path of the project.
     fn below(&self, place: &str) -> Result<Records, RequestError> {
         let prefix = self.tree.prefix();
-        let mut records = self.beside.only(|path| path == place || is_below(path, place));
+        let mut records = self.beside.only(|path| is_within(path, place));
         for entry in self.tree.repository().tree(&self.commit, Some(&format!("{prefix}{place}")))? {
             if let Some(path) = entry.path.strip_prefix(prefix)
                 && entry.kind.is_file()
@@ -164,8 +165,4 @@ impl RecordSet {
         }
         Ok(records)
     }
-}
-
-fn is_below(path: &str, directory: &str) -> bool {
-    path.strip_prefix(directory).is_some_and(|rest| rest.starts_with('/'))
 }

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use countersign_manifest::document::effect::Change;
-use countersign_plan::diff::{self, Side};
 use serde_json::Value;
 
+use super::edits::count_changed_lines;
 use super::group_by;
 use super::noise::{Omission, Omitted};
 use super::object::Part;
@@ -112,10 +112,7 @@ fn count_lines(fields: &[FieldView]) -> usize {
         if !field.is_text {
             return 1;
         }
-        let [before, after] =
-            [&field.before, &field.after].map(|text| text.as_deref().unwrap_or_default());
-        let lines = diff::hunks(before, after).into_iter().flat_map(|hunk| hunk.lines);
-        lines.filter(|line| line.side != Side::Both).count()
+        count_changed_lines(field.before.as_deref(), field.after.as_deref())
     };
     fields.iter().map(count).sum()
 }

@@ -62,10 +62,13 @@ pub(super) struct ShownEdits {
 
 /// Whether the diff of a file is too long for its row.
 pub(super) fn is_long(file: &FileChange) -> bool {
-    let [before, after] =
-        [&file.before, &file.after].map(|text| text.as_deref().unwrap_or_default());
-    let lines = diff::hunks(before, after).into_iter().flat_map(|hunk| hunk.lines);
-    lines.filter(|line| line.side != Side::Both).count() > MAX_LINES_IN_ROW
+    count_changed_lines(file.before.as_deref(), file.after.as_deref()) > MAX_LINES_IN_ROW
+}
+
+/// How many lines of a text come or go.
+pub(super) fn count_changed_lines(before: Option<&str>, after: Option<&str>) -> usize {
+    let hunks = diff::hunks(before.unwrap_or_default(), after.unwrap_or_default());
+    hunks.into_iter().flat_map(|hunk| hunk.lines).filter(|line| line.side != Side::Both).count()
 }
 
 /// The edits that a plan binds, except those that are in the rows of their files.

@@ -2,6 +2,7 @@
 
 use countersign_manifest::document::effect::{Class, PreviewState};
 
+use crate::objects::assessment::SUBJECT_REMOVED_RULE;
 use crate::objects::class::aliases::{ADDITIVE, DISRUPTIVE, MUTATING};
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{Evidence, edge_types};
@@ -92,7 +93,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "serviceaccount.delete",
             "storageclass.delete",
         ],
-        Evidence::AbsentAccounts => &["binding.subject-removed"],
+        Evidence::AbsentAccounts => &[SUBJECT_REMOVED_RULE],
         Evidence::DefaultMoves => {
             &["kubernetes.default-class-gained", "kubernetes.default-class-lost"]
         }

@@ -373,9 +373,9 @@ fn describe_lost_confinement(before: &Value, after: &Value) -> Option<String> {
     if !runtime.is_empty() && runtime != text(after, "/spec/runtimeClassName") {
         return Some(format!("leaves the runtime class {}", quote::name(runtime)));
     }
-    let is_kept = |pointer, entry| members(after, pointer).any(|new| new == entry);
+    let is_kept = |entry| members(after, "/spec/nodeSelector").any(|new| new == entry);
     let mut selectors = members(before, "/spec/nodeSelector");
-    if tolerates_control_plane(after) && selectors.any(|old| !is_kept("/spec/nodeSelector", old)) {
+    if tolerates_control_plane(after) && selectors.any(|old| !is_kept(old)) {
         return Some("may run on more nodes, also of the control plane".to_owned());
     }
     containers(after).find_map(|new| {
