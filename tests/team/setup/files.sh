@@ -145,17 +145,20 @@ runners_install_only_the_pinned_program() {
   says "is not the pinned archive"
 }
 
+# A repository in $ROOT/source with a small program of our name.
+small_source() (
+  mkdir -p "$ROOT/source/src"
+  cd "$ROOT/source" || exit
+  git init -q
+  printf '[package]\nname = "countersign"\nversion = "0.0.0"\nedition = "2024"\n' >Cargo.toml
+  printf 'version = 4\n[[package]]\nname = "countersign"\nversion = "0.0.0"\n' >Cargo.lock
+  echo 'fn main() { println!("pinned"); }' >src/main.rs
+  git add -A && git commit -q -m First
+)
+
 runners_build_a_pinned_commit_once() {
   team github
-  mkdir -p "$ROOT/source/src"
-  (
-    cd "$ROOT/source" || exit
-    git init -q
-    printf '[package]\nname = "countersign"\nversion = "0.0.0"\nedition = "2024"\n' >Cargo.toml
-    printf 'version = 4\n[[package]]\nname = "countersign"\nversion = "0.0.0"\n' >Cargo.lock
-    echo 'fn main() { println!("pinned"); }' >src/main.rs
-    git add -A && git commit -q -m First
-  )
+  small_source
   exits 1 countersign ci setup github --source "file://$ROOT/source#other"
   says "has no branch or tag other"
   exits 64 countersign ci setup github --source https://me:secret@127.0.0.1/source
@@ -166,9 +169,13 @@ runners_build_a_pinned_commit_once() {
     says "$(git -C "$ROOT/source" rev-parse HEAD)"
     lacks "This pushes"
     shellcheck ".$forge/countersign/install"
-    [ $forge != gitlab ] || "$PYTHON" "$TESTS/gitlab.py" countersign | grep -q COUNTERSIGN_BUILD
+    if [ $forge = gitlab ]; then
+      "$PYTHON" "$TESTS/gitlab.py" countersign | grep -q COUNTERSIGN_BUILD
+      "$PYTHON" "$TESTS/gitlab.py" "countersign program" | shellcheck --shell bash --exclude SC2016 -
+    else
+      find ".$forge" -name '*.yml' -exec actionlint {} +
+    fi
   done
-  actionlint .github/workflows/*
   # The applier takes no program from a cache.
   same "$(grep -l actions/cache .github/workflows/* | xargs basename -a | sort | xargs)" "countersign-expire.yml countersign.yml"
   same "$(countersign ci setup github -o json | jq -c .written)" '[]'
@@ -181,6 +188,48 @@ runners_build_a_pinned_commit_once() {
   rm -rf "$ROOT/source"
   exits 0 bash .github/countersign/install "$ROOT/two"
   says pinned
+}
+
+no_job_builds_once_people_have_pinned_a_build() {
+  team github
+  small_source
+  other=$(printf '1%.0s' {1..64})
+  exits 64 countersign ci setup github --sha256 "$other"
+  countersign -q ci setup github --source "file://$ROOT/source"
+  push
+  exits 1 countersign ci setup github --sha256 "$other"
+  says "has no build"
+  countersign doctor >"$ROOT/said" 2>&1 || true
+  says "every merge waits for a build"
+
+  # Without rustup, which would download a compiler.
+  PATH=$(cut -d : -f 1,2 <<<"$PATH"):$RUST_TOOLS:/usr/bin:/bin
+  exits 0 workflow countersign-program workflow_dispatch '{}' "$(tip main)"
+  command=$(grep -o "countersign ci setup .* --sha256 [0-9a-f]*" "$ROOT/said")
+  exits 0 bash -c "$command"
+  says "Removed .github/workflows/countersign-program.yml"
+  shellcheck .github/countersign/install
+  same "$(grep -l actions/cache .github/workflows/* || true)" ""
+  same "$(countersign ci setup github --source "file://$ROOT/source" -o json | jq -c .written)" '[]'
+  # shellcheck disable=SC2329 # `exits` calls it.
+  install_with() { PATH=$1 bash .github/countersign/install "$(mktemp -d)"; }
+  mv "$ROOT/source" "$ROOT/away"
+  exits 0 install_with /usr/bin:/bin
+  says pinned
+  mv "$ROOT/away" "$ROOT/source"
+
+  # Whoever can push can move or delete the ref. Jobs then build the pinned commit.
+  ref=refs/countersign-program/${command##* }
+  printf '#!/bin/sh\necho other\n' >countersign
+  git add countersign
+  git push -q --force origin "$(git commit-tree -m Other "$(git write-tree)"):$ref"
+  git rm -qf countersign
+  exits 0 install_with "$RUST_TOOLS:/usr/bin:/bin"
+  says "not the pinned one" "builds its commit"
+  lacks other
+  git push -q origin ":$ref"
+  exits 0 countersign ci setup github
+  says "The pinned build is gone" countersign-program.yml
 }
 
 # The clone calls its remote `company`, and the default branch is `trunk`.

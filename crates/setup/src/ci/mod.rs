@@ -84,8 +84,8 @@ pub struct SetupArgs {
     /// The commit is pinned; by default that of this version's tag, or else the newest
     #[arg(long, value_name = "URL[#REVISION]", conflicts_with_all = ["program", "releases"])]
     source: Option<String>,
-    /// The SHA-256 of the release's archive
-    #[arg(long, value_name = "HEX", requires = "releases")]
+    /// The SHA-256 of the release's archive, or of the build that the job `program` has stored
+    #[arg(long, value_name = "HEX", conflicts_with = "program")]
     sha256: Option<Digest>,
 }
 

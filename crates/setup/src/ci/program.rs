@@ -13,7 +13,7 @@ use countersign_review::Untrusted;
 use countersign_terminal::session::Session;
 
 use super::{SetupArgs, ensure_plain};
-use crate::pipeline::{PROGRAM_REFS, Program};
+use crate::pipeline::{Forge, PROGRAM_REFS, Program};
 
 const OTHER_WAYS: &str = "let jobs build it with `--source URL`, the address of Countersign's Git repository; or name a page of releases with --releases, or a build for the runners with --program";
 /// Where an ELF header names the processor, and the number of arm64.
@@ -41,22 +41,37 @@ pub(super) fn choose(
     session: &mut Session<'_, '_>,
 ) -> Result<Choice, WorkflowError> {
     let without_upload = |program| Choice { program, upload: None };
+    let digest = args.sha256.map(|digest| digest.to_string());
     if let Some(address) = &args.releases {
         ensure_plain(address, ":%~")?;
-        let digest = args.sha256.map(|digest| digest.to_string());
-        return Ok(without_upload(Program::Release(
-            address.trim_end_matches('/').to_owned(),
-            digest,
-        )));
+        let address = address.trim_end_matches('/').to_owned();
+        return Ok(without_upload(Program::Release(address, digest)));
     }
+    let mut earlier = earlier.and_then(Program::of_script).filter(|_| args.program.is_none());
     if let Some(source) = &args.source {
-        return pin_source(source, repository, session).map(without_upload);
+        let (url, commit) = resolve_source(source, repository)?;
+        // A pinned build stays as long as its commit does.
+        let build = match earlier {
+            Some(Program::Source { commit: old, build, .. }) if old == commit => build,
+            Some(_) | None => None,
+        };
+        earlier = Some(Program::Source { url, commit, build });
     }
-    let earlier = match earlier.and_then(Program::of_script).filter(|_| args.program.is_none()) {
-        Some(kept @ (Program::Release(..) | Program::Source { .. })) => {
-            return Ok(without_upload(kept));
+    let earlier = match earlier {
+        Some(Program::Release(address, pinned)) => {
+            return Ok(without_upload(Program::Release(address, digest.or(pinned))));
         }
-        stored => stored,
+        Some(Program::Source { url, commit, build }) => {
+            let build = choose_build(digest, build, repository, session)?;
+            let program = Program::Source { url, commit, build };
+            explain_builds(&program, args, session);
+            return Ok(without_upload(program));
+        }
+        Some(Program::Stored(_)) | None if digest.is_some() => {
+            return Err(WorkflowError::new(Code::Usage, "--sha256 has nothing to pin")
+                .hint("add --releases or --source"));
+        }
+        stored @ (Some(Program::Stored(_)) | None) => stored,
     };
 
     let path = session.path(args.program.as_ref().unwrap_or(&session.program));
@@ -75,7 +90,10 @@ pub(super) fn choose(
         );
         let source = session.workflow().ask(&question, "--source")?;
         if !source.is_empty() {
-            return pin_source(&source, repository, session).map(without_upload);
+            let (url, commit) = resolve_source(&source, repository)?;
+            let program = Program::Source { url, commit, build: None };
+            explain_builds(&program, args, session);
+            return Ok(without_upload(program));
         }
     }
     Err(WorkflowError::new(Code::Error, misfit).hint(OTHER_WAYS))
@@ -96,12 +114,12 @@ fn find_misfit(program: &[u8], has_own_runners: bool) -> Option<&'static str> {
     }
 }
 
-/// Resolves `URL` or `URL#REVISION`. The default is the tag of this version, or else `HEAD`.
-fn pin_source(
+/// The URL and the commit of `URL` or `URL#REVISION`. The default is the tag of this version, or
+/// else `HEAD`.
+fn resolve_source(
     source: &str,
     repository: &Repository,
-    session: &mut Session<'_, '_>,
-) -> Result<Program, WorkflowError> {
+) -> Result<(String, String), WorkflowError> {
     let (url, revision) = source.split_once('#').unwrap_or((source, ""));
     if url.starts_with("http") && url.contains('@') {
         let message = format!("{} has credentials, which would be committed", redact_urls(url));
@@ -129,21 +147,61 @@ fn pin_source(
             })?
         }
     };
-    session.note(&format!(
-        "Jobs build commit {commit} of {url}. The check keeps its build in a cache; jobs that apply or read targets trust no cache, and build it each time."
-    ));
-    Ok(Program::Source { url: url.to_owned(), commit: commit.to_string() })
+    Ok((url.to_owned(), commit.to_string()))
+}
+
+/// The digest of the stored build that jobs use: the `asked` one, or else the one that is `pinned`.
+fn choose_build(
+    asked: Option<String>,
+    pinned: Option<String>,
+    repository: &Repository,
+    session: &mut Session<'_, '_>,
+) -> Result<Option<String>, WorkflowError> {
+    match (asked, pinned) {
+        (Some(asked), _) if !is_stored(&asked, repository)? => Err(WorkflowError::new(
+            Code::Error,
+            format!("the repository has no build with the SHA-256 {asked}"),
+        )
+        .hint("copy the command from the log of the job `program` on the protected branch")),
+        (None, Some(pinned)) if !is_stored(&pinned, repository)? => {
+            session.note("The pinned build is gone from the repository.");
+            Ok(None)
+        }
+        (asked, pinned) => Ok(asked.or(pinned)),
+    }
+}
+
+fn explain_builds(program: &Program, args: &SetupArgs, session: &mut Session<'_, '_>) {
+    let Program::Source { url, commit, build } = program else { return };
+    let rest = match (build, args.comment_only, args.forge) {
+        (Some(digest), ..) => {
+            return session
+                .note(&format!("Jobs use the build {digest} of commit {commit} of {url}."));
+        }
+        (None, true, _) => "The job keeps its build in a cache.",
+        (None, false, Forge::Gitlab) => {
+            "Jobs with credentials trust no cache, so they build it each time until you pin a build: start the job `countersign program` on the protected branch, and run the command that it prints."
+        }
+        (None, false, Forge::Github | Forge::Gitea) => {
+            "Jobs with credentials trust no cache, so they build it each time until you pin a build: the workflow `countersign program` makes one, and prints the command."
+        }
+    };
+    session.note(&format!("Jobs build commit {commit} of {url}. {rest}"));
+}
+
+fn program_ref(digest: &str) -> Result<RefName, WorkflowError> {
+    Ok(format!("{PROGRAM_REFS}{digest}").parse()?)
+}
+
+fn is_stored(digest: &str, repository: &Repository) -> Result<bool, WorkflowError> {
+    Ok(repository.remote_ref(&repository.default_remote()?, &program_ref(digest)?)?.is_some())
 }
 
 fn prepare_upload(bytes: Vec<u8>, repository: &Repository) -> Result<Choice, WorkflowError> {
     let digest = Digest::of(&bytes).to_string();
-    let name: RefName = format!("{PROGRAM_REFS}{digest}").parse()?;
-    let stored = repository.remote_ref(&repository.default_remote()?, &name);
-    let is_stored = stored.map_err(|error| not_stored(error.to_string()))?.is_some();
-    Ok(Choice {
-        program: Program::Stored(digest),
-        upload: (!is_stored).then_some(Upload { name, bytes }),
-    })
+    let upload = Upload { name: program_ref(&digest)?, bytes };
+    let is_needed = !is_stored(&digest, repository)?;
+    Ok(Choice { program: Program::Stored(digest), upload: is_needed.then_some(upload) })
 }
 
 impl Upload {

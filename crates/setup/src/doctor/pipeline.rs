@@ -17,8 +17,8 @@ use crate::GIT_TIMEOUT;
 use crate::host::{Api, ApiError};
 use crate::pipeline::gitlab::{Event, Likelihood, TeamConfig, Trigger};
 use crate::pipeline::{
-    self, Forge, GITLAB_FILE, Job, Needs, PROGRAM_REFS, RENOVATE_SETTING, pinned, read_text,
-    versions,
+    self, Forge, GITLAB_FILE, Job, Needs, PROGRAM_REFS, Program, RENOVATE_SETTING, pinned,
+    read_text, versions,
 };
 
 pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Session<'_>) {
@@ -125,6 +125,14 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         format!("runners have Countersign {version}, and you have {}", env!("CARGO_PKG_VERSION")),
         format!("with the newer one, {again}"),
     );
+    if let Some(program @ Program::Source { .. }) = Program::of_script(&script) {
+        findings.advise(
+            !program.is_built_by_jobs(),
+            "jobs use a pinned build of Countersign",
+            "every merge waits for a build of Countersign",
+            format!("{again}; then run the command that the job `program` prints"),
+        );
+    }
     if let Some(digest) = pinned(&script, "sha256") {
         let name = format!("{PROGRAM_REFS}{digest}").parse::<RefName>();
         let is_there = name

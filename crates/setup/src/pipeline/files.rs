@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::ValueEnum as _;
 use countersign_core::collect::CollectMap as _;
 use countersign_project::config::PipelineSettings;
-use countersign_project::git::{ObjectId, Repository};
+use countersign_project::git::{COMMIT_ADDRESS, ObjectId, Repository};
 
 use super::needs::Needs;
 use super::sign_in::SignIn;
@@ -152,6 +152,9 @@ impl Pipeline {
         };
         if self.forge != Forge::Gitlab {
             all.push((workflow("-expire"), template!("expire.yml")));
+            if self.program.is_built_by_jobs() {
+                all.push((trusted("program"), template!("program.yml")));
+            }
             all.extend(self.has_drift_job.then(|| (trusted("drift"), template!("drift.yml"))));
             all.extend(
                 self.needs
@@ -166,7 +169,12 @@ impl Pipeline {
     /// The files that other settings would give it, and these do not.
     pub(crate) fn obsolete_files(&self) -> Vec<String> {
         let folder = self.folder;
-        let optional = ["workflows/countersign-modules.yml", "countersign/applier/modules.yml"];
+        let optional = [
+            "workflows/countersign-modules.yml",
+            "workflows/countersign-program.yml",
+            "countersign/applier/modules.yml",
+            "countersign/applier/program.yml",
+        ];
         let written = self.files();
         let paths = optional.into_iter().map(|path| format!("{folder}/{path}"));
         paths.filter(|path| !written.contains_key(path)).collect()
@@ -206,6 +214,8 @@ impl Pipeline {
         );
         values.set("BRANCH", branch);
         values.set("FOLDER", *folder);
+        values.set("FORGE", forge.name());
+        values.set("COMMIT_ADDRESS", COMMIT_ADDRESS);
         values.set("CHECKOUT", CHECKOUT);
         values.set("APP_TOKEN", APP_TOKEN);
         values.set("MERGED", MERGED_BRANCH);
@@ -239,6 +249,7 @@ impl Pipeline {
         values.include("SAVE_DOWNLOADS", template!("github/save-downloads.yml"));
         values.include("PLAN_MODULES", template!("plan-modules.sh"));
         values.include("CACHE_PROGRAM", template!("cache-program.yml"));
+        values.include("STORE_PROGRAM", template!("store-program.sh"));
         values.include("CHECK_OUT_OWN", template!("gitea/check-out-own.yml"));
         // The key that only reads comes last, so that it stays in CONNECT.
         for (name, key) in [

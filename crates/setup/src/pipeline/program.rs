@@ -12,8 +12,9 @@ pub(crate) enum Program {
     Stored(String),
     /// From the releases at an address, optionally with the SHA-256 of the archive.
     Release(String, Option<String>),
-    /// They build a commit of the Git repository at a URL.
-    Source { url: String, commit: String },
+    /// They build a commit of the Git repository at a URL, until people pin the SHA-256 of the `build`
+    /// that the job `program` has stored.
+    Source { url: String, commit: String, build: Option<String> },
 }
 
 impl Program {
@@ -27,16 +28,25 @@ impl Program {
             return Some(Self::Release(address, variable("archive_sha256")));
         }
         if let Some(url) = variable("source") {
-            return Some(Self::Source { url, commit: variable("commit")? });
+            return Some(Self::Source {
+                url,
+                commit: variable("commit")?,
+                build: variable("sha256"),
+            });
         }
         variable("sha256").map(Self::Stored)
     }
 
+    /// Whether each job without a cache has to build it.
+    pub(crate) fn is_built_by_jobs(&self) -> bool {
+        matches!(self, Self::Source { build: None, .. })
+    }
+
     pub(super) fn set_values(&self, values: &mut Values) {
+        values.set("PROGRAM_REFS", PROGRAM_REFS);
         match self {
             Self::Stored(digest) => {
                 values.flags.insert("stored");
-                values.set("PROGRAM_REFS", PROGRAM_REFS);
                 values.set("SHA256", digest);
             }
             Self::Release(address, digest) => {
@@ -47,8 +57,14 @@ impl Program {
                     values.set("SHA256", digest);
                 }
             }
-            Self::Source { url, commit } => {
-                values.flags.insert("source");
+            Self::Source { url, commit, build } => {
+                values.flags.insert("compiler");
+                if let Some(digest) = build {
+                    values.flags.insert("stored");
+                    values.set("SHA256", digest);
+                } else {
+                    values.flags.insert("source");
+                }
                 values.set("SOURCE", url);
                 values.set("COMMIT", commit);
                 values.set("RUST_VERSION", env!("CARGO_PKG_RUST_VERSION"));

@@ -56,7 +56,6 @@ impl Pipeline {
         }
         values.set("REMOTE", quoted(secrets.remote));
         values.set("URL", quoted(secrets.url));
-        values.set("FORGE", self.forge.name());
         values.set("CODE_OWNERS", secrets.asks_code_owners.to_string());
         values.set("REVIEWS", u8::from(self.needs.requires_review).to_string());
         values.set("IS_REVIEWED", self.needs.requires_review.to_string());

@@ -47,36 +47,54 @@ archive_sha256=@SHA256@
 #end
 install -m 755 "$work/$name/countersign" "$bin"
 #end
-#if source
+#if compiler
 source=@SOURCE@
 commit=@COMMIT@
-# Only jobs without guarded credentials restore this folder from a cache.
-build=${COUNTERSIGN_BUILD:-${RUNNER_TEMP:-$work}/countersign-build}
-root=$build/$commit-$(uname -m)
-if [ ! -x "$root/bin/countersign" ]; then
-  git init --quiet "$work/source"
-  git -C "$work/source" fetch --quiet --depth 1 "$source" $commit || fail "$source does not have the pinned commit"
-  git -C "$work/source" checkout --quiet --detach $commit
-  cargo=(cargo)
-  ! command -v rustup >/dev/null || cargo=(rustup run --install @RUST_VERSION@ cargo)
-  command -v "${cargo[0]}" >/dev/null || fail "building Countersign needs rustup, or Rust @RUST_VERSION@"
-  # Not in the checkout, whose files could configure Cargo.
-  (cd "$work/source" && "${cargo[@]}" install --quiet --locked --path . --root "$root")
-  echo '*' >"$build/.gitignore"
-fi
-install -m 755 "$root/bin/countersign" "$bin"
+install_from_source() {
+  # Only jobs without guarded credentials restore this folder from a cache.
+  local build=${COUNTERSIGN_BUILD:-${RUNNER_TEMP:-$work}/countersign-build}
+  local root cargo=(cargo)
+  root=$build/$commit-$(uname -m)
+  if [ ! -x "$root/bin/countersign" ]; then
+    git init --quiet "$work/source"
+    git -C "$work/source" fetch --quiet --depth 1 "$source" $commit || fail "$source does not have the pinned commit"
+    git -C "$work/source" checkout --quiet --detach $commit
+    ! command -v rustup >/dev/null || cargo=(rustup run --install @RUST_VERSION@ cargo)
+    command -v "${cargo[0]}" >/dev/null || fail "building Countersign needs rustup, or Rust @RUST_VERSION@"
+    # Not in the checkout, whose files could configure Cargo.
+    (cd "$work/source" && "${cargo[@]}" install --quiet --locked --path . --root "$root")
+    echo '*' >"$build/.gitignore"
+  fi
+  install -m 755 "$root/bin/countersign" "$bin"
+}
 #end
 #if stored
 # The program is stored in this repository, outside its branches.
 sha256=@SHA256@
-program=$(command -v countersign || true)
-if [ -z "$program" ] || [ "$(digest "$program")" != $sha256 ]; then
-  program=$work/countersign
-  git fetch --quiet --no-tags origin "@PROGRAM_REFS@$sha256" || fail "the program is gone; 'countersign ci setup' stores it again"
-  git cat-file blob FETCH_HEAD:countersign >"$program"
-  [ "$(digest "$program")" = $sha256 ] || fail "the stored program is not the pinned one"
+install_stored() {
+  local program
+  program=$(command -v countersign || true)
+  if [ -z "$program" ] || [ "$(digest "$program")" != $sha256 ]; then
+    program=$work/countersign
+    git fetch --quiet --no-tags origin "@PROGRAM_REFS@$sha256" || fail "the program is gone; run 'countersign ci setup' again"
+    git cat-file blob FETCH_HEAD:countersign >"$program"
+    [ "$(digest "$program")" = $sha256 ] || fail "the stored program is not the pinned one"
+  fi
+  [ "$program" -ef "$bin/countersign" ] || install -m 755 "$program" "$bin/countersign"
+}
+#if !compiler
+install_stored
+#end
+#if compiler
+# Whoever can push can delete the stored build, and it may be for another processor. Neither stops a job.
+if ! (install_stored && "$bin/countersign" --version >/dev/null); then
+  echo "install: the pinned build cannot be used, so this job builds its commit" >&2
+  install_from_source
 fi
-[ "$program" -ef "$bin/countersign" ] || install -m 755 "$program" "$bin/countersign"
+#end
+#end
+#if source
+install_from_source
 #end
 "$bin/countersign" --version || fail "Countersign $countersign_version does not run here; give 'countersign ci setup' --source, or a static build with --program"
 #if sandbox

@@ -122,6 +122,27 @@ countersign expire:
     - export COUNTERSIGN_API_TOKEN="${COUNTERSIGN_EXPIRE_TOKEN:-}"
 #end
     - @COUNTERSIGN@ ci expire
+#if source
+
+# Builds Countersign without a cache, and stores it in the repository. No job uses that build until people pin its digest.
+countersign program:
+  extends: .countersign
+  stage: @STAGE@
+  rules:
+#if published
+    - if: $CI_PROJECT_PATH == "@PUBLISHED@"
+      when: never
+#end
+    - if: ($CI_PIPELINE_SOURCE == "push" || $CI_PIPELINE_SOURCE == "web") && $CI_COMMIT_BRANCH == "@BRANCH@"
+      when: manual
+      allow_failure: true
+  environment: {name: countersign/read, action: access}
+  @READ_TOKENS@
+  script:
+    @READ_STEPS@
+    - |
+      @STORE_PROGRAM@
+#end
 #if drift
 
 countersign drift:
