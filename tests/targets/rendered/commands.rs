@@ -74,6 +74,15 @@ fn a_program_that_is_linked_from_a_virtual_environment_runs_in_the_sandbox() {
 }
 
 #[test]
+fn a_link_in_a_folder_of_the_repository_opens_no_file_even_if_the_path_has_that_folder() {
+    let team = with_app(without_project);
+    team.ok("echo private >../outside; mkdir tools; ln -s \"$(realpath ../outside)\" tools/link");
+    let diff = "PATH=$PWD/tools:$PATH; outside=$(realpath ../outside); cd app
+        cs diff --render \"test ! -e $outside && sh render\"";
+    team.says(&format!("{NEW_CLAIM}; {diff}"), 0, "uploads -> files");
+}
+
+#[test]
 fn diff_reviews_what_a_command_prints_without_a_project() {
     let team = with_app(without_project);
     team.says(&format!("{NEW_CLAIM}; cs diff --fail-on data-loss"), 1, "Not understood");
