@@ -39,7 +39,7 @@ pub(super) struct CiEvent {
     pub(super) head: Option<String>,
     /// The login of the pull request's author.
     pub(super) author: Option<String>,
-    /// The login of whoever started the pull request's pipeline, if the author is not provided.
+    /// The login of whoever started the pull request's pipeline, on GitLab.
     pub(super) pusher: Option<String>,
     /// The login of whoever caused the pull request's event, and what they did.
     pub(super) sender: Option<(String, Trigger)>,
@@ -87,6 +87,16 @@ impl CiEvent {
             });
         }
         Ok(Self::default())
+    }
+
+    /// GitLab's variables do not say who opened a merge request, so this asks its API.
+    pub(super) fn find_opener(&mut self, session: &Session<'_, '_>) {
+        if self.pusher.is_some()
+            && let Some(number) = self.number
+            && let Some(api) = Api::of_job(session.context())
+        {
+            self.author = api.opener_of_request(number);
+        }
     }
 
     /// GitLab tells a retried job who has retried it. That is an approver, so this asks who has pushed.

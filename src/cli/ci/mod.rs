@@ -184,6 +184,7 @@ impl CiContext {
         {
             tree.repository().note_default_branch(branch)?;
         }
+        event.find_opener(session);
         if trusted.config.keeps_records_in_refs() {
             event.forget_who_retried(session);
         }
@@ -213,7 +214,7 @@ impl CiContext {
     }
 }
 
-/// GitLab names who started a pipeline, not the author. That is an author if the newest commit has
+/// Without its API, GitLab names only who started a pipeline. That is an author if the newest commit has
 /// edits, and not only plans, signatures or a merge.
 fn pusher_of_edits<'e>(
     event: &'e CiEvent,

@@ -9,6 +9,7 @@ use countersign_gate::Author;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
+use countersign_setup::host::Api;
 use countersign_terminal::session::Session;
 
 use super::CiContext;
@@ -40,8 +41,12 @@ pub(super) fn record(
         return Ok(());
     };
     let (opener, protected) = (event.author.clone(), step.base.clone());
+    let read_log = || match (Api::of_job(session.context()), &step.event.branch) {
+        (Some(api), Some(branch)) => api.pushes_to(branch),
+        _ => Vec::new(),
+    };
     let event = RequestEvent { request, opener, sender, trigger, head, protected };
-    let recorded = record_push(&step.tree, &event, &step.trusted, &planner.signer)?;
+    let recorded = record_push(&step.tree, &event, &read_log, &step.trusted, &planner.signer)?;
     let mut warnings = explain(&recorded.record, &event, &step.trusted);
     warnings.extend(recorded.not_stored.map(|why| {
         format!(
@@ -53,9 +58,9 @@ pub(super) fn record(
         session.warn(&warning);
         step.event.warnings.push(warning);
     }
-    // GitLab names no author, so the pusher of a commit with edits stands in. But the commits of a
+    // Where GitLab names no author, the pusher of a commit with edits stands in. But the commits of a
     // rebase have edits too, and only the record shows that they are not the pusher's.
-    let stands_in = step.event.pusher.is_some() && !is_author_given;
+    let stands_in = step.event.pusher.is_some() && event.opener.is_none() && !is_author_given;
     if stands_in && !recorded.record.pushers().contains(event.sender.as_str()) {
         // With records in refs, anybody may have retried the job.
         let may_be_retry = step.trusted.config.keeps_records_in_refs();

@@ -44,6 +44,13 @@ a_link_is_reached_by_the_transport_that_works_now() {
   touch "$ROOT/closed"
   exits 1 by_link
   says "cannot be fetched" insteadOf
+  # Before its key is accepted, a host can choose the words of its reason for hanging up.
+  export GIT_SSH_COMMAND="echo 'git@git.example: Permission denied (publickey).' >&2; false"
+  exits 1 by_link
+  says ssh-add
+  export GIT_SSH_COMMAND="echo 'Received disconnect from 127.0.0.1 port 22:2: Permission denied (publickey).' >&2; false"
+  exits 1 by_link
+  lacks ssh-add
 }
 
 no_token_goes_to_a_host_that_only_a_link_names() {
@@ -139,4 +146,92 @@ a_comment_has_only_the_change_of_its_request_and_of_its_newest_commit() {
   says "ConfigMap shop/a"
   lacks shop/b
   lacks uncommitted
+
+  # In a fork, the branch of the target's name is not the target.
+  unset CI_MERGE_REQUEST_TARGET_BRANCH_SHA
+  CI_MERGE_REQUEST_DIFF_BASE_SHA=$(tip main)
+  export CI_MERGE_REQUEST_DIFF_BASE_SHA CI_MERGE_REQUEST_PROJECT_PATH=upstream/shop CI_MERGE_REQUEST_TARGET_BRANCH_NAME=main
+  git push -q --force origin origin/one^:main
+  exits 0 countersign diff
+  says "ConfigMap shop/a"
+  lacks shop/b
+}
+
+# logged TYPE LOGIN BEFORE AFTER: GitHub's log of the branch `one` gets an entry.
+logged() {
+  jq -n --arg type "$1" --arg login "$2" --arg before "$3" --arg after "$4" \
+    '{activity_type: $type, actor: (if $login == "" then null else {login: $login} end), before: $before, after: $after}' >>"$ROOT/activity"
+  facts "$(jq --slurp '{activity: {"refs/heads/one": reverse}}' "$ROOT/activity")"
+}
+
+# reopened_by LOGIN: the check of the branch `one`, which a bot has opened.
+reopened_by() (
+  runner one
+  git switch -q --detach
+  request_event one 'updater[bot]' | jq --arg login "$1" '. + {action: "reopened", sender: {login: $login}}' >../event.json
+  export GITHUB_EVENT_PATH=../event.json GITHUB_SERVER_URL=$URL GITHUB_API_URL=$URL/api/v3 GITHUB_REPOSITORY=team/shop
+  COUNTERSIGN_API_TOKEN=none COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner countersign ci request
+)
+
+edits_that_no_job_has_seen_belong_to_the_pushers_that_github_has_logged() {
+  serve_github
+  team github
+  none=$(printf '0%.0s' {1..40})
+  # The commits name nobody who approves.
+  export GIT_AUTHOR_NAME=updater GIT_AUTHOR_EMAIL=updater@example.com GIT_COMMITTER_NAME=updater GIT_COMMITTER_EMAIL=updater@example.com
+  change carol one b 2
+  older=$(tip one)
+  git push -q origin :one
+  change carol one a 2
+  first=$(tip one)
+  as carol
+  edit a 3 && push
+  second=$(tip one)
+  exits 11 reopened_by alice
+  says "No job has recorded who pushed"
+
+  # Alice had a branch of this name before, and has restored this one.
+  logged branch_creation alice "$none" "$older"
+  logged branch_deletion alice "$older" "$none"
+  logged branch_creation 'updater[bot]' "$none" "$first"
+  logged push bob "$first" "$second"
+  logged branch_deletion bob "$second" "$none"
+  logged branch_creation alice "$none" "$second"
+  exits 11 reopened_by alice
+  lacks "No job has recorded"
+  pushers() { git -C "$ROOT/remote.git" log -1 --format=%b refs/countersign-pushes/1 | jq -r '.payload | @base64d | fromjson | .pushes[].pusher' | xargs; }
+  same "$(pushers)" "updater[bot] bob"
+
+  # Deleting the record hides no author.
+  git push -q origin :refs/countersign-pushes/1
+  exits 11 reopened_by 'updater[bot]'
+  same "$(pushers)" "updater[bot] bob"
+  approve alice one 1
+  exits 0 reopened_by alice
+
+  # A deploy key has no login.
+  as carol
+  edit a 4 && push
+  logged push "" "$second" "$(tip one)"
+  exits 11 reopened_by alice
+  says "No job has recorded who pushed"
+}
+
+gitlab_is_asked_who_opened_a_merge_request() {
+  serve_gitlab
+  team gitlab
+  change carol one a 2
+  pipeline() (
+    runner && git switch -q --detach origin/one
+    export GITLAB_CI=true CI_SERVER_URL=$URL CI_PROJECT_PATH=team/shop CI_MERGE_REQUEST_SOURCE_PROJECT_PATH=team/shop
+    export CI_MERGE_REQUEST_IID=1 CI_MERGE_REQUEST_SOURCE_BRANCH_NAME=one CI_MERGE_REQUEST_TARGET_BRANCH_NAME=main GITLAB_USER_LOGIN=carol
+    CI_COMMIT_SHA=$(git rev-parse HEAD) CI_JOB_TOKEN=none COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner countersign ci request
+  )
+  exits 11 pipeline
+  approve bob one 1
+  exits 0 pipeline
+  facts '{"pull": {"author": {"username": "bob"}}}'
+  exits 11 pipeline
+  approve alice one 1
+  exits 0 pipeline
 }

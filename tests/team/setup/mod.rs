@@ -98,6 +98,7 @@ scripts! {
         git_trusts_the_checkout_in_a_container,
         runners_install_only_the_pinned_program,
         runners_build_a_pinned_commit_once,
+        no_job_builds_once_people_have_pinned_a_build,
         other_names_than_origin_and_main_work,
         a_base_in_a_submodule_is_built,
         an_old_git_is_named_as_the_cause,
@@ -124,6 +125,8 @@ scripts! {
         the_commits_of_the_set_up_and_of_the_jobs_follow_the_rules_of_the_host,
         the_sandbox_is_installed_where_it_can_be_and_stops_no_job,
         a_comment_has_only_the_change_of_its_request_and_of_its_newest_commit,
+        edits_that_no_job_has_seen_belong_to_the_pushers_that_github_has_logged,
+        gitlab_is_asked_who_opened_a_merge_request,
     ]
     protection: [
         github_is_checked_first_and_locked_last,

@@ -40,6 +40,8 @@ FACTS = {
     "can_rerun": True,
     # GitLab: who has caused the newest pipeline.
     "pusher": None,
+    # GitHub: the pushes to each ref, newest first.
+    "activity": {},
     # For each commit of a merged pull request, its number.
     "brought_by": {},
 }
@@ -146,6 +148,9 @@ def github(method, path, query, body):
         case ["commits", commit, "pulls"]:
             number = FACTS["brought_by"].get(commit)
             return [{"number": number, "merged_at": "2026-01-01T00:00:00Z"}] if number else []
+        # "List repository activities"
+        case ["activity"]:
+            return FACTS["activity"].get(query["ref"], [])
         # "Check if a user is a repository collaborator"
         case ["collaborators", login]:
             return NO_CONTENT if login in FACTS["members"] else None

@@ -67,8 +67,8 @@ pub use publish::{
     Destination, Identity, PublishedCommit, publish, push_commit, with_their_changes,
 };
 pub use pushes::{
-    PushRecord, PushRecords, RecordedPush, RequestEvent, RequestId, Trigger, fetch_record,
-    fetch_records, fetch_records_from, record_push,
+    LoggedPush, PushRecord, PushRecords, RecordedPush, RequestEvent, RequestId, Trigger,
+    fetch_record, fetch_records, fetch_records_from, record_push,
 };
 pub use record_set::RecordSet;
 pub use release::{HELM_MANAGER, is_release_of, release_proposal};

@@ -5,6 +5,7 @@ mod curl;
 mod http;
 mod login;
 mod pull_requests;
+mod push_log;
 mod rerun;
 
 use countersign_core::document::exit_code::Code;

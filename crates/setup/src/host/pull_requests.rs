@@ -54,6 +54,12 @@ impl Api {
         at(&request, pointer).as_str().map(str::to_owned)
     }
 
+    /// On GitLab, the login of whoever opened a merge request. A job's own token may read that.
+    pub fn opener_of_request(&self, number: u64) -> Option<String> {
+        let request = self.get_existing(&format!("/merge_requests/{number}")).ok()?;
+        at(&request, "/author/username").as_str().map(str::to_owned)
+    }
+
     /// Anybody can write the mark, and could edit the review later if it went into their comment.
     fn find_own_comment(&self, list: &str) -> Result<Option<u64>, ApiError> {
         let (pointer, own_author) = match self.forge {

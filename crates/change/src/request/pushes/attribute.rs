@@ -1,8 +1,9 @@
 //! Decides whose the edits are that no earlier job has seen.
 //!
 //! They are those of whoever caused this job, unless the event shows that they were there before:
-//! then the job of their push was skipped or cancelled, or their record is gone. Such edits stay
-//! unclaimed, and anybody may be their author, until a person answers for them.
+//! then the job of their push was skipped or cancelled, or their record is gone. The Git host's log
+//! of pushes then takes the place of the missing jobs. Without a log, such edits stay unclaimed, and
+//! anybody may be their author, until a person answers for them.
 
 use countersign_project::config::Requests;
 use countersign_project::git::{ObjectId, Repository};
@@ -17,7 +18,7 @@ use crate::request::{RequestError, WorkTree};
 pub struct RequestEvent {
     /// The request.
     pub request: RequestId,
-    /// The login of whoever opened it. GitLab does not name them.
+    /// The login of whoever opened it. GitLab names them only through its API.
     pub opener: Option<String>,
     /// The login of whoever caused the event.
     pub sender: String,
@@ -41,9 +42,55 @@ pub enum Trigger {
     Other,
 }
 
+/// A push to the branch of a request, as the Git host has logged it.
+#[derive(Clone, Debug)]
+pub struct LoggedPush {
+    /// A login.
+    pub pusher: String,
+    /// The commit that the branch was at; `None` if the push has created the branch.
+    pub before: Option<ObjectId>,
+    /// The commit that was pushed.
+    pub after: ObjectId,
+}
+
 impl PushRecord {
+    /// This record with an event. `read_log` is asked only if edits would be unclaimed.
+    pub(super) fn with_event(
+        mut self,
+        tree: &WorkTree,
+        event: &RequestEvent,
+        read_log: &dyn Fn() -> Vec<LoggedPush>,
+        settings: &Requests,
+    ) -> Result<Self, RequestError> {
+        let mut without_log = self.clone();
+        without_log.add_event(tree, event, settings)?;
+        if without_log.unclaimed_at(event.head.as_str()).next().is_none() {
+            return Ok(without_log);
+        }
+        let mut log = read_log();
+        // Later pushes have jobs of their own.
+        if let Some(last) = log.iter().rposition(|push| push.after == event.head) {
+            log.truncate(last + 1);
+        }
+        // Without the commit before a push, its pusher would answer for the edits of others.
+        let has_all_commits = log
+            .iter()
+            .flat_map(|push| push.before.iter().chain([&push.after]))
+            .all(|commit| obtain(tree.repository(), commit));
+        if log.is_empty() || !has_all_commits {
+            return Ok(without_log);
+        }
+        for LoggedPush { pusher, before, after } in log {
+            let trigger = Trigger::Push { before };
+            let missed = RequestEvent { sender: pusher, trigger, head: after, ..event.clone() };
+            self.add_event(tree, &missed, settings)?;
+        }
+        self.add_event(tree, event, settings)?;
+        Ok(self)
+    }
+
     /// Adds what is new in the request. An event that was added before changes nothing.
-    pub(super) fn add_event(
+    fn add_event(
         &mut self,
         tree: &WorkTree,
         event: &RequestEvent,

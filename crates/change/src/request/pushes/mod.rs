@@ -19,7 +19,7 @@ use countersign_core::trust::principal::PLANNER;
 use countersign_core::trust::sign::Sign;
 use countersign_project::trusted::Trusted;
 
-pub use attribute::{RequestEvent, Trigger};
+pub use attribute::{LoggedPush, RequestEvent, Trigger};
 pub(super) use graph::Graph;
 pub(super) use record::Head;
 pub use record::PushRecord;
@@ -88,13 +88,15 @@ pub struct RecordedPush {
     pub not_stored: Option<String>,
 }
 
-/// Adds an event to the record of its request, in this clone and on `origin`.
+/// Adds an event to the record of its request, in this clone and on `origin`. `read_log` gives the
+/// pushes to the request's branch, oldest first, as far as the Git host knows them.
 ///
 /// # Errors
 /// Git fails, or the record cannot be signed. A refused push is part of the result.
 pub fn record_push(
     tree: &WorkTree,
     event: &RequestEvent,
+    read_log: &dyn Fn() -> Vec<LoggedPush>,
     trusted: &Trusted,
     planner: &dyn Sign,
 ) -> Result<RecordedPush, RequestError> {
@@ -108,10 +110,10 @@ pub fn record_push(
             .pop()
             .and_then(|bytes| PushRecord::open(&bytes, &[planner.public()], &trusted.config.name));
         let stored = stored.filter(|record| record.request == event.request.0);
-        let mut record = stored.clone().unwrap_or_else(|| {
+        let record = stored.clone().unwrap_or_else(|| {
             PushRecord::new(trusted.config.name.clone(), event.request.0.clone())
         });
-        record.add_event(tree, event, &trusted.config.requests)?;
+        let record = record.with_event(tree, event, read_log, &trusted.config.requests)?;
         if stored.as_ref() == Some(&record) {
             return Ok(RecordedPush { record, not_stored: None });
         }
