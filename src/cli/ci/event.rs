@@ -7,7 +7,7 @@ use countersign_change::request::Trigger;
 use countersign_core::document::exit_code::Code;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_setup::host::Api;
+use countersign_setup::host::{Api, JOB_TOKEN};
 use countersign_terminal::session::Session;
 use serde_json::Value;
 
@@ -90,12 +90,19 @@ impl CiEvent {
     }
 
     /// GitLab's variables do not say who opened a merge request, so this asks its API.
-    pub(super) fn find_opener(&mut self, session: &Session<'_, '_>) {
+    pub(super) fn find_opener(&mut self, session: &mut Session<'_, '_>) {
         if self.pusher.is_some()
             && let Some(number) = self.number
             && let Some(api) = Api::of_job(session.context())
         {
             self.author = api.opener_of_request(number);
+            if self.author.is_none() {
+                let warning = format!(
+                    "GitLab did not say who opened this merge request, so that person's approval may count. Check {JOB_TOKEN}, and run the job again."
+                );
+                session.warn(&warning);
+                self.warnings.push(warning);
+            }
         }
     }
 

@@ -184,7 +184,9 @@ impl CiContext {
         {
             tree.repository().note_default_branch(branch)?;
         }
-        event.find_opener(session);
+        if requested_by.is_none() {
+            event.find_opener(session);
+        }
         if trusted.config.keeps_records_in_refs() {
             event.forget_who_retried(session);
         }

@@ -42,7 +42,7 @@ pub(super) fn record(
     };
     let (opener, protected) = (event.author.clone(), step.base.clone());
     let read_log = || match (Api::of_job(session.context()), &step.event.branch) {
-        (Some(api), Some(branch)) => api.pushes_to(branch),
+        (Some(api), Some(branch)) => api.pushes_to(branch, step.event.author.as_deref()),
         _ => Vec::new(),
     };
     let event = RequestEvent { request, opener, sender, trigger, head, protected };

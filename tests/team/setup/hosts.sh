@@ -164,11 +164,11 @@ logged() {
   facts "$(jq --slurp '{activity: {"refs/heads/one": reverse}}' "$ROOT/activity")"
 }
 
-# reopened_by LOGIN: the check of the branch `one`, which a bot has opened.
+# reopened_by LOGIN [OPENER]: the check of the branch `one`, which by default a bot has opened.
 reopened_by() (
   runner one
   git switch -q --detach
-  request_event one 'updater[bot]' | jq --arg login "$1" '. + {action: "reopened", sender: {login: $login}}' >../event.json
+  request_event one "${2:-updater[bot]}" | jq --arg login "$1" '. + {action: "reopened", sender: {login: $login}}' >../event.json
   export GITHUB_EVENT_PATH=../event.json GITHUB_SERVER_URL=$URL GITHUB_API_URL=$URL/api/v3 GITHUB_REPOSITORY=team/shop
   COUNTERSIGN_API_TOKEN=none COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner countersign ci request
 )
@@ -208,13 +208,20 @@ edits_that_no_job_has_seen_belong_to_the_pushers_that_github_has_logged() {
   same "$(pushers)" "updater[bot] bob"
   approve alice one 1
   exits 0 reopened_by alice
+  # Nor does a person who has opened the pull request answer for them.
+  git push -q origin :refs/countersign-pushes/1
+  exits 0 reopened_by carol carol
+  same "$(pushers)" "updater[bot] bob"
 
-  # A deploy key has no login.
+  # Anybody may be behind a workflow's token or a deploy key, which has no login.
   as carol
-  edit a 4 && push
-  logged push "" "$second" "$(tip one)"
-  exits 11 reopened_by alice
-  says "No job has recorded who pushed"
+  for pusher in 'github-actions[bot]' ""; do
+    before=$(tip one)
+    edit a "by ${pusher:-a key}" && push
+    logged push "$pusher" "$before" "$(tip one)"
+    exits 11 reopened_by alice
+    says "No job has recorded who pushed"
+  done
 }
 
 gitlab_is_asked_who_opened_a_merge_request() {
@@ -228,6 +235,7 @@ gitlab_is_asked_who_opened_a_merge_request() {
     CI_COMMIT_SHA=$(git rev-parse HEAD) CI_JOB_TOKEN=none COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner countersign ci request
   )
   exits 11 pipeline
+  says "GitLab did not say who opened"
   approve bob one 1
   exits 0 pipeline
   facts '{"pull": {"author": {"username": "bob"}}}'

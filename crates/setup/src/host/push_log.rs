@@ -8,15 +8,24 @@ use serde_json::Value;
 use super::{Api, at, encode, items};
 use crate::pipeline::Forge;
 
+/// Who pushes with the token of a workflow.
+const WORKFLOW_LOGIN: &str = "github-actions[bot]";
+
 impl Api {
-    /// The newest pushes to a branch since it was created, oldest first. Empty if they are not known.
-    pub fn pushes_to(&self, branch: &str) -> Vec<LoggedPush> {
+    /// The newest pushes to the branch of a pull request since the branch was created, oldest first.
+    /// Empty if they are not known.
+    pub fn pushes_to(&self, branch: &str, opener: Option<&str>) -> Vec<LoggedPush> {
         if self.forge != Forge::Github {
             return Vec::new();
         }
         let name = encode(&format!("refs/heads/{branch}"));
         let log = self.get_newest(&format!("/activity?ref={name}&direction=desc&per_page=100"));
-        log.ok().and_then(|log| read_log(&log)).unwrap_or_default()
+        let mut pushes = log.ok().and_then(|log| read_log(&log)).unwrap_or_default();
+        // Anybody can let a workflow push their edit to the pull request of somebody else.
+        if opener != Some(WORKFLOW_LOGIN) {
+            pushes.retain(|push| push.pusher != WORKFLOW_LOGIN);
+        }
+        pushes
     }
 }
 

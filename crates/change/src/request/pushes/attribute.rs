@@ -54,7 +54,7 @@ pub struct LoggedPush {
 }
 
 impl PushRecord {
-    /// This record with an event. `read_log` is asked only if edits would be unclaimed.
+    /// This record with an event. `read_log` is asked only about edits that the event may not have brought.
     pub(super) fn with_event(
         mut self,
         tree: &WorkTree,
@@ -64,7 +64,10 @@ impl PushRecord {
     ) -> Result<Self, RequestError> {
         let mut without_log = self.clone();
         without_log.add_event(tree, event, settings)?;
-        if without_log.unclaimed_at(event.head.as_str()).next().is_none() {
+        let follows_checked_commit = matches!(&event.trigger, Trigger::Push { before: Some(before) }
+            if self.heads.iter().any(|head| head.commit == before.as_str()));
+        let is_certain = follows_checked_commit || without_log.pushes.len() == self.pushes.len();
+        if is_certain && without_log.unclaimed_at(event.head.as_str()).next().is_none() {
             return Ok(without_log);
         }
         let mut log = read_log();
@@ -96,7 +99,9 @@ impl PushRecord {
         event: &RequestEvent,
         settings: &Requests,
     ) -> Result<(), RequestError> {
-        self.opener.clone_from(&event.opener);
+        if event.opener.is_some() {
+            self.opener.clone_from(&event.opener);
+        }
         let version = Version::at(tree, &event.protected, &event.head)?;
         let unexplained = version.unexplained(tree, &self.pushes)?;
         let has_new_edits = !unexplained.is_empty();
