@@ -9,7 +9,7 @@ use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::PreviewState;
 use countersign_manifest::object;
 use countersign_plan::Plan;
-use countersign_plan::unblock::{TRUNCATED, UNRESOLVED};
+use countersign_plan::unblock::{Obstacle, TRUNCATED};
 use countersign_project::config::describe_planned;
 use countersign_project::trusted::Trusted;
 
@@ -93,10 +93,10 @@ pub(super) fn check_target(plan: &Plan, trusted: &Trusted, refusals: &mut Vec<Re
                 why.push(format!("{}: {}", object::display_id(&change.id), change.preview.because));
             }
         }
-        why.extend(effect.impact.unresolved.iter().map(|read| format!("{UNRESOLVED}{read}")));
+        why.extend(effect.impact.unresolved.iter().map(|read| format!("unresolved: {read}")));
         if effect.impact.truncated {
             why.push(TRUNCATED.to_owned());
         }
-        refusals.push(Refusal::Incomplete(why));
+        refusals.push(Refusal::Blocked(why, Obstacle::all_of(effect)));
     }
 }

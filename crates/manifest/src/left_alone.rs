@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use crate::document::json::all_strings;
+
 /// What a plan has in place of live text.
 pub const MARKER: &str = "(left alone)";
 
@@ -10,19 +12,10 @@ pub const EDITED_MARKER: &str = "(edited since)";
 
 /// Whether any string in a value is [`MARKER`].
 pub fn occurs_in(value: &Value) -> bool {
-    has_string(value, &[MARKER])
+    all_strings(value).any(|text| text == MARKER)
 }
 
 /// Whether any string in a value is [`MARKER`] or [`EDITED_MARKER`].
 pub(crate) fn has_any_marker(value: &Value) -> bool {
-    has_string(value, &[MARKER, EDITED_MARKER])
-}
-
-fn has_string(value: &Value, wanted: &[&str]) -> bool {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
-        Value::String(text) => wanted.contains(&text.as_str()),
-        Value::Array(items) => items.iter().any(|item| has_string(item, wanted)),
-        Value::Object(members) => members.values().any(|member| has_string(member, wanted)),
-    }
+    all_strings(value).any(|text| text == MARKER || text == EDITED_MARKER)
 }

@@ -7,6 +7,7 @@ use countersign_core::document::ids::{Label, Pointer};
 use serde_json::Value;
 use thiserror::Error;
 
+use crate::document::json::all_strings;
 use crate::document::operation::{ResourceRef, SECRET_REF_KEY};
 
 /// How every mask begins.
@@ -36,12 +37,7 @@ pub fn occurs_in_text(text: &str) -> bool {
 
 /// Whether any string in a value is or contains a mask.
 pub fn occurs_in(value: &Value) -> bool {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
-        Value::String(text) => occurs_in_text(text),
-        Value::Array(items) => items.iter().any(occurs_in),
-        Value::Object(members) => members.values().any(occurs_in),
-    }
+    all_strings(value).any(occurs_in_text)
 }
 
 /// Whether a plan lacks some of a value: it has a mask, or a marker of live text.

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, ResourceId};
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::{Change, Class, Effect};
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_plan::built::gap::BuildGap;
 use countersign_plan::built::marks::{self, Cause};
 use countersign_plan::built::records::{Record, UnknownCause, downloads_only_in};
 use countersign_plan::check;
@@ -17,6 +17,7 @@ use super::change::ChangeItem;
 use super::span::{Line, MAX_NAMES, Span, comma_list};
 use super::version_change::is_version_or_size;
 use super::{Detail, unbuilt};
+use crate::verb::Verb;
 
 /// The kinds that the name of a record may start with, in lower case.
 const APPLICATION_KINDS: [&str; 5] =
@@ -122,7 +123,7 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
             let application = BuildGap::of(&change.before, &change.after).application;
             item.id = parse_application(application)
                 .unwrap_or_else(|| id_of("Folder", "", effect.target.folder().unwrap_or_default()));
-            (item.story, item.verb) = (Some(Story::UnknownEffect), "unbuilt");
+            (item.story, item.verb) = (Some(Story::UnknownEffect), Verb::Unbuilt);
             // The target of a removed environment would otherwise ask for this with every change.
             if UnknownCause::of(&change.after) == Some(UnknownCause::MissingTargetValues) {
                 let target = &plan.proposal.target;
@@ -137,7 +138,7 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
                 [kind, namespace, name] => id_of(kind, namespace, name),
                 _ => change.id.clone(),
             };
-            (item.story, item.verb) = (Some(Story::LeftBehind), "leave");
+            (item.story, item.verb) = (Some(Story::LeftBehind), Verb::Leave);
             item.notes.push(vec![Span::text("Kept because "), Span::prose(text(record, "reason"))]);
         }
         (None, Some(cause)) => {
@@ -151,14 +152,14 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
                 unbuilt::retell(item);
             }
             item.verb = match cause {
-                Cause::Moved => "move",
-                Cause::RootMissing => "unbuilt",
+                Cause::Moved => Verb::Move,
+                Cause::RootMissing => Verb::Unbuilt,
                 Cause::GuardTooLate | Cause::RootSwitched | Cause::Unbuilt => item.verb,
                 _ if change.after.is_null() => item.verb,
                 Cause::OwnerRecreated
                 | Cause::Reinstalled
                 | Cause::ChartRenamed
-                | Cause::OtherCluster => "recreate",
+                | Cause::OtherCluster => Verb::Recreate,
             };
             item.story = Some(Story::AtRisk { cause, owner, new_owner });
         }
@@ -205,7 +206,7 @@ fn way_on(cause: Cause, owner: &str, is_flux: bool) -> Option<Line> {
 }
 
 /// The start of a sentence about `objects`, which all have this story, verb and class.
-pub(super) fn action(story: &Story, verb: &str, class: Class, objects: &Line) -> Line {
+pub(super) fn action(story: &Story, verb: Verb, class: Class, objects: &Line) -> Line {
     let around = |start: &str, end: Line| [vec![Span::text(start)], objects.clone(), end].concat();
     let (cause, owner, new_owner) = match story {
         Story::UnknownEffect => return around("Changes the sources of ", Vec::new()),
@@ -217,7 +218,9 @@ pub(super) fn action(story: &Story, verb: &str, class: Class, objects: &Line) ->
         Cause::Moved => {
             around("Moves ", vec![Span::text(" from "), owner, Span::text(" to "), new_owner])
         }
-        Cause::Reinstalled | Cause::ChartRenamed | Cause::OtherCluster if verb == "recreate" => {
+        Cause::Reinstalled | Cause::ChartRenamed | Cause::OtherCluster
+            if verb == Verb::Recreate =>
+        {
             around("Deletes and recreates ", vec![Span::text(" of "), owner])
         }
         Cause::Unbuilt => unbuilt::sentence(owner_name, objects.clone(), class),

@@ -16,6 +16,7 @@ use super::lost_comments::LostComments;
 use super::span::{Line, Span};
 use super::view_model::{Page, Quote};
 use super::{Detail, change_notes, dependency_paths, labels};
+use crate::verb::Verb;
 
 /// One change, prepared for display.
 #[derive(Clone, Debug)]
@@ -34,10 +35,10 @@ pub(crate) struct ChangeItem {
     pub certainty: Certainty,
     /// Security-relevant flags.
     pub flags: Vec<Flag>,
-    /// What happens: `create`, `update`, `replace`, `delete`, `keep`.
-    pub action: &'static str,
-    /// The action; `import`, `move` or `forget` if an update is one of these.
-    pub verb: &'static str,
+    /// What its steps do.
+    pub action: Verb,
+    /// The action, or what a build or a root module knows it to be.
+    pub verb: Verb,
     /// What happens to it, where a build knows more than its diff shows.
     pub story: Option<Story>,
     /// What the rules say that it does, the worst first: a span each.
@@ -157,9 +158,9 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
             class_word: labels::class_of(change.class, assessment),
             certainty: change.certainty,
             flags: change.flags.iter().copied().collect(),
-            action: labels::action(&change.actions),
+            action: Verb::of(&change.actions),
             verb: if is_refused && !change.before.is_null() {
-                "update"
+                Verb::Update
             } else {
                 verb(change, planned)
             },
@@ -182,11 +183,13 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
     order.into_iter().zip(1..).map(item).collect()
 }
 
-fn verb(change: &Change, planned: Option<&PlannedChange>) -> &'static str {
+fn verb(change: &Change, planned: Option<&PlannedChange>) -> Verb {
     match planned.filter(|_| change.actions == [Step::Update]) {
-        Some(planned) if planned.forgets() => "forget",
-        Some(planned) if !planned.imports.is_empty() => "import",
-        Some(planned) if !planned.moved_from.is_empty() && planned.actions == ["no-op"] => "move",
-        Some(_) | None => labels::action(&change.actions),
+        Some(planned) if planned.forgets() => Verb::Forget,
+        Some(planned) if !planned.imports.is_empty() => Verb::Import,
+        Some(planned) if !planned.moved_from.is_empty() && planned.actions == ["no-op"] => {
+            Verb::Move
+        }
+        Some(_) | None => Verb::of(&change.actions),
     }
 }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Because, Change, PreviewState, Step};
 use countersign_manifest::document::json::list;
 use countersign_manifest::document::root_module::PlannedChange;
 use countersign_manifest::document::stack::STACK_GROUP;
 use countersign_manifest::hook;
-use countersign_plan::built::gap::BuildGap;
 use countersign_risk::objects::assessment::{Assessment, Reason};
 
 use super::field_change::FieldView;

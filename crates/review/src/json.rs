@@ -22,7 +22,7 @@ pub fn json(page: &Page<'_>) -> Value {
                 "number": item.number,
                 "id": change.id,
                 "operation": change.operation,
-                "action": item.action,
+                "action": item.action.word(),
                 "class": change.class,
                 "certainty": change.certainty,
                 "flags": change.flags,

@@ -1,6 +1,6 @@
 //! Display labels for the values in a plan. Each state has exactly one term, so it is searchable.
 
-use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, PreviewState, Step};
+use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, PreviewState};
 use countersign_manifest::document::operation::Propagation;
 use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_risk::objects::assessment::Assessment;
@@ -38,17 +38,6 @@ pub(super) fn certainty(certainty: Certainty) -> Option<&'static str> {
         Certainty::Certain => None,
         Certainty::Possible => Some("possible"),
         Certainty::Unknown => Some("not certain"),
-    }
-}
-
-/// What happens to the object.
-pub(super) fn action(actions: &[Step]) -> &'static str {
-    match actions {
-        [] => "keep",
-        [Step::Create] => "create",
-        [Step::Update] => "update",
-        [Step::Delete] => "delete",
-        _ => "replace",
     }
 }
 

@@ -34,6 +34,7 @@ pub mod text_diff;
 mod tracking;
 mod unbuilt;
 pub mod untrusted;
+mod verb;
 mod version_change;
 mod view_model;
 mod ways_on;

@@ -10,6 +10,7 @@ use super::Detail;
 use super::built::name_application;
 use super::change::ChangeItem;
 use super::span::{Line, Span, comma_list};
+use crate::verb::Verb;
 
 /// Whether a change is that of such an object.
 pub(super) fn is_unbuilt(effect: &Effect, change: &Change) -> bool {
@@ -18,7 +19,7 @@ pub(super) fn is_unbuilt(effect: &Effect, change: &Change) -> bool {
 
 /// Takes out what only holds for a real deletion.
 pub(super) fn retell(item: &mut ChangeItem) {
-    item.verb = "unbuilt";
+    item.verb = Verb::Unbuilt;
     // Each is as uncertain as the others, so they can share a row.
     item.certainty = Certainty::Unknown;
     item.cascade.clear();

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::denial::Denial;
 use countersign_core::document::ids::Label;
-use countersign_manifest::document::effect::{Effect, PreviewState};
-use countersign_plan::unblock;
+use countersign_manifest::document::effect::Effect;
+use countersign_plan::unblock::{self, Obstacle};
 use countersign_policy::verdict::Verdict;
 
 use super::span::{Line, Span, comma_list, fact};
@@ -25,17 +25,7 @@ fn with_commands(sentence: &str) -> Line {
 
 /// What lets a plan be completed, if its reasons are known ones.
 pub(super) fn unblock_step(effect: &Effect, folder: &str) -> Option<Line> {
-    let previews = effect.changes.iter().map(|change| &change.preview);
-    let mut reasons: Vec<&str> = previews
-        .filter(|one| matches!(one.state, PreviewState::Blocked | PreviewState::Unpreviewable))
-        .map(|preview| preview.because.as_str())
-        .collect();
-    if !effect.impact.unresolved.is_empty() {
-        reasons.push(unblock::UNRESOLVED);
-        reasons.extend(effect.impact.unresolved.iter().map(String::as_str));
-    }
-    reasons.extend(effect.impact.truncated.then_some(unblock::TRUNCATED));
-    let mut line = with_commands(&format!("{}.", unblock::advice(&reasons)?));
+    let mut line = with_commands(&format!("{}.", unblock::advice(&Obstacle::all_of(effect))?));
     // The folder is filled in last, because its name can have backticks.
     for span in &mut line {
         if let Span::Command(command) = span {

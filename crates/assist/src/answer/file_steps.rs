@@ -281,7 +281,6 @@ impl Resolver<'_, '_, '_> {
         {
             let value = self.files.read_yaml(&file.path);
             let entries = all_strings(&value)
-                .into_iter()
                 .filter_map(|entry| resolve(split(&file.path).0, entry.rsplit('=').next()?));
             expected.extend(entries.filter(|path| !self.files.exists(path)));
         }

@@ -26,7 +26,7 @@ pub(crate) fn check_typed(
 }
 
 fn ensure_no_placeholder(value: &Value, session: &mut Session<'_>) -> Result<(), WorkflowError> {
-    if session.user().masker().is_some() && all_strings(value).into_iter().any(has_placeholder) {
+    if session.user().masker().is_some() && all_strings(value).any(has_placeholder) {
         let message = "the content has a placeholder in place of a hidden value";
         return Err(WorkflowError::new(Code::Error, message)
             .hint("leave that field out: change the others with a patch, or with a diff"));
@@ -48,7 +48,7 @@ impl Resolver<'_, '_, '_> {
             let target = self.config.target(&object.place.0, &object.place.1);
             // A patch adds an item of a list whole if its key has changed.
             if !object.is_manifest && target.is_ok_and(|one| one.as_cluster().is_some()) {
-                let (texts, mut copied) = (all_strings(&operation), None);
+                let (texts, mut copied) = (Vec::from_iter(all_strings(&operation)), None);
                 let live = &object.found.value;
                 Detector::new(&not_secret).for_each_secret(&Field::ROOT, live, |field, secret| {
                     if texts.iter().any(|text| text.contains(secret))

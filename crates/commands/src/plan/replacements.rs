@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Label;
-use countersign_manifest::document::effect::{Change, PreviewState};
+use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::hook;
-use countersign_plan::{Plan, unblock};
+use countersign_plan::Plan;
+use countersign_plan::unblock::Obstacle;
 use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::annotation;
@@ -44,6 +45,5 @@ pub(crate) fn plan_with_replacements(
 }
 
 fn awaits_consent(change: &Change) -> bool {
-    change.preview.state == PreviewState::Blocked
-        && unblock::needs_replacement(change.preview.because.as_str())
+    Obstacle::of(&change.preview) == Some(Obstacle::NeedsReplacement)
 }

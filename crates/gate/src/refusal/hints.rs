@@ -37,10 +37,9 @@ impl Refusal {
             Self::OutOfScope { .. } => {
                 "plan without these objects, or widen the target's scope in countersign.toml on the protected branch"
             }
-            Self::Incomplete(reasons) => {
-                unblock::advice(&Vec::from_iter(reasons.iter().map(String::as_str)))
-                    .unwrap_or("resolve what the review marks as BLOCKED, then plan again")
-            }
+            Self::Blocked(_, obstacles) => unblock::advice(obstacles)
+                .unwrap_or("resolve what the review marks as BLOCKED, then plan again"),
+            Self::Incomplete(_) => "resolve that, then run the same command again",
             Self::PlannerMissing
             | Self::PlannerSignature { .. }
             | Self::PlannerStatement(_)

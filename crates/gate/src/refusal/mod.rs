@@ -94,6 +94,9 @@ pub enum Refusal {
     },
     /// The plan can be read, but never applied.
     #[error("the plan is incomplete: {}", .0.join("; "))]
+    Blocked(Vec<String>, std::collections::BTreeSet<countersign_plan::unblock::Obstacle>),
+    /// The plan could not be examined to the end.
+    #[error("the plan is incomplete: {}", .0.join("; "))]
     Incomplete(Vec<String>),
     /// There is no planner's statement.
     #[error("planner.intoto.json is missing, so the planner cannot be verified")]
@@ -274,6 +277,7 @@ impl Refusal {
             | Self::Target(_)
             | Self::OutOfScope { .. }
             | Self::FilesOutOfScope { .. }
+            | Self::Blocked(..)
             | Self::Incomplete(_) => Code::NotApplyable,
             Self::Denied(_) => Code::PolicyDenied,
             Self::Unobservable(error) => error.code(),

@@ -1,7 +1,7 @@
-//! Typed JSON lookups by pointer. A missing or wrongly typed value yields a default, never an
-//! error.
+//! Typed JSON lookups by pointer, and the walk over a whole value. A missing or wrongly typed value
+//! yields a default, never an error.
 
-use countersign_core::document::ids::at;
+use countersign_core::document::ids::{Pointer, at};
 use serde_json::Value;
 
 /// The string at a pointer; empty if there is none.
@@ -48,12 +48,80 @@ pub fn to_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+/// A value and all values in it, each before its own members or items.
+pub fn walk(value: &Value) -> impl Iterator<Item = &Value> {
+    let mut open = vec![value];
+    std::iter::from_fn(move || {
+        let next = open.pop()?;
+        open.extend(next.as_array().into_iter().flatten().rev());
+        open.extend(next.as_object().into_iter().flat_map(|members| members.values().rev()));
+        Some(next)
+    })
+}
+
+/// Like [`walk`], with the pointer of each value.
+pub fn walk_with_pointers(value: &Value) -> impl Iterator<Item = (Pointer, &Value)> {
+    let mut open = vec![(Pointer::default(), value)];
+    std::iter::from_fn(move || {
+        let (pointer, next) = open.pop()?;
+        for (index, item) in list(next, "").iter().enumerate().rev() {
+            open.push((pointer.join(&index.to_string()), item));
+        }
+        for (name, member) in next.as_object().into_iter().flatten().rev() {
+            open.push((pointer.join(name), member));
+        }
+        Some((pointer, next))
+    })
+}
+
+/// Calls `edit` for a value, and then for all that is in the edited value.
+pub fn walk_mut(value: &mut Value, mut edit: impl FnMut(&mut Value)) {
+    let mut open = vec![value];
+    while let Some(next) = open.pop() {
+        edit(next);
+        if let Value::Array(items) = next {
+            open.extend(items.iter_mut().rev());
+        } else if let Value::Object(members) = next {
+            open.extend(members.values_mut().rev());
+        }
+    }
+}
+
 /// Every string in a value, at any depth.
-pub fn all_strings(value: &Value) -> Vec<&str> {
+pub fn all_strings(value: &Value) -> impl Iterator<Item = &str> {
+    walk(value).filter_map(Value::as_str)
+}
+
+/// The value with each string and each name of a member converted.
+pub fn map_texts(value: &Value, convert: &mut dyn FnMut(&str) -> String) -> Value {
     match value {
-        Value::String(text) => vec![text],
-        Value::Array(items) => items.iter().flat_map(all_strings).collect(),
-        Value::Object(members) => members.values().flat_map(all_strings).collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+        Value::String(text) => convert(text).into(),
+        Value::Array(items) => items.iter().map(|item| map_texts(item, convert)).collect(),
+        Value::Object(members) => members
+            .iter()
+            .map(|(name, member)| (convert(name), map_texts(member, convert)))
+            .collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_walks_meet_the_same_values_in_the_order_of_the_document() {
+        let mut value = json!({"a/b": ["one", {"c": "two"}], "d": "three"});
+        assert_eq!(Vec::from_iter(all_strings(&value)), ["one", "two", "three"]);
+        assert!(walk_with_pointers(&value).map(|(_, inner)| inner).eq(walk(&value)));
+        for (pointer, inner) in walk_with_pointers(&value) {
+            assert_eq!(value.pointer(pointer.as_str()), Some(inner));
+        }
+        let expected = Vec::from_iter(walk(&value).cloned());
+        let mut met = Vec::new();
+        walk_mut(&mut value, |inner| met.push(inner.clone()));
+        assert_eq!(met, expected);
     }
 }

@@ -2,6 +2,7 @@
 
 mod apply_error;
 pub mod basis;
+pub mod build_gap;
 pub mod content;
 pub mod edited_file;
 pub mod effect;

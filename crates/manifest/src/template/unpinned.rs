@@ -4,6 +4,7 @@
 //!
 //! Sources: AWS CloudFormation User Guide, macros, modules, dynamic references.
 
+use crate::document::json::all_strings;
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -62,26 +63,12 @@ pub fn has_macros(template: &Value) -> bool {
 /// Returns the dynamic references without a version, such as `ssm:/shop/size`, which resolve to
 /// whatever is current at deploy time.
 pub fn unversioned_references(value: &Value) -> BTreeSet<&str> {
-    strings_in(value)
-        .into_iter()
-        .flat_map(dynamic_references)
-        .filter(|name| !is_pinned(name))
-        .collect()
+    all_strings(value).flat_map(dynamic_references).filter(|name| !is_pinned(name)).collect()
 }
 
 /// The contents of a string's dynamic references, such as `ssm:/shop/size`.
 pub fn dynamic_references(text: &str) -> impl Iterator<Item = &str> {
     text.split("{{resolve:").skip(1).filter_map(|rest| rest.split("}}").next())
-}
-
-/// Every string in a value, in traversal order.
-pub fn strings_in(value: &Value) -> Vec<&str> {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
-        Value::String(text) => vec![text.as_str()],
-        Value::Array(items) => items.iter().flat_map(strings_in).collect(),
-        Value::Object(map) => map.values().flat_map(strings_in).collect(),
-    }
 }
 
 fn visit(value: &Value, at: &Pointer, found: &mut Vec<Unpinned>) {

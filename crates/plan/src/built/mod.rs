@@ -3,7 +3,6 @@
 //! The build writes it into the files that the check compares, so a plan cannot claim it: as
 //! `records`, which are objects that no cluster has, and as `marks`, which are annotations.
 
-pub mod gap;
 mod guesses;
 mod left_behind;
 pub mod marks;

@@ -1,13 +1,13 @@
 //! The objects by which a build describes itself. No cluster has them.
 
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Class, Flag};
 use countersign_risk::objects::assessment::{Assessment, ChangeView};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::gap::{BuildGap, GapCause};
 use super::{assessment, reason};
 use crate::check::source::effect_unknown;
 

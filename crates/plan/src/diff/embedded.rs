@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::canonical;
+use countersign_manifest::document::json::walk;
 use countersign_manifest::{Limits, read};
 use serde_json::Value;
 
@@ -23,12 +24,8 @@ pub fn json_in(text: &str) -> Option<Value> {
 
 /// Whether two different numbers could have been read as one of these.
 fn has_inexact_number(value: &Value) -> bool {
-    match value {
-        Value::Number(number) => number.is_f64() && number.as_f64().is_none_or(|n| n.abs() > 1e15),
-        Value::Array(items) => items.iter().any(has_inexact_number),
-        Value::Object(members) => members.values().any(has_inexact_number),
-        Value::Null | Value::Bool(_) | Value::String(_) => false,
-    }
+    let mut numbers = walk(value).filter_map(Value::as_number);
+    numbers.any(|number| number.is_f64() && number.as_f64().is_none_or(|n| n.abs() > 1e15))
 }
 
 /// The documents in both strings; `None` if they are better compared as text.

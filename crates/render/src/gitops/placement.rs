@@ -1,5 +1,6 @@
 //! Gives each built object its namespace, its file and its text in a plan.
 
+use countersign_manifest::document::json::walk_mut;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_manifest::{emit, object, secret_values};
 use countersign_plan::built::{is_varying, secrets};
@@ -112,16 +113,13 @@ pub(super) fn hide_secret_values(value: &mut Value) {
 }
 
 /// Plans with `rules` 2 cannot hold integers beyond 2^53, which the schemas of some CRDs have as limits.
-fn quote_large_integers(value: &mut Value) {
+fn quote_large_integers(object: &mut Value) {
     const MAX_SAFE: f64 = 9_007_199_254_740_991.0;
-    match value {
-        Value::Number(number) if number.as_f64().is_none_or(|number| number.abs() > MAX_SAFE) => {
-            *value = Value::from(number.to_string());
+    walk_mut(object, |value| {
+        if value.is_number() && value.as_f64().is_none_or(|number| number.abs() > MAX_SAFE) {
+            *value = Value::from(value.to_string());
         }
-        Value::Array(items) => items.iter_mut().for_each(quote_large_integers),
-        Value::Object(members) => members.values_mut().for_each(quote_large_integers),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-    }
+    });
 }
 
 /// Rewrites an object that no build has printed, so that a plan can hold it.

@@ -172,3 +172,35 @@ fn find_duplicates(schema: &Value, value: &Value, pointer: &Pointer, found: &mut
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::schema::custom_mismatches;
+
+    #[test]
+    fn field_names_types_and_enums_are_validated() {
+        let schema = json!({"type": "object", "properties": {"spec": {"type": "object", "properties": {
+            "size": {"type": "integer"}, "port": {"x-kubernetes-int-or-string": true},
+            "color": {"type": "string", "enum": ["red", "blue"]},
+            "labels": {"type": "object", "additionalProperties": {"type": "string"}},
+            "any": {"type": "object", "x-kubernetes-preserve-unknown-fields": true},
+            "list": {"type": "array", "items": {"type": "object", "properties": {"a": {}}}},
+        }}}});
+        for (spec, expected) in [
+            (json!({"size": 3, "port": "http", "color": "red", "any": {"a": 1}}), None),
+            (json!({"labels": {"a": "b"}, "list": [{"a": {"b": 1}}], "size": null}), None),
+            (json!({"sise": 3}), Some("/spec/sise")),
+            (json!({"size": "3"}), Some("/spec/size")),
+            (json!({"color": "green"}), Some("/spec/color")),
+            (json!({"labels": {"a": 1}}), Some("/spec/labels/a")),
+            (json!({"list": [{"a": 1}, {"b": 1}]}), Some("/spec/list/1/b")),
+        ] {
+            let object =
+                json!({"apiVersion": "a/v1", "kind": "A", "metadata": {"x": 1}, "spec": spec});
+            let found = custom_mismatches(&schema, &object);
+            assert_eq!(found.first().map(|first| first.pointer.as_str()), expected, "{spec}");
+        }
+    }
+}

@@ -75,6 +75,11 @@ pub fn mismatches(object: &Value) -> Vec<Mismatch> {
     }
 }
 
+/// Finds what the `openAPIV3Schema` of a custom kind refuses in an object.
+pub fn custom_mismatches(schema: &Value, object: &Value) -> Vec<Mismatch> {
+    CustomKind::from_schema(schema.clone()).map(|kind| kind.mismatches(object)).unwrap_or_default()
+}
+
 /// Whether an object's kind has a schema here.
 pub fn is_known(object: &Value) -> bool {
     ObjectType::of_kind(text(object, "/apiVersion"), text(object, "/kind")).is_some()

@@ -6,7 +6,7 @@ use boon::{
     ValidationError,
 };
 use countersign_core::document::ids::Pointer;
-use countersign_manifest::document::json::{all_strings, text};
+use countersign_manifest::document::json::{all_strings, text, walk_mut};
 use serde_json::Value;
 
 use super::hints::{Field, describe_value};
@@ -109,7 +109,7 @@ fn wrong_value(field: &Field<'_>, error: &ErrorKind<'_, '_>, value: &Value) -> O
             field.mismatch(format!("{shown} has the wrong form"), format!("it must match {want}"))
         }
         ErrorKind::AnyOf | ErrorKind::OneOf(_) | ErrorKind::Not => {
-            if all_strings(value).into_iter().any(is_placeholder) {
+            if all_strings(value).any(is_placeholder) {
                 return None;
             }
             let message = format!("{shown} has none of the allowed forms");
@@ -129,13 +129,12 @@ fn pointer_of(error: &ValidationError<'_, '_>) -> Pointer {
 }
 
 /// The API server treats a null field as an absent one.
-fn remove_nulls(value: &mut Value) {
-    if let Value::Object(members) = value {
-        members.retain(|_, member| !member.is_null());
-        members.values_mut().for_each(remove_nulls);
-    } else if let Value::Array(items) = value {
-        items.iter_mut().for_each(remove_nulls);
-    }
+fn remove_nulls(object: &mut Value) {
+    walk_mut(object, |value| {
+        if let Value::Object(members) = value {
+            members.retain(|_, member| !member.is_null());
+        }
+    });
 }
 
 #[cfg(test)]

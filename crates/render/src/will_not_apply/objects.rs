@@ -192,7 +192,7 @@ fn stem(id: &ResourceId) -> &str {
 /// A placeholder of the build can change while the value that it stands for does not.
 fn is_known_at(object: &Value, pointer: &Pointer) -> bool {
     let value = object.pointer(pointer.as_str()).unwrap_or(&Value::Null);
-    !all_strings(value).iter().any(|text| text.contains(UNKNOWN))
+    !all_strings(value).any(|text| text.contains(UNKNOWN))
 }
 
 /// Kustomize, its plugins and other tools keep their own settings in the shape of objects.

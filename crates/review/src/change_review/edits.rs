@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::source_edit::SourceEdit;
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_manifest::document::effect::FileChange;
-use countersign_plan::built::gap::BuildGap;
 use countersign_plan::diff::{self, Side};
 use countersign_plan::source_diff;
 

@@ -14,6 +14,7 @@ use super::{ChangeContext, ChangeReview, group_by, new_object, refusals, renames
 use crate::built::{self, VersionStep};
 use crate::field_change::FieldView;
 use crate::span::{Line, Span, plain};
+use crate::verb::Verb;
 use crate::version_change::{images_of_one_repository, is_version_or_size};
 use crate::{Detail, labels};
 
@@ -332,9 +333,9 @@ fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Opening> {
             [renaming, with_verb(" deletes ")].concat()
         }
         (_, Some(_), _) => with_verb("replaces "),
-        (_, None, "update") => update(object, &name).unwrap_or_else(|| with_verb("changes ")),
-        (_, None, "keep") => with_verb("affects "),
-        (_, None, verb) => with_verb(&format!("{verb}s ")),
+        (_, None, Verb::Update) => update(object, &name).unwrap_or_else(|| with_verb("changes ")),
+        (_, None, Verb::Keep) => with_verb("affects "),
+        (_, None, verb) => with_verb(&format!("{}s ", verb.word())),
     };
     Some(Opening { action, plans: entry.plans.clone(), told })
 }

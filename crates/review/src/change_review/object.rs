@@ -14,6 +14,7 @@ use crate::built::{self, Story};
 use crate::change::ChangeItem;
 use crate::field_change::FieldView;
 use crate::span::{Line, Span};
+use crate::verb::Verb;
 use crate::view_model::Quote;
 use crate::{change_notes, labels};
 
@@ -36,10 +37,10 @@ pub(crate) enum Mark {
 impl Mark {
     pub(crate) fn of(item: &ChangeItem) -> Self {
         match (item.verb, item.action) {
-            ("recreate" | "replace", _) => Self::Replace,
-            ("leave" | "move" | "unbuilt", _) => Self::Update,
-            (_, "create") => Self::Create,
-            (_, "delete") => Self::Delete,
+            (Verb::Recreate | Verb::Replace, _) => Self::Replace,
+            (Verb::Leave | Verb::Move | Verb::Unbuilt, _) => Self::Update,
+            (_, Verb::Create) => Self::Create,
+            (_, Verb::Delete) => Self::Delete,
             _ => Self::Update,
         }
     }
@@ -152,7 +153,7 @@ impl Restart {
 pub(crate) struct Description {
     pub(crate) mark: Mark,
     /// As in [`ChangeItem::verb`].
-    pub(crate) verb: &'static str,
+    pub(crate) verb: Verb,
     pub(crate) risk: Risk,
     pub(crate) restart: Restart,
     /// Whether it is about a file that holds no object.
@@ -211,7 +212,8 @@ impl Description {
     pub(crate) fn is_silent(&self) -> bool {
         let is_plain =
             self.effects.is_empty() && self.risk.flags.is_empty() && !self.risk.is_dangerous();
-        is_plain && (self.verb == "keep" || (self.verb == "update" && self.parts.is_empty()))
+        is_plain
+            && (self.verb == Verb::Keep || (self.verb == Verb::Update && self.parts.is_empty()))
     }
 }
 

@@ -24,6 +24,7 @@ use crate::lost_comments::{self, LostComments};
 use crate::masking::PageMasker;
 use crate::span::{Line, Span, comma_list};
 use crate::text_diff::FileDiff;
+use crate::verb::Verb;
 use crate::{
     Detail, DraftOf, Page, change_notes, module_code, notes, readiness, source_diffs, tracking,
     view_model, ways_on,
@@ -173,7 +174,7 @@ impl Describer<'_> {
             description.effects.insert(0, vec![Span::text(refusal)]);
         } else if item.is_refused {
             description.drop_effects();
-        } else if has_varying_values && item.verb == "update" && description.parts.is_empty() {
+        } else if has_varying_values && item.verb == Verb::Update && description.parts.is_empty() {
             if description.restart != Restart::None || item.class >= Class::Outage {
                 let note = "It has values that are not compared.";
                 description.parts.push(Part::Note(vec![Span::text(note)]));
@@ -181,7 +182,7 @@ impl Describer<'_> {
                 // The rules have taken two placeholders for a change.
                 description.effects.clear();
                 description.risk.flags.remove(&Flag::Irreversible);
-                description.verb = if omitted.is_empty() { "keep" } else { "update" };
+                description.verb = if omitted.is_empty() { Verb::Keep } else { Verb::Update };
             }
         }
         Some(ObjectChange {
@@ -231,7 +232,7 @@ impl Describer<'_> {
         let mut omitted = Omitted::new();
         let fields = if let Some(path) = edited_file::path_of(&change.id) {
             return (vec![self.file_diff(&path)], omitted);
-        } else if built::has_no_text(effect, change) || item.verb == "unbuilt" {
+        } else if built::has_no_text(effect, change) || item.verb == Verb::Unbuilt {
             Vec::new()
         } else if change.id.group == MODULE_GROUP && change.id.kind == CHECK {
             new_object::problems_of_check(change)

@@ -3,14 +3,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use countersign_core::document::ids::ResourceId;
+use countersign_core::collect::CollectMap as _;
+use countersign_core::document::ids::{IdParts, Pointer, ResourceId};
 use countersign_manifest::document::effect::{Change, Step};
+use countersign_manifest::document::json::walk_with_pointers;
 use serde_json::Value;
 
 use super::object::{Mark, ObjectChange, Part};
 use super::plan_changes::Describer;
 use crate::field_change::FieldView;
 use crate::span::Span;
+use crate::verb::Verb;
 
 /// The share of their values that two objects must have in common, in percent.
 const MIN_SIMILARITY: usize = 70;
@@ -85,33 +88,14 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
 }
 
 /// The values of the one side of a manifest, by path, without those that identify it.
-fn values_of(change: &Change) -> Option<BTreeMap<String, &Value>> {
-    fn collect<'v>(path: String, value: &'v Value, found: &mut BTreeMap<String, &'v Value>) {
-        match value {
-            Value::Object(members) => {
-                members
-                    .iter()
-                    .for_each(|(name, member)| collect(format!("{path}/{name}"), member, found));
-            }
-            Value::Array(items) => {
-                items
-                    .iter()
-                    .enumerate()
-                    .for_each(|(index, item)| collect(format!("{path}/{index}"), item, found));
-            }
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-                found.insert(path, value);
-            }
-        }
-    }
+fn values_of(change: &Change) -> Option<BTreeMap<Pointer, &Value>> {
     let object = if change.after.is_null() { &change.before } else { &change.after };
     object.pointer("/metadata/name")?;
-    let mut found = BTreeMap::new();
-    collect(String::new(), object, &mut found);
-    found.retain(|path, _| {
-        !["/apiVersion", "/kind"].contains(&path.as_str()) && !path.starts_with("/metadata/")
-    });
-    Some(found)
+    let is_identity =
+        |path: &str| matches!(path, "/apiVersion" | "/kind") || path.starts_with("/metadata/");
+    let scalars =
+        walk_with_pointers(object).filter(|(_, value)| !value.is_object() && !value.is_array());
+    Some(scalars.filter(|(path, _)| !is_identity(path.as_str())).collect_map())
 }
 
 struct Renaming<'r> {
@@ -121,11 +105,15 @@ struct Renaming<'r> {
 
 impl Renaming<'_> {
     /// In percent.
-    fn similarity(&self, old: &BTreeMap<String, &Value>, new: &BTreeMap<String, &Value>) -> usize {
+    fn similarity(
+        &self,
+        old: &BTreeMap<Pointer, &Value>,
+        new: &BTreeMap<Pointer, &Value>,
+    ) -> usize {
         if self.is_regenerated() {
             return 100;
         }
-        let is_alike = |(path, old_value): &(&String, &&Value)| match (old_value, new.get(*path)) {
+        let is_alike = |(path, old_value): &(&Pointer, &&Value)| match (old_value, new.get(*path)) {
             (Value::String(old_text), Some(Value::String(new_text))) => {
                 old_text == new_text || self.explains(old_text, new_text)
             }
@@ -201,7 +189,7 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     parts.extend(notes.filter(|part| !matches!(part, Part::Field(_))));
     description.parts = parts;
     description.mark = Mark::Replace;
-    description.verb = "rename";
+    description.verb = Verb::Rename;
     description.risk.flags.extend(new.description.risk.flags);
     description.risk.is_blocked |= new.description.risk.is_blocked;
     if new.description.risk.class > description.risk.class {

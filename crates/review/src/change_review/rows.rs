@@ -16,6 +16,7 @@ use super::releases::Release;
 use crate::Detail;
 use crate::field_change::FieldView;
 use crate::span::{Line, Span, comma_list, plural_of};
+use crate::verb::Verb;
 
 /// How many different changes must share a field for it to get a row of its own.
 const MIN_SHARING: usize = 3;
@@ -147,7 +148,7 @@ pub(crate) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Ve
         }
         if entry.first.description.parts.is_empty()
             && !entry.omitted.is_empty()
-            && rest.verb == "update"
+            && rest.verb == Verb::Update
         {
             rest.parts.push(Part::Note(vec![Span::text(super::noise::only_cause(&entry.omitted))]));
         }
@@ -174,7 +175,7 @@ fn shared_fields<'e>(entries: &[&Entry<'e>]) -> Vec<(BTreeSet<usize>, Vec<&'e Fi
     let mut keyed = Vec::new();
     for (position, entry) in entries.iter().enumerate() {
         let description = &entry.first.description;
-        if description.verb == "update" && !description.risk.is_dangerous() {
+        if description.verb == Verb::Update && !description.risk.is_dangerous() {
             keyed.extend(
                 description
                     .fields()
@@ -203,7 +204,7 @@ fn describe_shared(members: &[&Entry<'_>], fields: &[&FieldView]) -> Option<Desc
     });
     Some(Description {
         mark: Mark::Update,
-        verb: "update",
+        verb: Verb::Update,
         risk,
         restart: Restart::None,
         is_file: false,

@@ -10,6 +10,7 @@ use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use crate::cost;
 use crate::span::{Line, Span};
+use crate::verb::Verb;
 
 /// What is counted, in this order.
 const COUNTED: [&str; 6] = ["import", "add", "change", "move", "destroy", "forget"];
@@ -86,12 +87,12 @@ fn is_resource(object: &ObjectChange) -> bool {
 
 fn counts_as(object: &ObjectChange) -> &'static [&'static str] {
     match (object.description.verb, object.description.mark) {
-        ("keep" | "unbuilt", _) => &[],
-        ("import", _) => &["import"],
-        ("move", _) => &["move"],
-        ("forget" | "leave", _) => &["forget"],
+        (Verb::Keep | Verb::Unbuilt, _) => &[],
+        (Verb::Import, _) => &["import"],
+        (Verb::Move, _) => &["move"],
+        (Verb::Forget | Verb::Leave, _) => &["forget"],
         // A hook runs again, and nothing is lost.
-        ("replace", _) if hook::is_made_anew(&object.change.after) => &["change"],
+        (Verb::Replace, _) if hook::is_made_anew(&object.change.after) => &["change"],
         (_, Mark::Create) => &["add"],
         (_, Mark::Update) => &["change"],
         (_, Mark::Delete) => &["destroy"],

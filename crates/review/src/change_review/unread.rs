@@ -1,9 +1,9 @@
 //! Tells of the parts of a plan that could not be built. Policies count their objects as deleted,
 //! and a review must not read as if they were.
 
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
-use countersign_plan::built::gap::BuildGap;
 
 use super::{ChangeContext, group_by};
 use crate::built::Story;

@@ -16,6 +16,7 @@ use super::super::change::ChangeItem;
 use super::super::untrusted::Untrusted;
 use super::super::{dependency_paths, labels};
 use super::text::Html;
+use crate::verb::Verb;
 
 /// How many nodes can still be read at a glance.
 const MAX_NODES: usize = 26;
@@ -109,7 +110,7 @@ fn objects<'i>(
 ) -> BTreeMap<&'i ResourceId, GraphObject<'i>> {
     let stateful: BTreeSet<&ResourceId> = effect.impact.stateful.iter().collect();
     let object = |id, change| GraphObject { change, stateful: stateful.contains(id), depth: 0 };
-    let changes = items.iter().filter(|item| item.action != "keep");
+    let changes = items.iter().filter(|item| item.action != Verb::Keep);
     let changes = changes.map(|item| (&item.id, object(&item.id, Some(item))));
     let reached = effect.impact.dependents.iter().map(|id| (id, object(id, None)));
     reached.chain(changes).collect_map()
@@ -183,7 +184,7 @@ fn group_into_nodes<'i>(
             depth: object.depth,
             class: std::cmp::Reverse(object.change.map(|item| item.class)),
             class_word: object.change.map_or("", |item| item.class_word),
-            action: object.change.filter(|_| level <= 1).map_or("", |item| item.verb),
+            action: object.change.filter(|_| level <= 1).map_or("", |item| item.verb.word()),
             kind: text(2, &id.kind),
             namespace: text(1, &id.namespace),
             name: text(0, &id.name),

@@ -3,7 +3,7 @@
 
 use countersign_core::document::ids::{IdParts, ResourceId, at};
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::json::to_text;
+use countersign_manifest::document::json::{all_strings, to_text};
 use countersign_manifest::document::root_module::MODULE_GROUP;
 use countersign_manifest::document::stack::STACK_GROUP;
 use countersign_manifest::image::Image;
@@ -164,12 +164,7 @@ pub(crate) fn security_setting<'a>(
 /// Whether any string in a value, at any depth, passes a test.
 // Recursion is bounded by the depth limit that applies when the document is parsed.
 pub(crate) fn has_text(value: &Value, test: &dyn Fn(&str) -> bool) -> bool {
-    match value {
-        Value::String(text) => test(text),
-        Value::Array(items) => items.iter().any(|item| has_text(item, test)),
-        Value::Object(fields) => fields.values().any(|inner| has_text(inner, test)),
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
-    }
+    all_strings(value).any(test)
 }
 
 /// The name and number of each port that a pod template declares.

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::{Flag, Step};
-use countersign_manifest::template::unpinned::{
-    dynamic_references, strings_in, unversioned_references,
-};
+use countersign_manifest::document::json::all_strings;
+use countersign_manifest::template::unpinned::{dynamic_references, unversioned_references};
 use countersign_risk::objects::class::rule_context::Findings;
 use serde_json::Value;
 
@@ -84,5 +83,5 @@ pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
 fn secret_references(value: &Value) -> BTreeSet<&str> {
     let secret =
         |name: &&str| name.starts_with("secretsmanager:") || name.starts_with("ssm-secure:");
-    strings_in(value).into_iter().flat_map(dynamic_references).filter(secret).collect()
+    all_strings(value).flat_map(dynamic_references).filter(secret).collect()
 }

@@ -1,6 +1,6 @@
 //! Detects startup scripts that download and run code, which can change after approval.
 
-use countersign_manifest::template::unpinned::strings_in;
+use countersign_manifest::document::json::all_strings;
 use serde_json::Value;
 
 /// Programs and functions that download.
@@ -43,7 +43,7 @@ const INTERPRETERS: [&str; 17] = [
 
 /// Whether a script both downloads and runs code, even if the template splits it into pieces.
 pub(super) fn downloads_and_runs(value: &Value) -> bool {
-    let script = strings_in(value).concat().to_ascii_lowercase();
+    let script = String::from_iter(all_strings(value)).to_ascii_lowercase();
     let lines = script.lines().filter(|line| !line.trim_start().starts_with('#'));
     let code = lines.collect::<Vec<_>>().join("\n");
     DOWNLOAD_COMMANDS.iter().any(|word| code.contains(word)) && runs_code(&code)

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::{Flag, Step};
+use countersign_manifest::document::json::walk;
 use countersign_manifest::template::as_intrinsic;
 use countersign_risk::objects::class::rule_context::Findings;
 use serde_json::Value;
@@ -72,18 +73,9 @@ pub(super) fn check(context: &StackRuleContext<'_>, out: &mut Findings) {
 
 /// Collects all unpinned references in a value, each with its text.
 fn collect_unpinned(value: &Value, found: &mut BTreeSet<(UnpinnedKind, String)>) {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-        Value::Array(items) => items.iter().for_each(|item| collect_unpinned(item, found)),
-        Value::Object(map) => {
-            for (name, inner) in map {
-                for one in branches(inner) {
-                    if let Some(loose) = unpinned_kind(name, one) {
-                        found.insert((loose, one.to_string()));
-                    }
-                }
-                collect_unpinned(inner, found);
-            }
+    for (name, member) in walk(value).filter_map(Value::as_object).flatten() {
+        for branch in branches(member) {
+            found.extend(unpinned_kind(name, branch).map(|kind| (kind, branch.to_string())));
         }
     }
 }

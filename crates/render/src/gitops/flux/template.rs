@@ -1,5 +1,6 @@
 //! Evaluates the templates of a ResourceSet: Go templates between `<<` and `>>`, over YAML text.
 
+use countersign_manifest::document::json::map_texts;
 use countersign_manifest::emit::{self, Indent};
 use gotmpl::{MissingKey, Template, TemplateError, Value as Go};
 use serde_json::Value;
@@ -43,15 +44,7 @@ pub(super) fn text_of(resource: &Value) -> String {
 
 /// Puts a token in place of each one-line text that has an action.
 fn take_actions(value: &Value, actions: &mut Vec<(String, String)>) -> Value {
-    match value {
-        Value::String(text) => Value::from(token_for(text, actions)),
-        Value::Array(items) => items.iter().map(|item| take_actions(item, actions)).collect(),
-        Value::Object(members) => members
-            .iter()
-            .map(|(name, member)| (token_for(name, actions), take_actions(member, actions)))
-            .collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
-    }
+    map_texts(value, &mut |text| token_for(text, actions))
 }
 
 fn token_for(text: &str, actions: &mut Vec<(String, String)>) -> String {

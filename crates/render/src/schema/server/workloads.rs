@@ -17,8 +17,7 @@ pub(super) fn check_controller(check: &mut Check<'_>) {
 
     let selector = check.value("/spec/selector");
     let labels = check.value("/spec/template/metadata/labels");
-    let is_literal =
-        !all_strings(selector).into_iter().chain(all_strings(labels)).any(is_placeholder);
+    let is_literal = !all_strings(selector).chain(all_strings(labels)).any(is_placeholder);
     if is_literal && !label_selector::matches(selector, labels.as_object()) {
         let message = "the selector does not match the labels of the pod template";
         check.lacks("/spec/selector", message, "give the template every label of the selector");

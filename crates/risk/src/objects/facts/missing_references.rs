@@ -9,6 +9,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::object::is_cluster_scoped;
@@ -19,7 +20,7 @@ use super::edge_types::{self, edge_label};
 use super::graph::{Graph, Node, Side};
 use super::{host_names, references, required_lists};
 use crate::objects::assessment::ChangeView;
-use crate::objects::object_fields::{id, members, text};
+use crate::objects::object_fields::{has_text, id, members, text};
 use crate::objects::observed::FolderContents;
 
 /// The references of built-in kinds that must resolve. cert-manager creates the Secrets for TLS.
@@ -270,7 +271,9 @@ pub(super) fn may_be_created(graph: &Graph<'_>, user: &ResourceId, name: &Resour
             && node.id != user
             && node.after.is_some_and(|object| {
                 name.name.contains(&node.id.name)
-                    || object.get("spec").is_some_and(|spec| has_text(spec, &name.name))
+                    || object
+                        .get("spec")
+                        .is_some_and(|spec| has_text(spec, &|text| text == name.name))
             })
     });
     let mut applications =
@@ -287,13 +290,9 @@ fn is_unbuilt(graph: &Graph<'_>, application: &ResourceId) -> bool {
     if graph.related.contents != FolderContents::WithApplications {
         return true;
     }
-    // The reason of such a record starts with its application.
-    let label = format!("{} {}/{}", application.kind, application.namespace, application.name);
-    let mut records = graph.nodes.iter().filter(|node| is_unknown_effect(node.id));
-    records.any(|record| {
-        let rest = record.after.and_then(|record| text(record, "/reason").strip_prefix(&label));
-        rest.is_some_and(|rest| rest.starts_with([':', ' ']))
-    })
+    let records = graph.nodes.iter().filter(|node| is_unknown_effect(node.id));
+    let mut gaps = records.filter_map(|record| record.after).map(BuildGap::of_side);
+    gaps.any(|gap| gap.is_about(application))
 }
 
 /// Whether an application deploys to the namespace of an object, and is a part of its name.
@@ -305,14 +304,4 @@ fn may_deploy(application: &Node<'_>, name: &ResourceId) -> bool {
     let namespace = stated.or(own);
     namespace.is_none_or(|namespace| namespace == name.namespace || as_stored(name) != *name)
         && NAME_FIELDS.iter().filter_map(field).any(|part| name.name.contains(part))
-}
-
-/// Recursion is bounded by the depth limit that applies when the document is parsed.
-fn has_text(value: &Value, wanted: &str) -> bool {
-    match value {
-        Value::String(text) => text == wanted,
-        Value::Array(items) => items.iter().any(|item| has_text(item, wanted)),
-        Value::Object(members) => members.values().any(|member| has_text(member, wanted)),
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
-    }
 }

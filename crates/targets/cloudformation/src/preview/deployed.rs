@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::cloudformation_tags::Dialect;
+use countersign_manifest::document::json::map_texts;
 use countersign_manifest::document::stack::{Deployed, Export, Stack};
 use countersign_manifest::template::unpinned;
 use countersign_manifest::{Limits, read};
@@ -72,7 +73,7 @@ pub(super) fn parse_template(text: &str) -> Result<Value, ObserveError> {
     if text.contains("? ") || text.contains("?\n") || text.contains("?\r") {
         let has_placeholder = text.contains(PLACEHOLDER) || text.to_lowercase().contains("f8fd");
         if !has_placeholder && let Ok(template) = parse_text(&text.replace('?', PLACEHOLDER)) {
-            return Ok(lost_text::map_text(&template, &|text| text.replace(PLACEHOLDER, "?")));
+            return Ok(map_texts(&template, &mut |text| text.replace(PLACEHOLDER, "?")));
         }
     }
     parse_text(text)

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_manifest::document::json::map_texts;
 use serde_json::{Map, Value};
 
 use crate::client::{ChangeSet, ResourceChange};
@@ -77,7 +78,8 @@ fn restore_keys(returned: &mut Map<String, Value>, expected: &Map<String, Value>
             continue;
         };
         // Keys of the same length have become one, and only one of their values is left.
-        let is_left = |(_, expected): &(&String, &Value)| map_text(expected, &flatten) == *value;
+        let is_left =
+            |(_, expected): &(&String, &Value)| map_texts(expected, &mut flatten) == *value;
         let restored: Vec<(String, Value)> = match members.as_slice() {
             [(key, _)] => vec![((*key).clone(), value.clone())],
             several if several.iter().any(is_left) => {
@@ -149,10 +151,11 @@ pub(super) fn restore_expanded(mut expanded: Value, source: &Value) -> Result<Va
     for text in written.iter().filter(|text| !text.is_ascii()) {
         by_remains.entry(flatten(text)).or_default().push(text);
     }
-    let expanded = map_text(&expanded, &|text| match by_remains.get(text).map(Vec::as_slice) {
-        Some([only]) if !written.contains(text) => (*only).to_owned(),
-        Some(_) | None => text.to_owned(),
-    });
+    let expanded =
+        map_texts(&expanded, &mut |text| match by_remains.get(text).map(Vec::as_slice) {
+            Some([only]) if !written.contains(text) => (*only).to_owned(),
+            Some(_) | None => text.to_owned(),
+        });
     for text in texts(&expanded) {
         let is_new = !written.contains(text);
         let lost = by_remains.iter().find(|(remains, _)| {
@@ -174,18 +177,6 @@ fn texts(value: &Value) -> BTreeSet<&str> {
             members.keys().map(String::as_str).chain(members.values().flat_map(texts)).collect()
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => BTreeSet::new(),
-    }
-}
-
-/// The value with all strings and keys converted.
-pub(super) fn map_text(value: &Value, convert: &dyn Fn(&str) -> String) -> Value {
-    match value {
-        Value::String(text) => convert(text).into(),
-        Value::Array(items) => items.iter().map(|item| map_text(item, convert)).collect(),
-        Value::Object(members) => {
-            members.iter().map(|(key, member)| (convert(key), map_text(member, convert))).collect()
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
     }
 }
 

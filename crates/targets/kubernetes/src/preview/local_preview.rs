@@ -2,6 +2,7 @@
 //! the fields that we alone owned and no longer set. This keeps server defaults from looking like
 //! removals.
 
+use countersign_manifest::document::json::walk_mut;
 use countersign_manifest::document::operation::{Action, Patch};
 use countersign_manifest::subset;
 use countersign_plan::check::directory::{PatchBudget, evaluate_action};
@@ -53,15 +54,12 @@ pub(super) fn simulate_apply(action: &Action, live: &Value) -> Option<Value> {
 }
 
 /// Removes the null placeholders that removed items leave in lists.
-pub(super) fn compact_lists(value: &mut Value) {
-    match value {
-        Value::Object(members) => members.values_mut().for_each(compact_lists),
-        Value::Array(items) => {
+pub(super) fn compact_lists(object: &mut Value) {
+    walk_mut(object, |value| {
+        if let Value::Array(items) = value {
             items.retain(|item| !item.is_null());
-            items.iter_mut().for_each(compact_lists);
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-    }
+    });
 }
 
 /// Merges a body into a value: maps by key, and lists by item name or, if they have the same

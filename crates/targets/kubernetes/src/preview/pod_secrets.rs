@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use countersign_manifest::document::json::walk_mut;
 use countersign_manifest::document::json::{list, members, text};
 use countersign_project::custody::known::KnownSecrets;
 use countersign_project::secrets;
@@ -129,22 +130,14 @@ impl PodSecrets {
     }
 
     /// Hides the values in every message of a pod or an event.
-    pub(super) fn hide_in_messages(&self, value: &mut Value) {
-        match value {
-            Value::Array(items) => items.iter_mut().for_each(|item| self.hide_in_messages(item)),
-            Value::Object(members) => {
-                for (name, member) in members {
-                    if let Value::String(text) = member
-                        && (name == "message" || name == "note")
-                    {
-                        self.hide(text);
-                    } else {
-                        self.hide_in_messages(member);
-                    }
+    pub(super) fn hide_in_messages(&self, object: &mut Value) {
+        walk_mut(object, |value| {
+            for name in ["message", "note"] {
+                if let Some(Value::String(text)) = value.get_mut(name) {
+                    self.hide(text);
                 }
             }
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-        }
+        });
     }
 }
 

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::effect::Preview;
+use countersign_manifest::document::json::map_texts;
 use countersign_remote::kubernetes::{ApiError, ApiResponse, Mutation, ObjectRequest};
 use countersign_risk::objects::observed::ObservedChange;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::error::ObserveError;
 use super::preview_builder::PreviewBuilder;
@@ -33,12 +34,12 @@ pub(super) async fn preview_replacement(
     let other =
         format!("countersign-{}", digest.chars().take(NAME_DIGEST_LENGTH).collect::<String>());
     let call = with_name(call, &other);
-    let own = |text: &str| text.replace(&other, &place.name);
+    let mut own = |text: &str| text.replace(&other, &place.name);
     let (mut objects, mut warnings) = (Vec::new(), BTreeSet::new());
     for _ in 0..2 {
         match observer.cluster().dry_run().send(call.clone()).await {
             Ok(ApiResponse { object, warnings: said }) => {
-                objects.push(builder.normalize(&restore_name(&object, &own)));
+                objects.push(builder.normalize(&map_texts(&object, &mut own)));
                 warnings.extend(said.iter().map(|text| own(&vault.redact(text))));
             }
             Err(ApiError::Refused(refused)) => {
@@ -80,17 +81,4 @@ fn with_name(mut call: ObjectRequest, name: &str) -> ObjectRequest {
         *own = name.into();
     }
     call
-}
-
-/// Restores the real name throughout an object; the cluster also copies names into labels.
-fn restore_name(value: &Value, own: &impl Fn(&str) -> String) -> Value {
-    match value {
-        Value::String(text) => own(text).into(),
-        Value::Array(items) => items.iter().map(|item| restore_name(item, own)).collect(),
-        Value::Object(members) => {
-            let member = |(name, value): (&String, &Value)| (own(name), restore_name(value, own));
-            Value::Object(members.iter().map(member).collect::<Map<_, _>>())
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => value.clone(),
-    }
 }

@@ -1,12 +1,13 @@
 //! Decodes the record that a plan has for a part that cannot be built.
 //!
 //! The record has its application and its cause in one text, `APPLICATION: REASON; REASON`. The check
-//! compares stored plans with new builds, so that format is fixed. The risk rules, which are in a crate
-//! below this one, also read the application from its beginning.
+//! compares stored plans with new builds, so that format is fixed.
 
-use countersign_manifest::kustomization::is_within;
-use countersign_risk::objects::object_fields::text;
+use countersign_core::document::ids::ResourceId;
 use serde_json::Value;
+
+use super::json::text;
+use crate::kustomization::is_within;
 
 /// A part of a target whose effect is unknown.
 #[derive(Clone, Copy, Debug)]
@@ -47,11 +48,35 @@ pub enum GapCause {
 impl<'r> BuildGap<'r> {
     /// Decodes the two sides of an `UnknownEffect`. The new side counts, if there is one.
     pub fn of(before: &'r Value, after: &'r Value) -> Self {
-        let record = if after.is_null() { before } else { after };
+        Self::of_side(if after.is_null() { before } else { after })
+    }
+
+    /// Decodes one side of an `UnknownEffect`.
+    pub fn of_side(record: &'r Value) -> Self {
         let stored = text(record, "/reason");
         let (application, reason) = stored.split_once(": ").unwrap_or(("", stored));
         let cause = reason.split("; ").filter_map(GapCause::of).min();
         Self { application, reason, cause, inputs: record.get("sources") }
+    }
+
+    /// Whether it is a gap of this application, in whichever cluster.
+    pub fn is_about(&self, application: &ResourceId) -> bool {
+        let name = format!("{}/{}", application.namespace, application.name);
+        self.application.split(' ').take(2).eq([application.kind.as_str(), name.as_str()])
+    }
+
+    /// The reasons that none of the `notes` of a build tells with its details.
+    pub fn reasons_beyond(&self, notes: &[String]) -> Vec<&'r str> {
+        let is_told = |reason: &&str| {
+            let start = format!("{}: {reason}: ", self.application);
+            notes.iter().any(|note| note.starts_with(&start))
+        };
+        self.reason.split("; ").filter(|reason| !is_told(reason)).collect()
+    }
+
+    /// Whether nothing limits the files that the part reads.
+    pub fn may_read_any_file(&self) -> bool {
+        self.inputs.is_some_and(|inputs| inputs.get(".").is_some())
     }
 
     /// Whether the part may read a path, which is given from the repository root.
@@ -85,7 +110,7 @@ impl GapCause {
     }
 
     /// The cause in our own words.
-    pub(super) fn describe(self) -> &'static str {
+    pub fn describe(self) -> &'static str {
         match self {
             Self::Conflict => "one object is deployed in several versions or clusters",
             Self::SourceNotAllowed => "a source is not allowed",
