@@ -64,19 +64,6 @@ what_is_missing(missing, "") := sprintf(
 
 what_is_missing(missing, key) := sprintf("needs the key %s, which %s lacks", [key, missing]) if key != ""
 
-# Helm ignores a key that no template reads.
-warn contains {"id": "unused_value", "change": change.id, "msg": msg} if {
-	some change in input.effect.changes
-	change.resource.apiVersion == "countersign.invalid/v1"
-	change.resource.kind == "UnusedValues"
-	added := {key | some key in change.after.keys} - {key | some key in change.before.keys}
-	count(added) > 0
-	msg := sprintf(
-		"%s: no template uses the value %s; check its spelling and indentation",
-		[change.after.application, concat(", ", added)],
-	)
-}
-
 # What the planner found that probably will not work.
 warn contains {"id": replace(warning.cause, "-", "_"), "msg": msg} if {
 	some warning in input.effect.warnings

@@ -43,17 +43,6 @@ test_a_missing_key_is_told if {
 	contains(warning.msg, "needs the key beta, which ConfigMap shop/flags lacks")
 }
 
-unused_values(before, after) := fixtures.of_change({
-	"resource": {"apiVersion": "countersign.invalid/v1", "kind": "UnusedValues", "namespace": "", "name": "chart"},
-	"before": {"keys": before},
-	"after": {"application": "chart", "keys": after},
-})
-
-test_only_a_new_unused_value_is_told if {
-	fixtures.ids(plan.warn) == {"unused_value"} with input as unused_values(["old"], ["new", "old"])
-	count(plan.warn) == 0 with input as unused_values(["new", "old"], ["old"])
-}
-
 test_a_warning_of_the_planner_is_told if {
 	warning := {"cause": "refused-values", "subject": "HelmRelease shop/web", "message": "Helm refuses it"}
 	wanted := {{"id": "refused_values", "msg": "HelmRelease shop/web: Helm refuses it"}}

@@ -110,6 +110,7 @@ pub(super) fn derive(
         unread,
         will_not_apply: Vec::new(),
         warnings: Vec::new(),
+        compared_secrets: Vec::new(),
         impact,
         waves,
         complete,

@@ -9,7 +9,7 @@ use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_core::document::ids::{Digest, Pointer, ResourceId};
 use countersign_manifest::document::content::Content;
 use countersign_manifest::document::effect::{
-    ApplyError, Change, Effect, Facts, FileChange, PlanWarning,
+    ApplyError, Change, ComparedSecret, Effect, Facts, FileChange, PlanWarning,
 };
 use countersign_manifest::document::plan::{
     ApiVersion, PACKED_RULES, PlanDocument, PlanKind, RULES, rules_for,
@@ -171,7 +171,8 @@ impl Plan {
         })
     }
 
-    /// Records in a fresh plan why it will not apply, and what probably will not work.
+    /// Records in a fresh plan why it will not apply, what probably will not work, and how the values
+    /// of its Secrets compare.
     ///
     /// # Errors
     /// [`MakeError`].
@@ -179,12 +180,14 @@ impl Plan {
         mut self,
         errors: Vec<ApplyError>,
         warnings: Vec<PlanWarning>,
+        secrets: Vec<ComparedSecret>,
     ) -> Result<Self, MakeError> {
-        if errors.is_empty() && warnings.is_empty() {
+        if errors.is_empty() && warnings.is_empty() && secrets.is_empty() {
             return Ok(self);
         }
         self.document.effect.will_not_apply = errors;
         self.document.effect.warnings = warnings;
+        self.document.effect.compared_secrets = secrets;
         let bytes = packing::to_bytes(&mut self.document, self.live_verdict.as_ref())?;
         Ok(Self { digest: Digest::of(&bytes), bytes, ..self })
     }
@@ -267,6 +270,7 @@ impl Plan {
         }
         effect.will_not_apply.clone_from(&signed.will_not_apply);
         effect.warnings.clone_from(&signed.warnings);
+        effect.compared_secrets.clone_from(&signed.compared_secrets);
         let mut recorded = None;
         if effect != *signed || !other_flags.is_empty() || document.rules == 1 {
             recorded = Some(RecordedRisk::new(signed, &effect, &other_flags));

@@ -37,8 +37,6 @@ pub struct BuildSetup {
 pub struct Builds {
     pub(super) setup: BuildSetup,
     pub(super) command_consent: CommandConsent,
-    /// See [`Setup::is_preview`].
-    is_preview: bool,
     /// Past commits may have other settings, and each needs an engine of its own.
     engines: Mutex<Vec<Arc<Engine>>>,
     /// Results by all that they depend on.
@@ -70,28 +68,13 @@ impl Builds {
     pub fn new(setup: BuildSetup) -> Self {
         let (engines, manifests, changed_paths, renderers, versions) = Default::default();
         let command_consent = CommandConsent::default();
-        Self {
-            setup,
-            command_consent,
-            is_preview: false,
-            engines,
-            manifests,
-            changed_paths,
-            renderers,
-            versions,
-        }
+        Self { setup, command_consent, engines, manifests, changed_paths, renderers, versions }
     }
 
     /// Says whether the commands of targets may run. By default they do not.
     #[must_use]
     pub fn with_command_consent(self, command_consent: CommandConsent) -> Self {
         Self { command_consent, ..self }
-    }
-
-    /// Makes builds that nobody signs: see [`Setup::is_preview`].
-    #[must_use]
-    pub fn for_previews(self) -> Self {
-        Self { is_preview: true, ..self }
     }
 
     /// Whether targets with a command are left to the diffs that people sign.
@@ -278,12 +261,7 @@ impl Builds {
     pub(super) fn engine(&self, config: &Config) -> Result<Arc<Engine>, RenderError> {
         let setup = self.engine_setup(&config.gitops, &config.limits);
         let reads_more = config.sign_sources && config.edition >= Edition::Second;
-        let setup = Setup {
-            signs_sources: config.sign_sources,
-            reads_more,
-            is_preview: self.is_preview,
-            ..setup
-        };
+        let setup = Setup { signs_sources: config.sign_sources, reads_more, ..setup };
         let mut engines = lock(&self.engines);
         if let Some(engine) = engines.iter().find(|engine| engine.has_settings(&setup)) {
             return Ok(Arc::clone(engine));
@@ -302,7 +280,6 @@ impl Builds {
             max_bytes: limits.max_read_bytes(),
             signs_sources: false,
             reads_more: false,
-            is_preview: false,
             progress: Arc::clone(&self.setup.progress),
         }
     }

@@ -6,12 +6,12 @@ use std::thread;
 
 use countersign_core::document::ids::Label;
 use countersign_project::config::Config;
-use countersign_project::git::ObjectId;
+use countersign_project::git::{Difference, EntryKind, ObjectId};
 
 use crate::builds::Recipe;
 use crate::command::CommandTarget;
 use crate::folder::FolderTarget;
-use crate::gitops::{Comparison, Destinations, Engine, EntryPoint, FolderSources};
+use crate::gitops::{Comparison, Destinations, Engine, EntryPoint, FolderSources, WithoutGuesses};
 use crate::will_not_apply::BuildReport;
 use crate::{BUILD_INPUTS_FILE, Builds, Manifests, Reads, RenderError};
 
@@ -32,6 +32,8 @@ pub struct BuildDiff {
     pub notes: Vec<String>,
     /// What the change breaks.
     pub report: BuildReport,
+    /// `None` if no application is bound to a file that it only may read.
+    pub known: Option<WithoutGuesses>,
 }
 
 /// A side of a change that the files themselves keep from being built.
@@ -93,7 +95,26 @@ impl BuildDiff {
             reads,
             failure: reason.map(|reason| BuildFailure { reason, before_builds, after_builds }),
             notes: Vec::new(),
+            known: None,
         })
+    }
+
+    /// Leaves out the applications that cannot be built and only may read a changed file. No plan that
+    /// people sign can be made of the result.
+    #[must_use]
+    pub fn without_guesses(mut self) -> Self {
+        let Some(known) = self.known.take() else { return self };
+        for (side, records) in
+            [(&mut self.before, known.old_records), (&mut self.after, known.new_records)]
+        {
+            for (path, text) in records {
+                side.files.entry(path).and_modify(|bound| *bound = text);
+            }
+        }
+        self.reads = known.reads;
+        self.notes = Vec::from_iter(known.notes);
+        self.report.has_gaps = known.has_gaps;
+        self
     }
 
     /// Whether either side could read a path, which is given from the repository root.
@@ -160,9 +181,21 @@ impl Builds {
         if !change.touches(&command.reads) {
             return Ok(None);
         }
+        let differences = self.repository().differences(change.before, change.after)?;
+        let submodule = differences.iter().find(|difference| {
+            let mut sides = difference.before.iter().chain(&difference.after);
+            command.reads.reads(&difference.path)
+                && sides.any(|side| side.kind == EntryKind::Submodule)
+        });
+        let build = |tree: &ObjectId| match submodule {
+            Some(Difference { path, .. }) => Err(RenderError::Sources(format!(
+                "{path} is a submodule, and the command does not see what changes in it"
+            ))),
+            None => self.build_command(engine, command, tree),
+        };
         let diff = BuildDiff::of_builds(
-            || self.build_command(engine, command, change.before),
-            || self.build_command(engine, command, change.after),
+            || build(change.before),
+            || build(change.after),
             command.reads.clone(),
             Vec::new(),
         )?;
@@ -268,17 +301,31 @@ fn compare_applications(
         // Later requests are compared with what the configured entry point deploys.
         reads.extend(configured.reads(destinations).paths().cloned());
     }
-    let mut diff =
-        BuildDiff { before, after, reads, failure: None, notes: Vec::from_iter(notes), report };
+    let notes = Vec::from_iter(notes);
+    let known = WithoutGuesses::of(&old, &new, destinations);
+    let mut diff = BuildDiff { before, after, reads, failure: None, notes, report, known };
+
+    // If objects differ, a path matters that seemed not to. It is one that some application read.
+    let causes = || {
+        let all = [old.all_reads(), new.all_reads()];
+        change.paths.iter().filter(move |path| all.iter().any(|reads| reads.reads(path))).cloned()
+    };
+    let is_guessed = |path: &String| {
+        diff.known.as_ref().is_some_and(|known| known.new_records.contains_key(path))
+    };
+    let has_known_difference = diff.differences().any(|(path, ..)| !is_guessed(path));
+    if let Some(known) = &mut diff.known
+        && has_known_difference
+        && !change.touches(&known.reads)
+    {
+        known.reads.extend(causes());
+    }
     if change.touches(&diff.reads) {
         return Ok(Some(diff));
     }
     if diff.differences().next().is_none() {
         return Ok((!diff.notes.is_empty()).then_some(diff));
     }
-    // The objects differ, so a path matters that seemed not to. It is one that some application read.
-    let all = [old.all_reads(), new.all_reads()];
-    let causes = change.paths.iter().filter(|path| all.iter().any(|reads| reads.reads(path)));
-    diff.reads.extend(causes.cloned());
+    diff.reads.extend(causes());
     Ok(Some(diff))
 }

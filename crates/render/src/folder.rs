@@ -76,8 +76,13 @@ impl FolderTarget {
         let printed = engine.print_for_deployer(&self.job, sources)?;
         let mut files = objects::split(printed.text.as_bytes())?;
         files.retain(|_, text| !(self.job.helm.skip_tests && objects::is_helm_test(text)));
-        files.extend(printed.records);
-        Ok(Manifests { files, hidden_values: printed.hidden_values, ..Manifests::default() })
+        files.extend(printed.build_inputs);
+        Ok(Manifests {
+            files,
+            hidden_values: printed.hidden_values,
+            secrets: printed.secrets,
+            ..Manifests::default()
+        })
     }
 
     /// The objects of a release, with the hooks of every action that a plan can take.

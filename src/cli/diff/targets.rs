@@ -249,6 +249,7 @@ fn add_removed_targets(config: &mut Config, before: Config, orphans: &[String]) 
         let targets = &mut config.environments.entry(environment.clone()).or_default().targets;
         targets.extend(name.map(|name| (name, target.clone())));
     }
+    config.gitops.helm_secrets |= before.gitops.helm_secrets;
     config.gitops.allow.extend(before.gitops.allow);
     config.gitops.repositories.extend(before.gitops.repositories);
 }

@@ -397,9 +397,8 @@ fn every_builtin_rule_has_a_test_case() {
             || OF_MODULES.contains(&rule.as_str())
             // Only the planner finds this, so `tests/targets/rendered/will_not_apply.rs` tries it.
             || rule == "plan.will_not_apply"
-            // These need a build, so `tests/targets/rendered/partly_read.rs` tries them.
-            || rule == "plan.missing_reference"
-            || rule == "plan.unused_value";
+            // This needs a build, so `tests/targets/rendered/partly_read.rs` tries it.
+            || rule == "plan.missing_reference";
         assert!(known, "{rule}");
     }
 }

@@ -81,7 +81,6 @@ impl Fixture {
             max_bytes: 1 << 30,
             signs_sources: false,
             reads_more: false,
-            is_preview: false,
             progress: Arc::new(|_| {}),
         };
         let engine = Engine::new(setup, scratch).unwrap();

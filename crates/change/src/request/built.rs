@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use countersign_core::document::exit_code::Code;
 use countersign_manifest::document::effect::{FileChange, SourceScope};
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::{Limits, read};
 use countersign_project::config::{Config, DownloadConsent, Edition};
 use countersign_project::custody::masked::Masker;
@@ -123,6 +124,7 @@ impl ChangeSet {
             self.built.insert(name, BuiltChange::default());
             return Ok(());
         };
+        let diff = if self.binds_guesses { diff } else { diff.without_guesses() };
         let folder = settings.folder.prefix();
         let mut read: Vec<Difference> = self.source_differences(tree, config).cloned().collect();
         read.retain(|difference| diff.reads(&difference.path));
@@ -177,6 +179,18 @@ impl ChangeSet {
         }
         self.built.insert(name, built);
         Ok(())
+    }
+
+    /// Whether the builds have found all that a plan says about the values of its Secrets. A review
+    /// takes its word for them. Nothing is confirmed or refuted for a target that was not built.
+    pub fn confirms_secrets_of(&self, plan: &PlanDocument) -> bool {
+        let name = (plan.proposal.environment.clone(), plan.proposal.target.clone());
+        let own = self.built.get(&name).filter(|built| built.skipped_inputs.is_none());
+        let of_entry_points = self.new_entry_points.iter().map(|new| &new.built);
+        let builds = Vec::from_iter(own.into_iter().chain(of_entry_points));
+        let is_found =
+            |secret| builds.iter().any(|built| built.report.compared_secrets.contains(secret));
+        builds.is_empty() || plan.effect.compared_secrets.iter().all(is_found)
     }
 
     /// The changed inputs of a target whose command was skipped.

@@ -48,6 +48,9 @@ pub struct ChangeSet {
     pub(super) encrypted: BTreeSet<String>,
     /// What changes in each target that has been built.
     pub built: BTreeMap<TargetName, BuiltChange>,
+    /// Whether an application that cannot be built is bound to the files that it only may read. Only a
+    /// review that nobody signs may turn this off.
+    pub binds_guesses: bool,
     /// The targets that only a build can tell about, and that have not been built.
     pub not_built: BTreeSet<TargetName>,
     /// The entry points that change although no target declares them, if they were looked for.
@@ -131,6 +134,7 @@ impl ChangeSet {
             encrypted,
             differences,
             built: BTreeMap::new(),
+            binds_guesses: true,
             not_built: config
                 .all_targets()
                 .filter(|(.., target)| target.render_settings().is_some())

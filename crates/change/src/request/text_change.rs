@@ -15,6 +15,7 @@ use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::{object, secret_values};
+use countersign_plan::built::records::Record;
 use countersign_plan::check::directory::edited_objects;
 use countersign_plan::check::{FileTexts, Observed};
 use countersign_project::config::Config;
@@ -210,6 +211,7 @@ impl TextChange {
         };
         let changes = plan.effect.changes.iter();
         let changes = changes
+            .filter(|one| Record::of(&one.id) != Some(Record::UnusedValues))
             .filter(|one| !edited_file::path_of(&one.id).is_some_and(|path| is_extra(&path)));
         let files = plan.effect.files().iter().filter(|file| !is_extra(&file.path));
         self.is_subject_of(plan)

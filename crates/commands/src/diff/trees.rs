@@ -10,7 +10,6 @@ use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::document::proposal::Intent;
 use countersign_manifest::object;
 use countersign_project::config::DownloadConsent;
-use countersign_project::git::EntryKind;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::source_prefix;
 use countersign_render::{Builds, Reads};
@@ -46,13 +45,8 @@ impl<'c> TreeComparer<'c> {
         rules: &'c Rules,
         session: &Session<'_>,
     ) -> Result<Self, WorkflowError> {
-        let mut builds =
-            builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?
-                .with_command_consent(rules.command_consent);
-        // The review of a project must equal its plan.
-        if !rules.is_project() {
-            builds = builds.for_previews();
-        }
+        let builds = builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?
+            .with_command_consent(rules.command_consent);
         Ok(Self { tree, rules, builds, untouched: BTreeMap::new() })
     }
 
@@ -73,6 +67,8 @@ impl<'c> TreeComparer<'c> {
     ) -> Result<Diff, WorkflowError> {
         let (trusted, mut diff) = (&self.rules.trusted, Diff::default());
         let mut changes = ChangeSet::between(self.tree, &range.before, &range.after, trusted)?;
+        // The review of a project must equal its plan.
+        changes.binds_guesses = self.rules.is_project();
         let set_aside = plain_folder::make_plannable(&mut changes, self.rules);
         let mut of_other_environments = self.skip_untouched(&mut changes)?;
         of_other_environments.extend(self.inputs_of_other_modules(&changes));
@@ -111,7 +107,7 @@ impl<'c> TreeComparer<'c> {
         self.add_gaps(&changes, &texts, &mut diff);
         diff.unplanned = unplanned_files(&changes, &texts, &diff);
         templates::review_changed_templates(self.tree, range, self.rules, &mut diff, session)?;
-        let hidden = self.downloads_that_may_reach(range, &diff, session)?;
+        let hidden = self.downloads_that_may_reach(range, &diff);
         diff.missing_downloads.extend(hidden);
         Ok(diff)
     }
@@ -131,25 +127,11 @@ impl<'c> TreeComparer<'c> {
             }
             !has_builds && is_manifest(path, source.change.texts())
         });
-        if self.rules.has_typed_command() {
-            // The command does not see what is in a submodule.
-            for difference in &changes.differences {
-                let mut sides = difference.before.iter().chain(&difference.after);
-                if sides.any(|entry| entry.kind == EntryKind::Submodule) {
-                    diff.paths.insert(difference.path.clone(), ReadState::NotUnderstood);
-                }
-            }
-        }
     }
 
-    /// What a download might show of the manifests that nothing reads. A preview leaves out the
-    /// applications that only may read a file, so this asks builds that have them.
-    fn downloads_that_may_reach(
-        &self,
-        range: &Range,
-        diff: &Diff,
-        session: &Session<'_>,
-    ) -> Result<BTreeSet<String>, WorkflowError> {
+    /// What a download might show of the manifests that nothing reads. The drafts leave out the
+    /// applications that only may read a file, so this asks the builds again.
+    fn downloads_that_may_reach(&self, range: &Range, diff: &Diff) -> BTreeSet<String> {
         let config = self.rules.config();
         let unread = diff.not_understood();
         let mut downloads = BTreeSet::new();
@@ -157,10 +139,8 @@ impl<'c> TreeComparer<'c> {
             || config.gitops.consent != DownloadConsent::Withheld
             || !unread.iter().any(|path| object::is_manifest_name(path) && !path.starts_with('.'))
         {
-            return Ok(downloads);
+            return downloads;
         }
-        let prefix = self.tree.prefix().to_owned();
-        let builds = builds::start(self.tree.repository().clone(), prefix, session)?;
         for (environment, name, target) in config.all_targets() {
             let is_entry_point =
                 target.render_settings().is_some_and(|settings| settings.renderer.is_controller());
@@ -168,14 +148,15 @@ impl<'c> TreeComparer<'c> {
                 continue;
             }
             // A target that fails is among the failures already.
-            let compared = builds.compare(config, environment, name, &range.before, &range.after);
+            let compared =
+                self.builds.compare(config, environment, name, &range.before, &range.after);
             if let Ok(Some(built)) = compared
                 && unread.iter().any(|path| built.reads(path))
             {
                 downloads.extend(missing_downloads(built.notes.iter()));
             }
         }
-        Ok(downloads)
+        downloads
     }
 
     /// Takes the overlays and charts that read no changed path out of those to build. Returns the

@@ -67,7 +67,7 @@ pub(super) fn record_apply_errors(
     replace: Consent,
 ) -> Result<Plan, WorkflowError> {
     let found = will_not_apply::find(&plan.document().effect, origin, replace)?;
-    plan.with_findings(found.errors, found.warnings).map_err(WorkflowError::general)
+    plan.with_findings(found.errors, found.warnings, found.secrets).map_err(WorkflowError::general)
 }
 
 impl PlanningContext<'_> {

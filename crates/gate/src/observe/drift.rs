@@ -46,6 +46,7 @@ fn other_difference(planned: &PlanDocument, now: &Effect) -> Option<String> {
     // These were found in the sources, which are not read again here.
     then.will_not_apply.clone_from(&now.will_not_apply);
     then.warnings.clone_from(&now.warnings);
+    then.compared_secrets.clone_from(&now.compared_secrets);
     if let Content::Files(files) = &mut then.content {
         for (file, other) in files.iter_mut().zip(now.files()) {
             file.after.clone_from(&other.after);

@@ -17,6 +17,10 @@ pub(super) fn refusal(
     surroundings: &mut dyn Surroundings,
 ) -> Option<Refusal> {
     let document = plan.document();
+    if !changes.confirms_secrets_of(document) {
+        let reason = "the values of a Secret do not compare as the plan says".to_owned();
+        return Some(drift::stale(plan.digest(), vec![reason]));
+    }
     if !rebase::may_be_carried_over(document) {
         return None;
     }

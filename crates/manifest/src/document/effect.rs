@@ -182,6 +182,21 @@ pub struct FileChange {
     pub after: Option<String>,
 }
 
+/// What the builds have found about two versions of a Secret, whose values no plan holds. The digest of
+/// a Secret also covers its labels, and differs whenever a value is random.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct ComparedSecret {
+    /// The digest that the old version has in its annotation.
+    pub before: String,
+    /// That of the new version.
+    pub after: String,
+    /// Whether the values differ, apart from those of `varyingKeys`.
+    pub values_differ: bool,
+    /// The keys whose values are random in both versions.
+    pub varying_keys: BTreeSet<String>,
+}
+
 /// The plan's blast radius. Derived; contains no counts that fluctuate at run time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -243,6 +258,9 @@ pub struct Effect {
     pub will_not_apply: Vec<ApplyError>,
     /// Observed when the plan was made: what probably will not work. Omitted if empty.
     pub warnings: Vec<PlanWarning>,
+    /// Observed when the plan was made: the built Secrets that change less than their digests
+    /// suggest. Omitted if empty.
+    pub compared_secrets: Vec<ComparedSecret>,
     /// Derived: the blast radius.
     pub impact: Impact,
     /// Derived: order of execution.

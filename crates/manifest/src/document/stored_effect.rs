@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::content::Content;
 use super::effect::{
-    ApplyError, Change, Effect, Facts, FileChange, Impact, PlanWarning, TargetIdentity, UnreadFile,
+    ApplyError, Change, ComparedSecret, Effect, Facts, FileChange, Impact, PlanWarning,
+    TargetIdentity, UnreadFile,
 };
 use super::root_module::RootModule;
 use super::stack::Stack;
@@ -29,6 +30,8 @@ pub(super) struct StoredEffect<'e> {
     will_not_apply: Cow<'e, [ApplyError]>,
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
     warnings: Cow<'e, [PlanWarning]>,
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    compared_secrets: Cow<'e, [ComparedSecret]>,
     impact: Cow<'e, Impact>,
     waves: Cow<'e, [Vec<ResourceId>]>,
     complete: bool,
@@ -45,6 +48,7 @@ impl Serialize for Effect {
             unread,
             will_not_apply,
             warnings,
+            compared_secrets,
             impact,
             waves,
             complete,
@@ -60,6 +64,7 @@ impl Serialize for Effect {
             module: content.module().map(Cow::Borrowed),
             will_not_apply: will_not_apply.into(),
             warnings: warnings.into(),
+            compared_secrets: compared_secrets.into(),
             impact: Cow::Borrowed(impact),
             waves: waves.into(),
             complete: *complete,
@@ -90,6 +95,7 @@ impl TryFrom<StoredEffect<'_>> for Effect {
             unread: stored.unread.into_owned(),
             will_not_apply: stored.will_not_apply.into_owned(),
             warnings: stored.warnings.into_owned(),
+            compared_secrets: stored.compared_secrets.into_owned(),
             impact: stored.impact.into_owned(),
             waves: stored.waves.into_owned(),
             complete: stored.complete,

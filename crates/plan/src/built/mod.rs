@@ -19,6 +19,9 @@ use serde_json::Value;
 
 use self::marks::{Cause, Listed};
 
+/// Starts the placeholder for a value that only the cluster has. It is valid in names and labels.
+pub const UNKNOWN_VALUE: &str = "unknown--";
+
 /// Starts the placeholder for a field that a chart renders differently each time.
 pub const VARYING_VALUE: &str = "unknown--varies-";
 

@@ -25,7 +25,7 @@ pub enum Record {
     BuildInputs,
     /// Binds what an application downloads.
     RemoteSources,
-    /// Lists the keys in the values of a chart that no template reads.
+    /// Only in plans of earlier releases: see [`is_unbinding_file`].
     UnusedValues,
 }
 
@@ -41,6 +41,12 @@ impl Record {
             _ => None,
         }
     }
+}
+
+/// Whether a built file is an `UnusedValues`. It lists ignored values of a chart for a warning, and binds
+/// nothing. No build makes one, so it is left out where a plan or the ledger is compared with a build.
+pub fn is_unbinding_file(path: &str) -> bool {
+    path.starts_with("_cluster/unusedvalues.countersign.invalid-")
 }
 
 /// A cause of an unknown effect that has a next step of its own. The member `cause` of the record.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use countersign_manifest::document::effect::{Change, ComparedSecret, Effect};
 use countersign_manifest::document::operation::is_secret_kind;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_risk::objects::object_fields::annotation;
@@ -12,10 +13,6 @@ pub const DIGEST: &str = "countersign.invalid/digest";
 /// `DIGEST/KEY` for each value, separated by spaces. A digest of one value can confirm a guess, so
 /// only a review that salts its digests has this, and no saved plan.
 pub const KEY_DIGESTS: &str = "countersign.invalid/key-digests";
-/// The digest of the values alone, without those of [`VARYING_KEYS`]. Only previews have this.
-pub const VALUES_DIGEST: &str = "countersign.invalid/values-digest";
-/// The keys whose values are random, separated by spaces. Only previews have this.
-pub const VARYING_KEYS: &str = "countersign.invalid/varying-keys";
 /// What people and agents see in place of a value.
 const HIDDEN: &str = "(hidden)";
 
@@ -35,7 +32,7 @@ pub fn label_hidden_values(object: &mut Value) {
     if !has_hidden_values(object) {
         return;
     }
-    super::marks::remove_annotations(object, &[DIGEST, KEY_DIGESTS, VALUES_DIGEST, VARYING_KEYS]);
+    super::marks::remove_annotations(object, &[DIGEST, KEY_DIGESTS]);
     for field in SECRET_DATA_FIELDS {
         let values = object.get_mut(field).and_then(Value::as_object_mut).into_iter().flatten();
         for (_, value) in values.filter(|(_, value)| value.as_str() == Some("")) {
@@ -50,17 +47,13 @@ pub fn may_differ(before: &Value, after: &Value) -> bool {
         && annotation(before, DIGEST) != annotation(after, DIGEST)
 }
 
-/// Whether the values of two versions differ, apart from random ones; `None` without [`VALUES_DIGEST`].
-pub fn values_differ(before: &Value, after: &Value) -> Option<bool> {
-    let [old, new] = [before, after].map(|side| annotation(side, VALUES_DIGEST));
-    (!old.is_empty() && !new.is_empty()).then_some(old != new)
-}
-
-/// The keys whose values are random in both versions.
-pub fn varying_keys(before: &Value, after: &Value) -> Vec<String> {
-    let old: BTreeSet<&str> = annotation(before, VARYING_KEYS).split_whitespace().collect();
-    let new = annotation(after, VARYING_KEYS).split_whitespace();
-    new.filter(|key| old.contains(key)).map(str::to_owned).collect()
+/// What the builds of a plan have found about the values of a changed Secret.
+pub fn comparison<'e>(effect: &'e Effect, change: &Change) -> Option<&'e ComparedSecret> {
+    let [before, after] = [&change.before, &change.after].map(|side| annotation(side, DIGEST));
+    let mut compared = effect.compared_secrets.iter();
+    compared.find(|secret| {
+        secret.before == before && secret.after == after && has_hidden_values(&change.after)
+    })
 }
 
 /// The keys that both versions have.

@@ -28,6 +28,8 @@ pub struct Gitops {
     pub clusters: Vec<GitopsCluster>,
     /// The plugins of Argo CD that only run Kustomize or Helm, by name.
     pub plugins: BTreeMap<String, GitopsPlugin>,
+    /// Whether Argo CD has helm-secrets, so that `secrets://` names files of values that SOPS encrypts.
+    pub helm_secrets: bool,
     /// The size limit of one download, packed or unpacked.
     pub max_download_bytes: u64,
     /// The time limit of one download.
@@ -113,6 +115,7 @@ impl Default for Gitops {
             mirrors: BTreeMap::new(),
             clusters: Vec::new(),
             plugins: BTreeMap::new(),
+            helm_secrets: false,
             max_download_bytes: 256 << 20,
             max_download_seconds: 120,
             consent: DownloadConsent::Listed,

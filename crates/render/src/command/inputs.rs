@@ -21,8 +21,9 @@ impl InputFiles {
         let mut entries = engine.setup.repository.tree(tree, None)?;
         // A plan cannot depend on itself.
         entries.retain(|entry| reads.reads(&entry.path) && !engine.is_plan_file(&entry.path));
-        if engine.setup.is_preview && reads.reads("") {
+        if reads.reads("") {
             // Nobody has named a submodule as an input, so the command gets what a plain clone has.
+            // A change of a submodule has an unknown effect.
             entries.retain(|entry| entry.kind != EntryKind::Submodule);
         }
         // The command would see an empty folder, and might print the same whatever it points to.

@@ -95,7 +95,7 @@ impl Builds {
             shell.restore(&saved)?;
             std::thread::sleep(Duration::from_secs(1));
             let second = shell.render(&target.render, east)?;
-            output::to_manifests(&first, &second, &placeholder(&key), engine.setup.is_preview)
+            output::to_manifests(&first, &second, &placeholder(&key))
         })
     }
 }

@@ -8,8 +8,7 @@ use countersign_manifest::{emit, object};
 use serde_json::Value;
 
 use crate::gitops::{
-    describe_secret_values, is_test, make_plannable, mask_value, parse_output, rename_false_marks,
-    secret_values,
+    is_test, make_plannable, mask_value, parse_output, rename_false_marks, secret_values,
 };
 use crate::{Manifests, RenderError, objects};
 
@@ -19,7 +18,6 @@ pub(super) fn to_manifests(
     first: &[u8],
     second: &[u8],
     placeholder: &str,
-    is_preview: bool,
 ) -> Result<Manifests, RenderError> {
     let (first, second) = (parse_objects(first)?, parse_objects(second)?);
     // A tool that writes to files, or has found nothing to do, must not pass for "no change".
@@ -29,14 +27,12 @@ pub(super) fn to_manifests(
         ));
     }
     let mut hidden_values = BTreeSet::new();
+    let mut secrets = Vec::new();
     let mut stream = String::new();
     for mut object in mask_differences(first, second, placeholder)? {
         hidden_values.extend(secret_values(&object));
         rename_false_marks(&mut object);
-        if is_preview {
-            describe_secret_values(&mut object);
-        }
-        make_plannable(&mut object);
+        secrets.extend(make_plannable(&mut object));
         if name_of(&object).is_none() {
             let kind = object.get("kind").unwrap_or(&Value::Null);
             let message = format!("an object of kind {kind} lacks `apiVersion` or `metadata.name`");
@@ -47,6 +43,7 @@ pub(super) fn to_manifests(
     Ok(Manifests {
         files: objects::split(stream.as_bytes())?,
         hidden_values,
+        secrets,
         ..Manifests::default()
     })
 }
@@ -144,7 +141,7 @@ mod tests {
 
     fn texts(first: &[&str], second: &[&str]) -> Result<Vec<String>, RenderError> {
         let (first, second) = (first.join("\n---\n"), second.join("\n---\n"));
-        let manifests = to_manifests(first.as_bytes(), second.as_bytes(), "varies", false)?;
+        let manifests = to_manifests(first.as_bytes(), second.as_bytes(), "varies")?;
         Ok(manifests.files.into_values().collect())
     }
 

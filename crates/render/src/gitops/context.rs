@@ -179,10 +179,11 @@ impl<'c> Context<'c> {
         Ok(tree)
     }
 
-    /// An unavailable Git URL may mean this repository, if that has `path`. A preview has settled which
-    /// URLs do, so it takes this one for another repository.
+    /// An unavailable Git URL may mean this repository, if that has `path`.
     pub(super) fn record_alias(&self, url: &str, path: &str, inputs: &mut Inputs) {
-        if !self.engine.setup.is_preview && self.record_namesake(path, inputs) {
+        let mut namesake = Inputs::default();
+        if self.record_namesake(path, &mut namesake) {
+            namesake.paths.into_iter().for_each(|path| inputs.guess(path));
             inputs.aliases.insert(url.to_owned());
         }
     }

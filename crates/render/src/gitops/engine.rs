@@ -50,9 +50,6 @@ pub struct Setup {
     /// downloads, and into the values of charts and SOPS. An audit builds past merges by the edition
     /// of their time, and must get the objects that their plans have.
     pub reads_more: bool,
-    /// Whether the result is only shown, by `diff` without a project. No stored plan must equal such a
-    /// build, so it reads all that it can. No approval depends on it, so it binds nothing by a guess.
-    pub is_preview: bool,
     /// Shows progress.
     pub progress: Arc<dyn Fn(&str) + Send + Sync>,
 }

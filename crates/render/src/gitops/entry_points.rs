@@ -62,6 +62,8 @@ pub struct Survey {
     pub sources: BTreeSet<String>,
     /// The plugins of Argo CD that the repository defines, and that only run `kustomize build`.
     pub kustomize_plugins: BTreeSet<String>,
+    /// Whether applications have files of values for helm-secrets.
+    pub uses_helm_secrets: bool,
     /// Other Git repositories that applications deploy from, and that were not downloaded.
     pub unread_repositories: BTreeSet<String>,
     /// Other repositories with applications that deploy folders of this one.
@@ -172,8 +174,11 @@ impl Engine {
                 folder.split('/').take(2).any(|name| words.iter().any(|word| name.contains(word)));
             (!is_likely, !folder.starts_with("clusters"), folder.matches('/').count())
         });
-        let mut survey =
-            Survey { kustomize_plugins: self.declare_kustomize_plugins(tree), ..Survey::default() };
+        let mut survey = Survey {
+            kustomize_plugins: self.declare_kustomize_plugins(tree),
+            uses_helm_secrets: self.declare_helm_secrets(tree),
+            ..Survey::default()
+        };
         let mut chosen: Vec<(EntryPoint, Arc<Deployment>, &Candidate)> = Vec::new();
         for (folder, candidate) in &candidates {
             if chosen.iter().any(|(_, other, _)| other.deploys(candidate)) {

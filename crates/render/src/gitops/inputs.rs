@@ -15,6 +15,9 @@ use super::tree::{Blob, Tree};
 pub(super) struct Inputs {
     /// Files and whole folders of this repository, including those that were sought in vain.
     pub(super) paths: BTreeSet<String>,
+    /// Those of the `paths` that it only may read: a folder with the name of one in a repository that is
+    /// not available, or the whole repository.
+    pub(super) guessed_paths: BTreeSet<String>,
     /// The folders of its kustomizations. A build that failed may need any file in them.
     pub(super) nearby: BTreeSet<String>,
     /// The folders in `paths` that are charts which do not use `.Files`.
@@ -33,8 +36,6 @@ pub(super) struct Inputs {
     pub(super) chart: Option<String>,
     /// Whether one cluster stands for all, so that nothing shows which of them a selector takes.
     pub(super) assumes_clusters: bool,
-    /// The keys in the values of its local charts that no template reads.
-    pub(super) unused_values: BTreeSet<String>,
     /// The releases that were rendered, by namespace and name.
     pub(super) releases: BTreeMap<String, Arc<ChartRelease>>,
     /// Why parts were left out.
@@ -67,6 +68,7 @@ impl Inputs {
     pub(super) fn extend(&mut self, other: &Self) {
         let Self {
             paths,
+            guessed_paths,
             nearby,
             charts_without_files,
             lost_track,
@@ -76,7 +78,6 @@ impl Inputs {
             apis,
             chart,
             assumes_clusters,
-            unused_values,
             releases,
             gaps,
             refused_values,
@@ -87,7 +88,14 @@ impl Inputs {
             aliases,
             overlays,
         } = other.clone();
-        self.paths.extend(paths);
+        for path in paths {
+            if guessed_paths.contains(&path) {
+                self.guess(path);
+            } else {
+                self.guessed_paths.remove(&path);
+                self.paths.insert(path);
+            }
+        }
         self.nearby.extend(nearby);
         self.charts_without_files.extend(charts_without_files);
         self.lost_track |= lost_track;
@@ -97,7 +105,6 @@ impl Inputs {
         self.apis.extend(apis);
         self.chart = self.chart.take().or(chart);
         self.assumes_clusters |= assumes_clusters;
-        self.unused_values.extend(unused_values);
         self.releases.extend(releases);
         self.gaps.extend(gaps);
         self.refused_values.extend(refused_values);
@@ -123,8 +130,16 @@ impl Inputs {
     /// Records a file, or everything in a folder.
     pub(super) fn record(&mut self, tree: &Tree, path: &str) {
         if tree.is_local {
+            self.guessed_paths.remove(path);
             self.paths.insert(path.to_owned());
             self.paths.extend(tree.submodules_around(path).cloned());
+        }
+    }
+
+    /// Records a path of this repository that the build only may read.
+    pub(super) fn guess(&mut self, path: String) {
+        if self.paths.insert(path.clone()) {
+            self.guessed_paths.insert(path);
         }
     }
 

@@ -20,6 +20,7 @@ use super::placement::{Placed, path_of, unique_name};
 use super::reads::Reads;
 use super::tree::ancestors;
 use super::value::{Fields, digest, merge};
+use crate::HiddenSecret;
 use crate::will_not_apply::BuildReport;
 
 /// What a target deploys.
@@ -29,6 +30,8 @@ pub struct Manifests {
     pub files: BTreeMap<String, String>,
     /// The values that were taken out of its Secrets, which the diff of a source must not show either.
     pub hidden_values: BTreeSet<String>,
+    /// What tells whether those values differ from the values of another build.
+    pub secrets: Vec<HiddenSecret>,
     /// The applications of which some or all objects are missing, each with the reason.
     pub unrendered: BTreeMap<String, String>,
 }
@@ -119,21 +122,30 @@ impl Deployment {
     /// The paths that decide what some clusters get: those of their applications, and of the
     /// applications that deploy these or their settings.
     pub fn reads(&self, wanted: &Destinations) -> Reads {
+        let mut reads = Reads::default();
+        for node in self.readers(wanted) {
+            reads.add(&node.inputs, &self.tree);
+        }
+        reads
+    }
+
+    /// The applications that read those paths.
+    pub(super) fn readers(&self, wanted: &Destinations) -> Vec<&Node> {
         let mut open = self.select(wanted);
         let mut seen: BTreeSet<*const Node> =
             open.iter().copied().map(std::ptr::from_ref).collect();
         let mut others: Vec<&Node> =
             self.nodes.iter().filter(|node| !seen.contains(&std::ptr::from_ref(*node))).collect();
-        let mut reads = Reads::default();
+        let mut readers = Vec::new();
         while let Some(node) = open.pop() {
-            reads.add(&node.inputs, &self.tree);
+            readers.push(node);
             let parent = node.application.parent.and_then(|position| self.nodes.get(position));
             let providers = others.extract_if(.., |other| other.provides_for(node));
             open.extend(
                 providers.chain(parent).filter(|one| seen.insert(std::ptr::from_ref(*one))),
             );
         }
-        reads
+        readers
     }
 }
 
@@ -165,7 +177,11 @@ impl Node {
 
     /// Differs if its files may.
     pub(super) fn fingerprint(&self) -> String {
-        let Self { application: one, output, inputs, bound, cause: _ } = self;
+        self.fingerprint_with(&self.bound)
+    }
+
+    pub(super) fn fingerprint_with(&self, bound: &BTreeMap<String, String>) -> String {
+        let Self { application: one, output, inputs, bound: _, cause: _ } = self;
         let output = output.as_ref().map(|output| &output.digest);
         digest(&(
             one.id(),
@@ -177,7 +193,6 @@ impl Node {
             &inputs.conditional,
             &inputs.downloads,
             &inputs.refused_values,
-            &inputs.unused_values,
         ))
     }
 
@@ -187,17 +202,23 @@ impl Node {
         Vec::from_iter(reasons).join("; ")
     }
 
-    /// The objects that say what it downloads, what cannot be built, and which values do nothing.
-    fn records(&self) -> Vec<Placed> {
-        let (id, mut found) = (self.application.id(), Vec::new());
-        if !self.inputs.gaps.is_empty() {
-            let mut fields =
-                json!({"reason": format!("{id}: {}", self.reason()), "sources": self.bound});
-            if let Some(cause) = self.cause {
-                merge(&mut fields, &json!({"cause": cause}));
-            }
-            found.push(record("UnknownEffect", &id, &fields));
+    /// The record that binds what cannot be built; `None` if all can.
+    pub(super) fn record_of_gaps(&self, bound: &BTreeMap<String, String>) -> Option<Placed> {
+        if self.inputs.gaps.is_empty() {
+            return None;
         }
+        let id = self.application.id();
+        let mut fields = json!({"reason": format!("{id}: {}", self.reason()), "sources": bound});
+        if let Some(cause) = self.cause {
+            merge(&mut fields, &json!({"cause": cause}));
+        }
+        Some(record("UnknownEffect", &id, &fields))
+    }
+
+    /// The objects that say what it downloads, and what cannot be built.
+    fn records(&self) -> Vec<Placed> {
+        let id = self.application.id();
+        let mut found = Vec::from_iter(self.record_of_gaps(&self.bound));
         if !self.inputs.conditional.is_empty() {
             let fields = json!({"digest": format!("sha256:{}", digest(&self.inputs.conditional))});
             found.push(record("BuildInputs", &id, &fields));
@@ -207,15 +228,19 @@ impl Node {
             let fields = json!({"sources": self.inputs.downloads, "output": format!("sha256:{}", output.digest)});
             found.push(record("RemoteSources", &id, &fields));
         }
-        found.extend(record_of_unused_values(&id, &self.inputs.unused_values));
         found
     }
 }
 
-/// The built-in policy `unused_value` warns about the keys that a change adds to this record.
-pub(super) fn record_of_unused_values(about: &str, keys: &BTreeSet<String>) -> Option<Placed> {
-    let fields = json!({"application": about, "keys": keys});
-    (!keys.is_empty()).then(|| record("UnusedValues", about, &fields))
+/// What programs and servers said about the gaps of these applications.
+pub(super) fn notes_of(nodes: &[&Node]) -> BTreeSet<String> {
+    let mut notes = BTreeSet::new();
+    for node in nodes {
+        for gap in node.inputs.gaps.iter().filter(|gap| !gap.detail.is_empty()) {
+            notes.insert(format!("{}: {}: {}", node.application.id(), gap.reason, gap.detail));
+        }
+    }
+    notes
 }
 
 /// An object that exists only in plans.
@@ -224,7 +249,12 @@ pub(super) fn record(kind: &str, about: &str, fields: &Value) -> Placed {
     let mut value =
         json!({"apiVersion": "countersign.invalid/v1", "kind": kind, "metadata": {"name": name}});
     merge(&mut value, fields);
-    Placed { path: path_of(&value), text: emit::document(&value), is_chart_crd: false }
+    Placed {
+        path: path_of(&value),
+        text: emit::document(&value),
+        is_chart_crd: false,
+        secret: None,
+    }
 }
 
 fn scopes(nodes: &[&Node]) -> Scopes {
@@ -240,8 +270,13 @@ fn secret_values_of(nodes: &[&Node]) -> BTreeSet<String> {
     outputs.flat_map(|output| &output.secret_values).cloned().collect()
 }
 
-fn texts(layout: Layout<'_>) -> BTreeMap<String, String> {
-    layout.into_iter().map(|(path, (placed, _))| (path, placed.text)).collect_map()
+fn to_manifests(layout: Layout<'_>) -> Manifests {
+    let mut manifests = Manifests::default();
+    for (path, (placed, _)) in layout {
+        manifests.files.insert(path, placed.text);
+        manifests.secrets.extend(placed.secret);
+    }
+    manifests
 }
 
 impl Engine {
@@ -258,7 +293,11 @@ impl Engine {
         let layout = self.conclude(self.lay_out(&nodes, &scopes(&nodes)))?;
         let with_gaps = nodes.iter().filter(|node| !node.inputs.gaps.is_empty());
         let unrendered = with_gaps.map(|node| (node.application.id(), node.reason())).collect_map();
-        Ok(Manifests { files: texts(layout), hidden_values: secret_values_of(&nodes), unrendered })
+        Ok(Manifests {
+            hidden_values: secret_values_of(&nodes),
+            unrendered,
+            ..to_manifests(layout)
+        })
     }
 
     /// Compares what a target deploys at two commits.
@@ -281,26 +320,21 @@ impl Engine {
             new.iter().copied().filter(|node| !known.remove(&node.fingerprint())).collect();
         let transition = self.conclude(Transition::new(self, before, after))?;
         let marker = Marker::new(&transition, &old, self.setup.signs_sources);
+        // An edit of a value that a chart ignores changes no application.
+        found.report.warnings = self.conclude(Ok(self.warnings_of_releases(&old, &new)))?;
         if changed.is_empty() && known.is_empty() && !marker.finds_recreation() {
             return Ok(found);
         }
-        for node in &changed {
-            let gaps = node.inputs.gaps.iter().filter(|gap| !gap.detail.is_empty());
-            found.notes.extend(
-                gaps.map(|gap| {
-                    format!("{}: {}: {}", node.application.id(), gap.reason, gap.detail)
-                }),
-            );
-        }
+        found.notes.extend(notes_of(&changed));
         // A definition that is added or deleted must not seem to move the objects of its kind.
         let old_scopes = scopes(&[new.as_slice(), &old].concat());
         let new_scopes = scopes(&[old.as_slice(), &new].concat());
         let mut old_files = self.conclude(self.lay_out(&old, &old_scopes))?;
         let mut new_files = self.conclude(self.lay_out(&new, &new_scopes))?;
         self.conclude(marker.mark(&mut old_files, &mut new_files))?;
-        found.report = super::faults::report(&old, &changed, &new_files);
-        found.report.warnings = self.conclude(Ok(self.warnings_of_releases(&old, &new)))?;
-        (found.before.files, found.after.files) = (texts(old_files), texts(new_files));
+        let report = super::faults::report(&old, &changed, &new_files);
+        found.report = BuildReport { warnings: found.report.warnings, ..report };
+        (found.before, found.after) = (to_manifests(old_files), to_manifests(new_files));
         Ok(found)
     }
 

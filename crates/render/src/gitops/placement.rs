@@ -1,9 +1,8 @@
 //! Gives each built object its namespace, its file and its text in a plan.
 
 use countersign_manifest::document::json::walk_mut;
-use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_manifest::{emit, object, secret_values};
-use countersign_plan::built::{is_varying, secrets};
+use countersign_plan::built::secrets;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -12,6 +11,7 @@ use super::failure::Built;
 use super::marking::rename_false_marks;
 use super::output::{Object, Output, Scopes};
 use super::value::{Fields, digest, normalize, start, strings_mut, unknown};
+use crate::HiddenSecret;
 
 /// One object as a file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -20,6 +20,7 @@ pub(super) struct Placed {
     pub(super) path: String,
     pub(super) text: String,
     pub(super) is_chart_crd: bool,
+    pub(super) secret: Option<HiddenSecret>,
 }
 
 impl Placed {
@@ -38,20 +39,16 @@ impl Engine {
     ) -> Built<Vec<Placed>> {
         let used: Vec<_> = output.custom_kinds.iter().map(|kind| scopes.get(kind)).collect();
         let is_exact = self.setup.signs_sources;
-        let is_preview = self.setup.is_preview;
-        let key = digest(&(&output.key, namespace, used, is_exact, is_preview));
+        let key = digest(&(&output.key, namespace, used, is_exact));
         let entry = self.entry(&key, "files");
         let place = |Object { mut value, is_chart_crd, .. }| {
             rename_false_marks(&mut value);
             set_identity(&mut value, namespace, scopes);
-            if is_preview {
-                describe_secret_values(&mut value);
-            }
-            hide_secret_values(&mut value);
+            let secret = hide_secret_values(&mut value);
             if !is_exact {
                 quote_large_integers(&mut value);
             }
-            Placed { path: path_of(&value), text: emit::document(&value), is_chart_crd }
+            Placed { path: path_of(&value), text: emit::document(&value), is_chart_crd, secret }
         };
         self.cached(&entry, || Ok(self.objects(output)?.into_iter().map(place).collect()))
     }
@@ -80,36 +77,20 @@ pub(super) fn name_generated(value: &mut Value) {
     }
 }
 
-/// Lets a review tell a new value of a Secret from a new label, and from a random value. Call it before
-/// the values are hidden.
-pub(crate) fn describe_secret_values(value: &mut Value) {
-    if value.group_kind() != ("", "Secret") || !object::holds_secret_values(value) {
-        return;
-    }
-    let entries = SECRET_DATA_FIELDS.into_iter().flat_map(|field| {
-        value.members(field).into_iter().map(move |(key, entry)| (field, key.as_str(), entry))
-    });
-    let (varying, fixed): (Vec<_>, Vec<_>) = entries.partition(|(.., entry)| is_varying(entry));
-    let keys = Vec::from_iter(varying.into_iter().map(|(_, key, _)| key)).join(" ");
-    let of_values = format!("sha256:{}", digest(&fixed));
-    let annotations = value.slot("metadata/annotations");
-    annotations.put(secrets::VALUES_DIGEST, of_values);
-    annotations.put(secrets::VARYING_KEYS, keys);
-}
-
 /// Empties the values of a Secret. Its digest shows when one changes.
-pub(super) fn hide_secret_values(value: &mut Value) {
+pub(super) fn hide_secret_values(value: &mut Value) -> Option<HiddenSecret> {
     if !object::holds_secret_values(value) {
-        return;
+        return None;
     }
-    let whole = format!("sha256:{}", digest(value));
+    let hidden = HiddenSecret::of(value);
     secret_values::redact(value);
     for text in strings_mut(value) {
         if secret_values::is_placeholder(&Value::from(text.as_str())) {
             text.clear();
         }
     }
-    value.slot("metadata/annotations").put(secrets::DIGEST, whole);
+    value.slot("metadata/annotations").put(secrets::DIGEST, hidden.digest.as_str());
+    Some(hidden)
 }
 
 /// Plans with `rules` 2 cannot hold integers beyond 2^53, which the schemas of some CRDs have as limits.
@@ -123,12 +104,13 @@ fn quote_large_integers(object: &mut Value) {
 }
 
 /// Rewrites an object that no build has printed, so that a plan can hold it.
-pub(crate) fn make_plannable(object: &mut Value) {
-    hide_secret_values(object);
+pub(crate) fn make_plannable(object: &mut Value) -> Option<HiddenSecret> {
+    let secret = hide_secret_values(object);
     if object.has("metadata/generateName") {
         name_generated(object);
     }
     quote_large_integers(object);
+    secret
 }
 
 /// The text as a name, with a digest if that loses anything.

@@ -25,7 +25,21 @@ impl Reads {
 
     /// Adds what a build has read from `tree`.
     pub(super) fn add(&mut self, inputs: &Inputs, tree: &Tree) {
-        for path in &inputs.paths {
+        self.add_paths(inputs.paths.iter(), inputs, tree);
+    }
+
+    /// The same without the paths that the build only may read.
+    pub(super) fn add_known(&mut self, inputs: &Inputs, tree: &Tree) {
+        self.add_paths(inputs.paths.difference(&inputs.guessed_paths), inputs, tree);
+    }
+
+    fn add_paths<'p>(
+        &mut self,
+        paths: impl Iterator<Item = &'p String>,
+        inputs: &Inputs,
+        tree: &Tree,
+    ) {
+        for path in paths {
             if inputs.ignores_side_values_of(path) {
                 self.add_chart(path, tree);
             } else {

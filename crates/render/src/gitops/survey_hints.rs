@@ -41,6 +41,18 @@ impl Engine {
         plugins.into_keys().collect()
     }
 
+    /// Declares helm-secrets if an application has a file of values for it. The manifests must be loaded.
+    pub(super) fn declare_helm_secrets(&mut self, tree: &Tree) -> bool {
+        let manifests = tree.files.iter().filter(|(path, _)| object::is_manifest_name(path));
+        let mut texts = manifests.filter_map(|(_, blob)| str::from_utf8(blob.loaded()?).ok());
+        let is_used = texts.any(|text| {
+            text.contains("valueFiles")
+                && (text.contains("secrets://") || text.contains("secrets+"))
+        });
+        self.setup.settings.helm_secrets |= is_used;
+        is_used
+    }
+
     /// The other Git repositories of the applications that were not built.
     pub(super) fn unread_repositories(&self, deployment: &Deployment) -> BTreeSet<String> {
         let unbuilt = deployment.nodes.iter().filter(|node| node.output.is_none());

@@ -62,9 +62,9 @@ impl Engine {
             return;
         }
         let is_incomplete = node.output.is_none() || node.inputs.is_partial;
-        if self.setup.is_preview && is_incomplete && !deploys_root(node.application.spec()) {
-            // "It may read any file" would make it a part of every review.
-            node.inputs.paths.remove("");
+        if is_incomplete && node.inputs.paths.contains("") && !deploys_root(node.application.spec())
+        {
+            node.inputs.guessed_paths.insert(String::new());
         }
         let digest_of = |path: &String| {
             let is_project = is_within(self.setup.prefix.trim_end_matches('/'), path);
@@ -89,9 +89,9 @@ impl Engine {
         };
         node.bound = node.inputs.paths.iter().map(digest_of).collect_map();
         // The applications that it would deploy are unknown, and so are their folders.
-        if is_incomplete && !self.setup.is_preview && self.may_have_children(node, local) {
+        if is_incomplete && self.may_have_children(node, local) {
             node.bound.extend([digest_of(&String::new())]);
-            node.inputs.record(local, "");
+            node.inputs.guess(String::new());
         }
         let downloads = node.inputs.downloads.iter();
         node.bound.extend(downloads.map(|(name, one)| (name.clone(), one.digest.clone())));

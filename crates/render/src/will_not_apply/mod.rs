@@ -10,7 +10,9 @@ mod unfit_objects;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign_manifest::document::effect::{ApplyError, ApplyErrorCause, Effect, PlanWarning};
+use countersign_manifest::document::effect::{
+    ApplyError, ApplyErrorCause, ComparedSecret, Effect, PlanWarning,
+};
 use countersign_manifest::document::operation::Consent;
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::Difference;
@@ -43,6 +45,8 @@ pub struct BuildReport {
     pub(crate) forced: BTreeSet<String>,
     /// The values of the built Secrets, which no message may have.
     pub(crate) secret_values: BTreeSet<String>,
+    /// How the values of the changed Secrets compare.
+    pub compared_secrets: Vec<ComparedSecret>,
 }
 
 /// Why an application, an overlay or a chart will not be deployed.
@@ -97,6 +101,7 @@ impl BuildReport {
     /// Takes from the two builds what the checks of objects need.
     #[must_use]
     pub fn with_builds(mut self, before: Manifests, after: Manifests) -> Self {
+        self.compared_secrets = crate::hidden_secrets::compare(&before, &after);
         let mut has_changed_definition = false;
         for (path, text) in after.files {
             if text.contains("openAPIV3Schema") {
@@ -126,6 +131,8 @@ pub struct Findings {
     pub errors: Vec<ApplyError>,
     /// What probably will not work.
     pub warnings: Vec<PlanWarning>,
+    /// The Secrets that change less than their digests suggest.
+    pub secrets: Vec<ComparedSecret>,
 }
 
 /// Why the effect of a plan will not apply; a broken build comes first. With consent to replacements,
@@ -169,7 +176,9 @@ pub fn find(effect: &Effect, origin: &Origin, replace: Consent) -> Result<Findin
     for message in messages.chain(warnings.iter_mut().map(|warning| &mut warning.message)) {
         *message = tidy(masker.mask_message(message).as_str());
     }
-    Ok(Findings { errors, warnings })
+    let mut secrets = origin.report.compared_secrets.clone();
+    secrets.retain(|secret| !secret.values_differ || !secret.varying_keys.is_empty());
+    Ok(Findings { errors, warnings, secrets })
 }
 
 /// Makes one short line of a message.

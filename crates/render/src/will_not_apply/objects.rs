@@ -68,7 +68,7 @@ pub(super) fn find(
             examiner.examine_file(file, lacks_objects)?;
         }
     }
-    Ok(Findings { errors: examiner.errors, warnings: examiner.warnings })
+    Ok(Findings { errors: examiner.errors, warnings: examiner.warnings, secrets: Vec::new() })
 }
 
 fn writes_object(change: &Change) -> bool {

@@ -138,8 +138,9 @@ impl Describer<'_> {
         let change = self.shown_change(original);
 
         let (mut parts, omitted) = self.content(item, &change);
+        let compared = secrets::comparison(&self.page.plan.effect, original);
         let has_varying_values = self.drop_varying_fields(original, &mut parts)
-            || !secrets::varying_keys(&original.before, &original.after).is_empty();
+            || compared.is_some_and(|secret| !secret.varying_keys.is_empty());
         let unknown_values = self.unknown_values(&change, &parts);
         parts.extend(unknown_values.map(Part::Note));
         parts.extend(self.secret_note(original).map(Part::Note));
@@ -312,12 +313,13 @@ impl Describer<'_> {
         change_notes::unknown_values(change, &fields, self.context.detail)
     }
 
-    /// A built Secret has only a digest of its values. In a plan, that also covers its other fields.
+    /// A built Secret has only a digest, which also covers its other fields.
     fn secret_note(&self, change: &Change) -> Option<Line> {
         let Change { before, after, .. } = change;
-        // A manifest could have the annotations of a preview, so they count only where nobody signs.
-        let values_differ = self.page.draft.and_then(|_| secrets::values_differ(before, after));
-        if !values_differ.unwrap_or_else(|| secrets::may_differ(before, after)) {
+        let compared = secrets::comparison(&self.page.plan.effect, change);
+        if !secrets::may_differ(before, after)
+            || compared.is_some_and(|secret| !secret.values_differ)
+        {
             return None;
         }
         // Only Countersign's reader of given files writes a digest for each key.
@@ -327,9 +329,8 @@ impl Describer<'_> {
         } else {
             let mut keys = secrets::kept_keys(before, after);
             let mut other_causes = changed_fields(&self.shown_change(change));
-            if values_differ.is_some() {
-                let varying = secrets::varying_keys(before, after);
-                keys.retain(|key| !varying.contains(key));
+            if let Some(secret) = compared {
+                keys.retain(|key| !secret.varying_keys.contains(key));
                 other_causes.retain(|field| !field.path.as_str().starts_with("/metadata/"));
             }
             let lead = match other_causes.is_empty() {

@@ -438,17 +438,20 @@ fn a_random_value_is_not_compared_and_no_other_value_passes_for_one() {
 }
 
 #[test]
-fn only_a_preview_can_say_that_the_values_of_a_secret_stay() {
+fn only_the_builds_can_say_that_the_values_of_a_secret_stay() {
     let secret = |version: &str| {
-        let annotations = json!({"countersign.invalid/digest": version, "countersign.invalid/values-digest": "same"});
+        let annotations = json!({"countersign.invalid/digest": version});
         let metadata = json!({"annotations": annotations, "labels": {"team": version}});
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"login": ""}})
     };
-    let changes = [update("/Secret/shop/mail", secret("a"), secret("b"))];
-    assert!(!text_of(&changes).contains("login"));
-    let saved = plan("prod", &changes);
-    let text = countersign_review::text_for_author(&[page(&saved)], Style::default(), None);
-    assert!(text.contains("Hidden values may change: login"), "{text}");
+    let review = |compared_with: &str| {
+        let mut saved = plan("prod", &[update("/Secret/shop/mail", secret("a"), secret("b"))]);
+        let same = json!([{"before": compared_with, "after": "b", "valuesDiffer": false, "varyingKeys": []}]);
+        saved.effect.compared_secrets = serde_json::from_value(same).unwrap();
+        countersign_review::text_for_author(&[page(&saved)], Style::default(), None)
+    };
+    assert!(!review("a").contains("login"));
+    assert!(review("another").contains("Hidden values may change: login"));
 }
 
 #[test]

@@ -28,7 +28,7 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
     for entry in options.texts("valueFiles") {
         let found = find_files(source, entry, inputs)?;
         if found.is_empty() && !options.is_true("ignoreMissingValueFiles") {
-            return Err(Failure::missing(&sought_path(source, entry)));
+            return Err(missing_values(source, entry));
         }
         release.values.extend(found);
     }
@@ -58,13 +58,15 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
     context.helm(application, &chart, &release, inputs)
 }
 
-/// Where a file of values was sought. Stored plans have the entry as it is written.
-fn sought_path(source: &Source<'_>, entry: &str) -> String {
+/// Stored plans have the entry as it is written, so only the detail says where the file was sought.
+fn missing_values(source: &Source<'_>, entry: &str) -> Failure {
     let is_relative = !entry.starts_with(['/', '$']) && !entry.contains("://");
-    let located = locate(source.place.folder, entry).ok();
-    located
-        .filter(|_| is_relative && source.context.engine.setup.is_preview)
-        .unwrap_or_else(|| entry.to_owned())
+    match locate(source.place.folder, entry) {
+        Ok(path) if is_relative && path != entry => {
+            Failure::missing(entry).because(format!("Argo CD looks for it at {path}"))
+        }
+        Ok(_) | Err(_) => Failure::missing(entry),
+    }
 }
 
 /// For `$NAME/PATH`, the source with that `ref` and the path.
@@ -100,9 +102,8 @@ fn find_files(source: &Source<'_>, entry: &str, inputs: &mut Inputs) -> Built<Ve
         }
         Some((scheme, rest)) => {
             let engine = source.context.engine;
-            if let Some(path) =
-                helm_secrets::path_in(scheme, rest).filter(|_| engine.setup.is_preview)
-            {
+            let encrypted = helm_secrets::path_in(scheme, rest);
+            if let Some(path) = encrypted.filter(|_| engine.setup.settings.helm_secrets) {
                 let files = find_files(source, path, inputs)?.into_iter();
                 return files
                     .map(|file| helm_secrets::without_ciphertext(engine, path, file, inputs))
@@ -110,7 +111,13 @@ fn find_files(source: &Source<'_>, entry: &str, inputs: &mut Inputs) -> Built<Ve
             }
             let paths = rest.split('?').filter_map(|path| locate(source.place.folder, path).ok());
             paths.for_each(|path| inputs.record(source.place.tree, &path));
-            Err(Failure::new(format!("it needs the Helm plugin for {scheme}://")))
+            let failure = Failure::new(format!("it needs the Helm plugin for {scheme}://"));
+            Err(match encrypted {
+                Some(_) => {
+                    failure.because("set `helm-secrets = true` in `[gitops]` to read such files")
+                }
+                None => failure,
+            })
         }
         None => {
             let folder = if entry.starts_with('/') { "" } else { source.place.folder };

@@ -21,12 +21,13 @@ use super::failure::{Built, Failure};
 use super::helm::{Chart, ChartRelease, Release, Variation, is_schema, placeholder, probe};
 use super::inputs::Inputs;
 use super::kustomize::{Overlay, Place};
-use super::manifests::{record, record_of_unused_values};
+use super::manifests::record;
 use super::program::Tool;
 use super::reads::Reads;
 use super::value::digest;
+use crate::HiddenSecret;
 use crate::will_not_apply::BuildReport;
-use plannable::Rewriter;
+use plannable::{Plannable, Rewriter};
 
 /// The built file that binds the inputs of a chart whose output depends on the cluster.
 pub const BUILD_INPUTS_FILE: &str = "_cluster/buildinputs.countersign.invalid-chart.yaml";
@@ -78,9 +79,10 @@ pub(crate) struct Printed {
     pub(crate) text: String,
     /// The values that were taken out of its Secrets.
     pub(crate) hidden_values: BTreeSet<String>,
-    /// The path and text of the objects that describe the build. One binds the inputs, if the deployer
-    /// may build more from them than `text` has.
-    pub(crate) records: Vec<(String, String)>,
+    pub(crate) secrets: Vec<HiddenSecret>,
+    /// The path and text of the record that binds the inputs, if the deployer may build more from them
+    /// than `text` has.
+    pub(crate) build_inputs: Option<(String, String)>,
 }
 
 impl FolderSources {
@@ -116,8 +118,7 @@ impl FolderSources {
         match &self.content {
             Ok(Content::Absent) => String::new(),
             Ok(Content::Kustomization(overlay)) => {
-                let Inputs { conditional, unused_values, .. } = &self.inputs;
-                digest(&(overlay.digest(), conditional | unused_values))
+                digest(&(overlay.digest(), &self.inputs.conditional))
             }
             Ok(Content::Chart(chart, release)) => digest(&(chart.digest(), release)),
             Err(reason) => digest(reason),
@@ -261,10 +262,8 @@ impl Engine {
     ) -> Result<Printed, RenderError> {
         let key = sources.digest();
         let mut conditional = sources.inputs.conditional.clone();
-        let mut unused_values = sources.inputs.unused_values.clone();
         let (first, second) = match sources.content()? {
             Content::Chart(chart, release) => {
-                unused_values.extend(self.conclude(self.unused_values(chart, release))?);
                 if self.conclude(self.asks_cluster(chart))? {
                     conditional.insert(key.clone());
                 }
@@ -272,11 +271,8 @@ impl Engine {
             }
             Content::Absent | Content::Kustomization(_) => (self.print(sources)?, None),
         };
-        let rewriter = Rewriter {
-            placeholder: placeholder(&key),
-            hides_secrets: job.hides_secrets,
-            is_preview: self.setup.is_preview,
-        };
+        let rewriter =
+            Rewriter { placeholder: placeholder(&key), hides_secrets: job.hides_secrets };
         let output = rewriter.rewrite(&first, second.as_deref())?;
         if output.lacks_tests && !job.helm.skip_tests {
             conditional.insert(key);
@@ -285,10 +281,8 @@ impl Engine {
             let fields = json!({"digest": format!("sha256:{}", digest(&conditional))});
             (BUILD_INPUTS_FILE.to_owned(), record("BuildInputs", "chart", &fields).text)
         });
-        let unused = record_of_unused_values("chart", &unused_values);
-        let records = build_inputs.into_iter().chain(unused.map(|file| (file.path, file.text)));
-        let records = records.collect();
-        Ok(Printed { text: output.text, hidden_values: output.hidden_values, records })
+        let Plannable { text, hidden_values, secrets, .. } = output;
+        Ok(Printed { text, hidden_values, secrets, build_inputs })
     }
 
     /// The output of one run, and of a second one if it may differ.

@@ -7,10 +7,11 @@ use countersign_manifest::emit;
 use serde_json::Value;
 
 use super::has_varying_value;
+use crate::HiddenSecret;
 use crate::gitops::RenderError;
 use crate::gitops::helm::{is_test, mask_value};
 use crate::gitops::output::{parse_output, secret_values};
-use crate::gitops::placement::{describe_secret_values, hide_secret_values, name_generated};
+use crate::gitops::placement::{hide_secret_values, name_generated};
 use crate::gitops::value::Fields;
 
 /// Output that a plan can hold.
@@ -19,6 +20,7 @@ pub(super) struct Plannable {
     pub(super) text: String,
     /// The values that were taken out of its Secrets.
     pub(super) hidden_values: BTreeSet<String>,
+    pub(super) secrets: Vec<HiddenSecret>,
     /// Whether hooks of `helm test` were left out because they differ between runs.
     pub(super) lacks_tests: bool,
 }
@@ -29,8 +31,6 @@ pub(super) struct Rewriter {
     pub(super) placeholder: String,
     /// Whether every Secret gets a digest in place of its values, and not only a generated one.
     pub(super) hides_secrets: bool,
-    /// Whether the result is only shown.
-    pub(super) is_preview: bool,
 }
 
 impl Rewriter {
@@ -60,7 +60,7 @@ impl Rewriter {
             let is_left_out = *other != document.value && is_test(other);
             let mut object = document.value.clone();
             if !is_left_out {
-                self.rewrite_object(&mut object, other, &mut output.hidden_values)?;
+                self.rewrite_object(&mut object, other, &mut output)?;
                 if object == document.value {
                     continue;
                 }
@@ -87,7 +87,7 @@ impl Rewriter {
         &self,
         object: &mut Value,
         other: &Value,
-        hidden_values: &mut BTreeSet<String>,
+        output: &mut Plannable,
     ) -> Result<(), RenderError> {
         if !mask_value(object, other, &self.placeholder) {
             let [kind, _, name] = other.identity();
@@ -95,11 +95,8 @@ impl Rewriter {
         }
         // A plan cannot change a secret value, and a placeholder changes with each edit.
         if self.hides_secrets || has_varying_value(&object.to_string()) {
-            hidden_values.extend(secret_values(object));
-            if self.is_preview {
-                describe_secret_values(object);
-            }
-            hide_secret_values(object);
+            output.hidden_values.extend(secret_values(object));
+            output.secrets.extend(hide_secret_values(object));
         }
         if object.has("metadata/generateName") {
             name_generated(object);

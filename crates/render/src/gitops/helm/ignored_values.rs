@@ -5,10 +5,11 @@
 //! takes a run of Helm, so the text of the chart first selects the keys that are in doubt.
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
+use regex::Regex;
 use serde_json::{Value, json};
 
-use super::unused_values::ANCHOR;
 use super::value_names::{Naming, ValueNames};
 use super::{ChartRelease, Release, placeholder};
 use crate::gitops::engine::Engine;
@@ -18,6 +19,10 @@ use crate::gitops::value::{Fields, digest, merge, parse};
 
 /// How many keys of one release Helm is asked about.
 const MAX_QUESTIONS: usize = 8;
+
+/// Matches a top-level key with a YAML anchor in it. Other keys may use its values.
+static ANCHOR: LazyLock<Option<Regex>> =
+    LazyLock::new(|| Regex::new(r"(?m)^([A-Za-z0-9_-]+):(?: +&|\n(?: .*\n|\n)*? .*[:-] &)").ok());
 
 /// The ignored keys of a release, as dotted paths.
 #[derive(Debug, Default)]
@@ -135,16 +140,14 @@ impl Engine {
         Ok(Side { source, values, names: self.value_names(&source.chart)? })
     }
 
-    /// The keys that the record `UnusedValues` lists, and those that are used in a way that no run of
-    /// Helm can show here.
+    /// The keys that are used in a way that no run of Helm can show here.
     fn settled_keys(&self, side: &Side<'_>) -> Built<BTreeSet<String>> {
-        let ChartRelease { chart, release } = side.source;
-        let mut keys = self.unused_values(chart, release)?;
+        let mut keys = BTreeSet::new();
         for text in self.texts(side.source.values_files().collect())? {
             let anchored = ANCHOR.iter().flat_map(|pattern| pattern.captures_iter(&text));
             keys.extend(anchored.filter_map(|found| Some(found.get(1)?.as_str().to_owned())));
         }
-        if chart.is_partial {
+        if side.source.chart.is_partial {
             keys.extend(side.names.dependencies().cloned());
             keys.insert("global".to_owned());
         }

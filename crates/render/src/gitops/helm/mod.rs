@@ -7,7 +7,6 @@ mod ignored_values;
 pub(super) mod probe;
 mod value_names;
 mod values_schema;
-mod unused_values;
 mod varying;
 
 use std::sync::Arc;
@@ -188,7 +187,6 @@ impl Engine {
         };
         ChartRelease::record(chart, release, inputs);
         self.record_refused_values(&output, release, inputs)?;
-        inputs.unused_values.extend(self.unused_values(chart, release)?);
         if self.asks_cluster(chart)? {
             inputs.conditional.insert(output.key.clone());
         }

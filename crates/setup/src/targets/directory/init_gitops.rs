@@ -180,6 +180,9 @@ impl Gitops {
                 list(&others)
             ));
         }
+        if self.survey.uses_helm_secrets {
+            lines.push("helm-secrets = true   # encrypted values get placeholders".to_owned());
+        }
         lines.extend(self.survey.kustomize_plugins.iter().map(|name| {
             format!(
                 "plugins.{} = {{ kustomize = {{}} }}   # it only runs `kustomize build`",

@@ -1,0 +1,77 @@
+//! Compares the values of built Secrets, which only a build has.
+//!
+//! The result stays beside the built files. Those are compared with stored plans and with the ledger,
+//! so their text is fixed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_core::collect::CollectMap as _;
+use countersign_manifest::document::effect::ComparedSecret;
+use countersign_manifest::document::json::members;
+use countersign_manifest::kustomization::first_document;
+use countersign_manifest::mask::SECRET_DATA_FIELDS;
+use countersign_plan::built::is_varying;
+use countersign_plan::built::secrets::DIGEST;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::gitops::digest;
+use crate::{Manifests, annotation};
+
+/// What is known about the values that were taken out of a Secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HiddenSecret {
+    /// The digest of the whole Secret, which its built file has.
+    pub(crate) digest: String,
+    /// The digest of all but its metadata and its random values.
+    of_values: String,
+    varying_keys: BTreeSet<String>,
+}
+
+impl HiddenSecret {
+    /// `secret` still has its values.
+    pub(crate) fn of(secret: &Value) -> Self {
+        let mut values = secret.as_object().cloned().unwrap_or_default();
+        // The annotation of `kubectl apply` repeats the values, and is hidden too.
+        let applied = annotation(secret, "kubectl.kubernetes.io/last-applied-configuration");
+        values.insert("metadata".to_owned(), applied.into());
+        let mut varying_keys = BTreeSet::new();
+        for field in SECRET_DATA_FIELDS {
+            let Some(Value::Object(entries)) = values.get_mut(field) else { continue };
+            entries.retain(|_, value| !is_varying(value));
+            let all = members(secret.get(field).unwrap_or(&Value::Null), "");
+            varying_keys
+                .extend(all.filter(|(_, value)| is_varying(value)).map(|(key, _)| key.to_owned()));
+        }
+        Self {
+            digest: format!("sha256:{}", digest(secret)),
+            of_values: digest(&values),
+            varying_keys,
+        }
+    }
+}
+
+/// Compares each Secret whose file differs between two builds.
+pub(crate) fn compare(before: &Manifests, after: &Manifests) -> Vec<ComparedSecret> {
+    let all = before.secrets.iter().chain(&after.secrets);
+    let by_digest: BTreeMap<&str, &HiddenSecret> =
+        all.map(|secret| (secret.digest.as_str(), secret)).collect_map();
+    let secret_in = |text: &String| {
+        let object = first_document(text.as_bytes()).ok()??;
+        by_digest.get(annotation(&object, DIGEST)?).copied()
+    };
+    let mut compared = Vec::new();
+    for (path, new_text) in &after.files {
+        let old_text =
+            before.files.get(path).filter(|old| *old != new_text && old.contains(DIGEST));
+        let Some(old) = old_text.and_then(secret_in) else { continue };
+        let Some(new) = secret_in(new_text) else { continue };
+        compared.push(ComparedSecret {
+            before: old.digest.clone(),
+            after: new.digest.clone(),
+            values_differ: old.of_values != new.of_values || old.varying_keys != new.varying_keys,
+            varying_keys: &old.varying_keys & &new.varying_keys,
+        });
+    }
+    compared
+}
