@@ -62,6 +62,22 @@ impl FieldView {
         has_name && !path.contains("/metadata/")
     }
 
+    /// Whether it is about an image, a command, a permission, a port or storage. Those are never folded.
+    pub(super) fn is_essential(&self) -> bool {
+        const NAMES: [&str; 9] = [
+            "args",
+            "command",
+            "image",
+            "ports",
+            "rules",
+            "storage",
+            "subjects",
+            "volumeMounts",
+            "volumes",
+        ];
+        self.path.segments().any(|name| NAMES.contains(&name.as_str()))
+    }
+
     /// Whether it is an annotation that makes pods restart for a change of another object.
     pub(super) fn is_checksum(&self) -> bool {
         let annotation = self.path.as_str().split_once("/metadata/annotations/");
@@ -211,7 +227,13 @@ fn view(label: String, difference: Difference, change: &Change) -> FieldView {
         && texts.first() != texts.last();
     if !is_text {
         let format = if is_secret { format_masked } else { format_value };
-        texts = sides.map(|side| side.as_ref().map(|value| abbreviate_masks(&format(value))));
+        let is_mode = !is_secret && path.as_str().ends_with("/defaultMode");
+        let text_of = |value: &Value| match value.as_u64() {
+            // People write the permissions of a file in octal, and the API has them in decimal.
+            Some(mode) if is_mode => format!("0{mode:o}"),
+            Some(_) | None => abbreviate_masks(&format(value)),
+        };
+        texts = sides.map(|side| side.as_ref().map(text_of));
     }
     let [before, mut after] = texts;
     if is_unknown {

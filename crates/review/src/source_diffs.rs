@@ -6,6 +6,7 @@ use countersign_core::document::source_edit::{
 };
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::object::is_manifest_name;
 use countersign_plan::{check, source_diff};
 
 use super::Detail;
@@ -121,16 +122,32 @@ fn add_hunk(
 
 /// The header of a hunk, with its place as Git shows the enclosing function.
 fn place_line(edit: &SourceEdit, hunk: Hunk<'_>, masker: Option<&PageMasker>) -> String {
-    let lines = hunk.place.unwrap_or_default().iter();
-    let text: String = lines.map(|line| format!("{}\n", readable(line).trim_end())).collect();
-    let mut place = FileChange { path: edit.path.clone(), before: None, after: Some(text) };
-    if let Some(masker) = masker {
-        place = masker.file(&place);
+    let mut lines = Vec::from_iter(hunk.place.unwrap_or_default().iter().map(readable));
+    if is_manifest_name(&edit.path) {
+        // The place encloses the first line of the hunk, which may belong to the key before the edit.
+        let first_change = hunk.lines.iter().position(|line| line.is_old() != line.is_new());
+        let up_to_change = hunk.lines.iter().take(first_change.unwrap_or_default() + 1);
+        let least = up_to_change.filter_map(|line| depth(&readable(line))).min();
+        lines.retain(|line| least.is_none() || depth(line) < least);
     }
-    let text = place.after.unwrap_or_default();
+    let text: String = lines.iter().map(|line| format!("{}\n", line.trim_end())).collect();
+    let mut file = FileChange { path: edit.path.clone(), before: None, after: Some(text) };
+    if let Some(masker) = masker {
+        file = masker.file(&file);
+    }
+    let text = file.after.unwrap_or_default();
     let steps: Vec<&str> = text.lines().map(|line| line.trim().trim_end_matches(':')).collect();
     let header = format!("@@ {}", steps.join(" > "));
     sanitize(header.trim_end(), TextKind::Source, MAX_PLACE_LENGTH)
+}
+
+/// How deeply a line of YAML is nested; `None` for a blank line or a comment. An item of a list may be
+/// indented like its key, so it counts as half a step deeper.
+fn depth(line: &str) -> Option<usize> {
+    let content = line.trim_start();
+    let indentation = line.len() - content.len();
+    let is_code = !content.is_empty() && !content.starts_with('#');
+    is_code.then(|| 2 * indentation + usize::from(content.starts_with("- ")))
 }
 
 /// A digest of one line would let readers of a comment guess its secret, so none is shown.

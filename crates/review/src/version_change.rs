@@ -6,6 +6,9 @@ use super::field_change::FieldView;
 
 /// A longer value is a digest or a commit, which says nothing at a glance.
 const MAX_VALUE_BYTES: usize = 32;
+/// How many digits of a digest or a commit are shown, as by Docker.
+const SHOWN_DIGITS: usize = 12;
+const COMMIT_DIGITS: usize = 40;
 
 /// The old and new image of a field, if only their versions differ.
 pub(super) fn images_of_one_repository(field: &FieldView) -> Option<[Image<'_>; 2]> {
@@ -13,6 +16,20 @@ pub(super) fn images_of_one_repository(field: &FieldView) -> Option<[Image<'_>; 
     // The values of a chart have the tag in a field of its own, and the digest after it.
     let is_whole_image = field.is_image() && !field.path.as_str().ends_with("/tag");
     (is_whole_image && old.name == new.name).then_some([old, new])
+}
+
+/// A version with the start of its digest, or the start of a tag that is the id of a commit.
+pub(super) fn short_version(version: &str) -> String {
+    let is_commit =
+        version.len() == COMMIT_DIGITS && version.bytes().all(|c| c.is_ascii_hexdigit());
+    let start = |digits: &str| String::from_iter(digits.chars().take(SHOWN_DIGITS));
+    match version.split_once("sha256:") {
+        Some((tag, digest)) if digest.len() > SHOWN_DIGITS => {
+            format!("{tag}sha256:{}...", start(digest))
+        }
+        None if is_commit => format!("{}...", start(version)),
+        Some(_) | None => version.to_owned(),
+    }
 }
 
 /// Whether a value is short, and starts like a number.

@@ -113,7 +113,13 @@ impl Report<'_> {
         let gap_summary = self.gap_summary();
         let edits = self.diff.unplanned_edits();
         let renderer_messages = self.renderer_messages(masker);
+        let build_notes = Vec::from_iter(self.diff.build_notes.iter().cloned());
+        let settings =
+            self.rules.config().all_targets().filter_map(|(.., target)| target.render_settings());
+        let clusters = settings.filter(|settings| settings.renderer.is_controller());
         let context = ChangeContext {
+            build_notes: &build_notes,
+            has_several_clusters: clusters.count() > 1,
             unplanned_edits: &edits,
             renderer_messages: &renderer_messages,
             subject: subject.as_str(),

@@ -15,8 +15,9 @@ use super::row_values::RowValues;
 use super::rows::Entry;
 use super::{ChangeContext, group_by};
 use crate::masking::PageMasker;
-use crate::span::{Line, Span};
+use crate::span::{Span, comma_list};
 use crate::text_diff::{DiffLine, FileDiff};
+use crate::version_change::is_version_or_size;
 use crate::{Detail, DraftOf, Page, labels, source_diffs};
 
 /// The row of a file that holds no object has its diff up to this many changed lines.
@@ -159,7 +160,7 @@ pub(super) fn unexplained<'e>(
         if is_cause && worst.is_none() {
             // The fields that it explains cannot stand for an equal edit of another file too.
             values.take_fields(&edit.diff.lines);
-            comments.extend(added_comments(&edit.diff.lines).into_iter().map(|text| (path, text)));
+            comments.push((added_comments(&edit.diff.lines), path));
         } else {
             open.push((&edit.diff, worst.unwrap_or(edit.reading)));
         }
@@ -205,18 +206,57 @@ fn shorten(mut diff: FileDiff, detail: Detail) -> FileDiff {
 }
 
 /// The comments on added lines that no removed line had. Those of a new file are no remarks on an edit.
-fn added_comments(lines: &[DiffLine]) -> Vec<&str> {
-    let comments_of = |wanted: Side| {
-        lines.iter().filter_map(move |line| match line {
-            DiffLine::Text(side, _, text) if *side == wanted => comment_in(text),
-            DiffLine::Text(..) | DiffLine::Meta(_) => None,
-        })
-    };
+fn added_comments(lines: &[DiffLine]) -> Vec<String> {
     if !lines.iter().any(is_header) {
         return Vec::new();
     }
-    let removed: BTreeSet<&str> = comments_of(Side::Before).collect();
-    comments_of(Side::After).filter(|comment| !removed.contains(comment)).collect()
+    let removed: BTreeSet<&str> = texts_on(Side::Before, lines).filter_map(comment_in).collect();
+    let mut comments = Vec::new();
+    let mut is_continued = true;
+    for line in lines {
+        let comment = match line {
+            DiffLine::Text(Side::Before, ..) => continue,
+            // Beside a hidden value, a comment may well have its predecessor.
+            DiffLine::Text(Side::After, _, text) if !text.contains("(secret ") => comment_in(text),
+            DiffLine::Text(..) | DiffLine::Meta(_) => None,
+        };
+        match comment.filter(|comment| !removed.contains(comment)) {
+            // Lines that do not follow each other must not read as one sentence.
+            Some(comment) if !is_continued && !comments.is_empty() => {
+                comments.push(format!("… {comment}"))
+            }
+            Some(comment) => comments.push(comment.to_owned()),
+            None => {
+                is_continued = false;
+                continue;
+            }
+        }
+        is_continued = true;
+    }
+    comments
+}
+
+fn texts_on(wanted: Side, lines: &[DiffLine]) -> impl Iterator<Item = &str> {
+    lines.iter().filter_map(move |line| match line {
+        DiffLine::Text(side, _, text) if *side == wanted => Some(text.as_str()),
+        DiffLine::Text(..) | DiffLine::Meta(_) => None,
+    })
+}
+
+/// The version or tag that the edits set in place of another, if there is just one.
+pub(super) fn new_version(diffs: &[FileDiff]) -> Option<&str> {
+    const KEYS: [&str; 4] = ["version", "tag", "newTag", "targetRevision"];
+    let [old, new] = [Side::Before, Side::After].map(|side| -> BTreeSet<&str> {
+        let lines = diffs.iter().flat_map(|diff| texts_on(side, &diff.lines));
+        let fields = lines.filter_map(|line| line.trim_start_matches([' ', '-']).split_once(": "));
+        let values = fields.filter(|(key, _)| KEYS.contains(key)).map(|(_, value)| value);
+        values
+            .filter_map(|value| value.split(['"', '\'', ' ', '@']).find(|part| !part.is_empty()))
+            .collect()
+    });
+    let mut added = new.difference(&old).copied();
+    let version = added.next().filter(|_| !old.is_empty() && added.next().is_none())?;
+    is_version_or_size(version).then_some(version)
 }
 
 /// In YAML and HCL, a comment begins with a `#` that follows a space and is outside quotes.
@@ -230,15 +270,21 @@ fn comment_in(line: &str) -> Option<&str> {
     Some(line.get(start..)?.trim_start_matches('#').trim()).filter(|text| !text.is_empty())
 }
 
-/// One note for the comments of each file.
-fn comment_notes(mut comments: Vec<(&String, &str)>, detail: Detail) -> Vec<Part> {
-    let more = comments.len().saturating_sub(detail.limit(MAX_COMMENTS));
-    comments.truncate(comments.len() - more);
+/// One note for the comments of each file, or of the files that have the same.
+fn comment_notes(comments: Vec<(Vec<String>, &String)>, detail: Detail) -> Vec<Part> {
+    let mut room = detail.limit(MAX_COMMENTS);
+    let mut more = 0;
     let mut notes = Vec::new();
-    for (path, texts) in group_by(comments) {
-        let text = Span::prose(texts.join(" "));
-        let line: Line = vec![Span::text("Comment in "), Span::name(path), Span::text(": "), text];
-        notes.push(Part::Note(line));
+    for (mut texts, paths) in group_by(comments) {
+        more += texts.len().saturating_sub(room);
+        texts.truncate(room);
+        room -= texts.len();
+        if !texts.is_empty() {
+            let mut line = vec![Span::text("Comment in ")];
+            line.extend(comma_list(&paths, detail, |path| Span::name(*path)));
+            line.extend([Span::text(": "), Span::prose(texts.join(" "))]);
+            notes.push(Part::Note(line));
+        }
     }
     if more > 0 {
         let count = labels::count(more as u64, "more line");

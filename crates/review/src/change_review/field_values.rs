@@ -8,10 +8,7 @@ use crate::field_change::FieldView;
 use crate::span::Span;
 use crate::text_diff::{self, DiffLine, FileDiff};
 use crate::untrusted::Untrusted;
-use crate::version_change::images_of_one_repository;
-
-/// How many digits of the digest of an image are shown, as by Docker.
-const DIGEST_DIGITS: usize = 12;
+use crate::version_change::{images_of_one_repository, short_version};
 
 /// A field as it is printed. All of it is sanitized.
 pub(crate) enum ShownField {
@@ -50,15 +47,6 @@ fn shorten_image(field: &FieldView) -> Option<FieldView> {
         after: Some(after),
         ..field.clone()
     })
-}
-
-fn short_version(version: &str) -> String {
-    match version.split_once("sha256:") {
-        Some((tag, digest)) if digest.len() > DIGEST_DIGITS => {
-            format!("{tag}sha256:{}...", digest.chars().take(DIGEST_DIGITS).collect::<String>())
-        }
-        Some(_) | None => version.to_owned(),
-    }
 }
 
 fn line_diff(field: &FieldView, detail: Detail) -> FileDiff {

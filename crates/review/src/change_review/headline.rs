@@ -2,26 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use countersign_manifest::document::effect::{Certainty, Class};
-use countersign_manifest::document::json::text;
+use countersign_core::document::ids::IdParts;
+use countersign_manifest::document::edited_file;
+use countersign_project::config::is_production;
 use unicode_width::UnicodeWidthStr as _;
 
-use super::object::{Mark, ObjectChange, Restart};
+use super::object::Restart;
+use super::opening::{Opening, about_one, chart_upgrade, danger, new_images, plans_where};
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::Entry;
-use super::{ChangeContext, ChangeReview, group_by, new_object, refusals, renames};
-use crate::built::{self, VersionStep};
-use crate::field_change::FieldView;
+use super::{ChangeContext, ChangeReview, edits};
 use crate::span::{Line, Span, plain};
-use crate::verb::Verb;
-use crate::version_change::{images_of_one_repository, is_version_or_size};
+use crate::text_diff::FileDiff;
 use crate::{Detail, labels};
 
 /// A sentence that is not needed is left out if the line would be wider than this.
 const MAX_COLUMNS: usize = 100;
-/// A field with a longer label, or longer values, is left to its row.
-const MAX_FIELD_BYTES: usize = 32;
 
 /// The start of a review. It begins with our own words, never with a name.
 #[derive(Debug, Default)]
@@ -55,17 +52,10 @@ impl ChangeReview<'_> {
     }
 }
 
-/// The first sentence, without its place and full stop.
-struct Opening {
-    action: Line,
-    plans: PlanSet,
-    /// The positions of the entries that it tells of.
-    told: BTreeSet<usize>,
-}
-
 pub(crate) fn headline(
     plans: &[PlanChanges<'_>],
     entries: &[Entry<'_>],
+    diffs: &[FileDiff],
     places: &Places,
     context: ChangeContext<'_>,
 ) -> Headline {
@@ -87,17 +77,26 @@ pub(crate) fn headline(
         None => (None, chart_upgrade(plans, &entries).or_else(|| new_images(&entries))),
     };
     let Some(opening) = opening.or_else(|| about_one(0, &entries)) else {
-        return Headline { line: without_rows(plans, context), ..Headline::default() };
+        let mut line = without_rows(plans, context);
+        if let Some(version) =
+            edits::new_version(diffs).filter(|_| gap_sentence(plans, context).is_some())
+        {
+            let sentence = [Span::text(" Sets version "), Span::name(version), Span::text(".")];
+            if width(&line) + width(&sentence) <= MAX_COLUMNS {
+                line.extend(sentence);
+            }
+        }
+        return Headline { line, ..Headline::default() };
     };
     let gap = gap_sentence(plans, context).unwrap_or_default();
     let room = MAX_COLUMNS.saturating_sub(alarm.as_ref().map_or(0, String::len) + gap.len());
-    let place = places.in_sentence(&opening.plans);
-    let mut line = match alarm {
-        Some(_) => [place, vec![Span::text(": ")], opening.action].concat(),
-        None => [capitalize(opening.action), place].concat(),
-    };
-    line.push(Span::text("."));
-    let reach = also_changes(&entries, &opening.plans, places);
+    let mut line = first_sentence(&opening, alarm.is_some(), places, room);
+    let mut reach = also_changes(&entries, &opening.plans, places);
+    let may_hide_production =
+        context.environments_are_guessed && !places.reach_production(&plans_of(&entries));
+    if may_hide_production {
+        reach.extend(production_namespace(&entries, &line));
+    }
     let others = others(&entries, &opening.told).map(|count| vec![Span::text(count)]);
     let count_width = others.as_deref().map_or(0, width);
     let restarts = restarts(&entries).map(|count| vec![Span::text(count)]);
@@ -115,6 +114,9 @@ pub(crate) fn headline(
         let needed = if reach.is_empty() { count_width } else { width(&reach) };
         if needed > 0 && width(&line) + needed > room {
             line = count_of_changes(&entries, places);
+            if may_hide_production {
+                line.extend(production_namespace(&entries, &line));
+            }
             vec![restarts]
         } else {
             line.extend(reach);
@@ -129,6 +131,56 @@ pub(crate) fn headline(
     }
     line.push(Span::text(gap));
     Headline { alarm, line, errors }
+}
+
+/// The opening with its place. If that is wider than `room`, it leaves details to the rows.
+fn first_sentence(opening: &Opening, has_alarm: bool, places: &Places, room: usize) -> Line {
+    let sentence = |action: &Line| {
+        let place = places.in_sentence(&opening.plans);
+        let mut line = if has_alarm {
+            [place, vec![Span::text(": ")], action.clone()].concat()
+        } else {
+            [capitalize(action.clone()), place].concat()
+        };
+        line.push(Span::text("."));
+        line
+    };
+    let whole = sentence(&opening.action);
+    if width(&whole) <= room {
+        return whole;
+    }
+    let shorter = without_groups(whole);
+    match &opening.brief_action {
+        Some(action) if width(&shorter) > room => without_groups(sentence(action)),
+        Some(_) | None => shorter,
+    }
+}
+
+/// Names custom kinds without their API groups.
+fn without_groups(mut line: Line) -> Line {
+    for span in &mut line {
+        if let Span::Object(id) = span
+            && id.group.contains('.')
+            && id.group != edited_file::GROUP
+        {
+            *id = IdParts { group: String::new(), ..IdParts::clone(id) }.into();
+        }
+    }
+    line
+}
+
+/// ` Reaches namespace shop-prod.`, where one cluster has all environments and `line` does not say so.
+fn production_namespace(entries: &[&Entry<'_>], line: &[Span]) -> Line {
+    let is_for_production = |namespace: &&str| {
+        namespace.split('-').any(|word| word.parse().is_ok_and(|word| is_production(&word)))
+    };
+    let mut namespaces = entries.iter().map(|entry| entry.first.id.namespace.as_str());
+    match namespaces.find(is_for_production) {
+        Some(namespace) if !plain(line, Detail::Folded).contains(namespace) => {
+            vec![Span::text(" Reaches namespace "), Span::name(namespace), Span::text(".")]
+        }
+        Some(_) | None => Line::new(),
+    }
 }
 
 fn width(line: &[Span]) -> usize {
@@ -156,240 +208,9 @@ fn count_of_changes(entries: &[&Entry<'_>], places: &Places) -> Line {
     line
 }
 
-fn plans_where(plans: &[PlanChanges<'_>], holds: impl Fn(&PlanChanges<'_>) -> bool) -> PlanSet {
-    plans.iter().enumerate().filter(|(_, plan)| holds(plan)).map(|(position, _)| position).collect()
-}
-
-/// The word for the worst danger, and the sentence about it. What will not apply has no effects, so
-/// only a loss of data in another object, or an outage in a plan that does apply, matters more.
-fn danger(
-    plans: &[PlanChanges<'_>],
-    entries: &[&Entry<'_>],
-    error_count: usize,
-) -> Option<(String, Opening)> {
-    const REFUSAL: &str = "WILL NOT APPLY";
-    let position_where =
-        |holds: fn(&ObjectChange) -> bool| entries.iter().position(|entry| holds(entry.first));
-    let worst = match error_count {
-        0 => Some(0),
-        _ => {
-            let applying = plans_where(plans, |plan| plan.errors.is_empty());
-            entries.iter().position(|entry| {
-                let class = entry.first.description.risk.class;
-                (class == Class::DataLoss && !entry.first.is_refused)
-                    || (class == Class::Outage && !entry.plans.is_disjoint(&applying))
-            })
-        }
-    };
-    let Some(worst) = worst else {
-        let refused = entries.iter().enumerate().filter(|(_, entry)| entry.first.is_refused);
-        let mut told: BTreeSet<usize> = refused.map(|(position, _)| position).collect();
-        // The errors are about values or files, which any of the rows may come from.
-        if told.is_empty() {
-            let harmless = entries.iter().enumerate();
-            let harmless =
-                harmless.filter(|(_, entry)| !entry.first.description.risk.is_dangerous());
-            told.extend(harmless.map(|(position, _)| position));
-        }
-        let action = refusals::summary(plans, error_count);
-        let plans = plans_where(plans, |plan| !plan.errors.is_empty());
-        return Some((REFUSAL.to_owned(), Opening { action, plans, told }));
-    };
-
-    let object = entries.get(worst)?.first;
-    let risk = &object.description.risk;
-    let blocked = position_where(|object| object.description.risk.is_blocked);
-    let (word, position) = match (risk.word.filter(|_| risk.class >= Class::Outage), blocked) {
-        _ if risk.class == Class::Outage && object.change.certainty == Certainty::Possible => {
-            ("OUTAGE (possible)".to_owned(), worst)
-        }
-        (Some(word), _) => (word.to_owned(), worst),
-        (None, Some(blocked)) => (REFUSAL.to_owned(), blocked),
-        (None, None) => (labels::flag_name(labels::grave_flag(&risk.flags)?).to_uppercase(), worst),
-    };
-    Some((word, about_one(position, entries)?))
-}
-
-/// `chart argo-cd 9.5.0 -> 9.7.1`, if exactly one chart or base gets another version.
-fn chart_upgrade(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<Opening> {
-    let mut steps = Vec::new();
-    for (position, plan) in plans.iter().enumerate() {
-        match built::version_step(&plan.page.plan.effect) {
-            Some(VersionStep { noun, name, old, new }) => {
-                steps.push(((noun, name, old, new), position))
-            }
-            None => steps
-                .extend(plan.objects.iter().filter_map(chart_step).map(|step| (step, position))),
-        }
-    }
-    let [((noun, name, old, new), plans)] = <[_; 1]>::try_from(group_by(steps)).ok()?;
-    let action =
-        [vec![Span::text(format!("{noun} ")), Span::name(name)], old_to_new(old, new)].concat();
-    // The sentence does not say which objects are the chart's, so it counts none as others.
-    Some(Opening { action, plans: PlanSet::from_iter(plans), told: (0..entries.len()).collect() })
-}
-
-/// The chart and its two versions, from the label `helm.sh/chart: NAME-VERSION`.
-fn chart_step(object: &ObjectChange) -> Option<(&'static str, &str, &str, &str)> {
-    let [old, new] = [&object.change.before, &object.change.after].map(|side| {
-        let label = text(side, "/metadata/labels/helm.sh~1chart");
-        let mut splits = label
-            .match_indices('-')
-            .filter_map(|(dash, _)| label.get(..dash).zip(label.get(dash + 1..)));
-        splits.find(|(_, version)| is_version_or_size(version) && version.contains('.'))
-    });
-    let ((name, old), (new_name, new)) = old.zip(new)?;
-    (name == new_name && old != new).then_some(("chart", name, old, new))
-}
-
-/// `image web 1.4 -> 1.5`, or `3 images change`.
-fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
-    let mut uses = Vec::new();
-    for (position, entry) in entries.iter().enumerate() {
-        let fields = entry.first.description.fields();
-        let images = fields
-            .filter(|field| field.is_image() && field.before.is_some() && field.after.is_some());
-        uses.extend(images.map(|field| (field, position, &entry.plans)));
-    }
-    let told: BTreeSet<usize> = uses.iter().map(|(_, position, _)| *position).collect();
-    // A tag in the values of a release is the same change as the image that it renders.
-    let is_rendered = |position: usize| {
-        entries.get(position).is_some_and(|entry| !built::is_application(&entry.id))
-    };
-    if uses.iter().any(|(_, position, _)| is_rendered(*position)) {
-        uses.retain(|(_, position, _)| is_rendered(*position));
-    }
-    let (first, ..) = uses.first()?;
-    let distinct: BTreeSet<_> =
-        uses.iter().map(|(field, ..)| (&field.before, &field.after)).collect();
-    let names: BTreeSet<_> = uses
-        .iter()
-        .map(|(field, ..)| images_of_one_repository(field).map(|[old, _]| old.program()))
-        .collect();
-    let action = match (images_of_one_repository(first), distinct.len()) {
-        (Some([old, new]), 1) => {
-            let name = vec![Span::text("image "), Span::name(old.program())];
-            match old.tag.zip(new.tag) {
-                Some((old, new)) if old != new && old.len().max(new.len()) <= MAX_FIELD_BYTES => {
-                    [name, old_to_new(old, new)].concat()
-                }
-                Some(_) | None => [name, vec![Span::text(" changes")]].concat(),
-            }
-        }
-        (Some([old, _]), _) if names.len() == 1 => {
-            vec![Span::text("image "), Span::name(old.program()), Span::text(" changes")]
-        }
-        (None, 1) => return None,
-        (_, count) => vec![Span::text(format!("{count} images change"))],
-    };
-    let plans = uses.iter().flat_map(|(.., plans)| plans.iter().copied()).collect();
-    Some(Opening { action, plans, told })
-}
-
-/// What happens to one object: `deletes Service shop/web`.
-fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Opening> {
-    let entry = entries.get(position)?;
-    let object = entry.first;
-    let mut name = vec![Span::Object(entry.id.clone())];
-    let is_lost = matches!(object.description.mark, Mark::Delete | Mark::Replace);
-    if let Some(size) = new_object::claimed_size(&object.change).filter(|_| is_lost) {
-        name.extend([Span::text(" ("), Span::name(size), Span::text(")")]);
-    }
-    // Objects that change alike share a row, and a sentence.
-    let mut told = BTreeSet::from([position]);
-    if object.renamed_to.is_none() {
-        let is_alike = |other: &Entry<'_>| {
-            (&other.plans, &other.first.story) == (&entry.plans, &object.story)
-                && other.first.renamed_to.is_none()
-                && other.first.description == object.description
-        };
-        told.extend(
-            entries.iter().enumerate().filter(|(_, other)| is_alike(other)).map(|(at, _)| at),
-        );
-    }
-    if let more @ 1.. = told.len() - 1 {
-        name.push(Span::text(format!(" and {more} more")));
-    }
-    let with_verb = |verb: &str| [vec![Span::text(verb)], name.clone()].concat();
-    let story = object.story.as_ref().map(|story| {
-        built::action(story, object.description.verb, object.description.risk.class, &name)
-    });
-
-    let action = match (story, &object.renamed_to, object.description.verb) {
-        (Some(action), ..) => lowercase_verb(action),
-        (_, Some(new), _) if new.name == object.id.name => [
-            with_verb("recreates "),
-            vec![Span::text(" in namespace "), Span::name(&new.namespace)],
-        ]
-        .concat(),
-        (_, Some(new), _) if object.description.risk.class >= Class::Outage => {
-            let is_renamed = |position: &usize| {
-                entries.get(*position).is_some_and(|other| other.first.renamed_to.is_some())
-            };
-            told.extend((0..entries.len()).filter(is_renamed));
-            let (old, new) = renames::changed_part(&object.id.name, &new.name);
-            let renaming =
-                vec![Span::text("renaming "), Span::name(old), Span::text(" to "), Span::name(new)];
-            [renaming, with_verb(" deletes ")].concat()
-        }
-        (_, Some(_), _) => with_verb("replaces "),
-        (_, None, Verb::Update) => update(object, &name).unwrap_or_else(|| with_verb("changes ")),
-        (_, None, Verb::Keep) => with_verb("affects "),
-        (_, None, verb) => with_verb(&format!("{}s ", verb.word())),
-    };
-    Some(Opening { action, plans: entry.plans.clone(), told })
-}
-
-/// Names the only field that changes, if it is short.
-fn update(object: &ObjectChange, name: &Line) -> Option<Line> {
-    let fields: Vec<&FieldView> = object.description.fields().collect();
-    let [field] = fields.as_slice() else { return None };
-    let label = short_label(&field.label)?;
-    let around = |verb: &str, preposition: &str| {
-        [vec![Span::text(verb), Span::name(label), Span::text(preposition)], name.clone()].concat()
-    };
-    Some(match (field.before.as_deref(), field.after.as_deref()) {
-        (Some(old), Some(new)) if is_version_or_size(old) && is_version_or_size(new) => {
-            let start = match field.label.as_str() {
-                "replicas" => [vec![Span::text("scales ")], name.clone()].concat(),
-                _ => around("changes ", " of "),
-            };
-            [
-                start,
-                vec![Span::text(" from "), Span::name(old), Span::text(" to "), Span::name(new)],
-            ]
-            .concat()
-        }
-        (None, _) => around("adds ", " to "),
-        (_, None) => around("removes ", " from "),
-        (Some(_), Some(_)) => around("changes ", " of "),
-    })
-}
-
-/// A long label is cut to its last two members, such as `image.tag`.
-fn short_label(label: &str) -> Option<&str> {
-    if label.len() <= MAX_FIELD_BYTES {
-        return Some(label).filter(|label| !label.is_empty());
-    }
-    let (dot, _) = label.rmatch_indices('.').nth(1)?;
-    let end = label.get(dot + 1..)?;
-    (end.len() <= MAX_FIELD_BYTES && !end.contains(['[', ']'])).then_some(end)
-}
-
-fn old_to_new(old: &str, new: &str) -> Line {
-    vec![Span::text(" "), Span::name(old), Span::text(" -> "), Span::name(new)]
-}
-
 fn capitalize(mut line: Line) -> Line {
     if let Some(Span::Text(words)) = line.first_mut() {
         words.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
-    }
-    line
-}
-
-fn lowercase_verb(mut line: Line) -> Line {
-    if let Some(Span::Text(words)) = line.first_mut() {
-        words.get_mut(..1).into_iter().for_each(str::make_ascii_lowercase);
     }
     line
 }

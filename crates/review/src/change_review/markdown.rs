@@ -1,8 +1,11 @@
 //! Prints the review of a change as a comment: one list, which also fits a narrow screen. Untrusted
 //! text goes in code spans or fenced blocks, where it is not interpreted.
 
+use countersign_manifest::document::effect::Class;
+
 use super::field_values::ShownField;
 use super::findings::PolicyFinding;
+use super::image_items::{self, ImageItem};
 use super::object::Part;
 use super::plan_status::StatusLines;
 use super::rows::Row;
@@ -10,6 +13,7 @@ use super::{ChangeReview, Gap};
 use crate::comment::sentence;
 use crate::escape::{code_span, longest_run};
 use crate::excerpt::Excerpt;
+use crate::field_change::FieldView;
 use crate::sanitize::{TextKind, escape_workflow_command, sanitize};
 use crate::span::{self, Line, Span};
 use crate::text_diff::{DiffLine, FileDiff};
@@ -141,7 +145,7 @@ impl Printer {
         if rows.is_empty() {
             return String::new();
         }
-        let items: Vec<Item> = rows.iter().map(|row| self.item(row)).collect();
+        let items = self.items(rows);
 
         // Half of the room is kept for the details of the worst rows.
         let mut left = room;
@@ -173,6 +177,55 @@ impl Printer {
         list
     }
 
+    /// An item for each row, or for all rows of one image in the place of the first.
+    fn items(self, rows: &[Row]) -> Vec<Item> {
+        let images = image_items::find(rows);
+        let mut items = Vec::new();
+        let mut has_heading = false;
+        for (position, row) in rows.iter().enumerate() {
+            let image = images.iter().find(|image| image.rows.contains(&position));
+            if !row.is_nested {
+                has_heading = image.is_none();
+            }
+            let item = match image {
+                Some(image) if image.rows.first() == Some(&position) => {
+                    self.image_item(image, rows)
+                }
+                Some(_) => continue,
+                None => self.item(row),
+            };
+            let depth = if row.is_nested && has_heading { 2 } else { 0 };
+            items.push(Item {
+                brief: indent(&item.brief, depth),
+                whole: indent(&item.whole, depth),
+            });
+        }
+        items
+    }
+
+    /// `- image: web: 1.4 -> 1.5 in Deployment shop/web (prod): restarts its pods; CronJob …`
+    fn image_item(self, image: &ImageItem<'_>, rows: &[Row]) -> Item {
+        let named = FieldView { label: "image".to_owned(), ..image.field.clone() };
+        let head = format!("- change {}", self.inline(&Part::Field(named)).unwrap_or_default());
+        let mut users = Vec::new();
+        for row in image.rows.iter().filter_map(|position| rows.get(*position)) {
+            let mut user =
+                self.line(if row.members.is_empty() { &row.subject } else { &row.members });
+            let places = (!row.places.is_empty()).then_some(&row.places);
+            let remarks = Vec::from_iter(
+                places.into_iter().chain(&row.description.effects).map(|line| self.line(line)),
+            );
+            if !remarks.is_empty() {
+                user.push_str(&format!(" ({})", remarks.join("; ")));
+            }
+            users.push(user);
+        }
+        Item {
+            brief: format!("{head} (details cut)\n"),
+            whole: format!("{head} in {}\n", users.join("; in ")),
+        }
+    }
+
     /// `- **OUTAGE** destroy Service shop/web in prod: its clients …`, and its details below it.
     fn item(self, row: &Row) -> Item {
         let description = &row.description;
@@ -184,9 +237,14 @@ impl Printer {
         }
         let mut summary = Vec::from_iter(description.effects.iter().map(|line| self.line(line)));
         let is_harmless = !description.risk.is_dangerous() && description.risk.flags.is_empty();
-        let mut details = Vec::new();
-        for part in &description.parts {
-            details.extend(self.detail(part, is_harmless));
+        // Any field may be the cause of a higher class, or of a flag.
+        let may_fold = is_harmless && description.risk.class < Class::Disruptive;
+        let (mut details, mut rest) = (Vec::new(), Vec::new());
+        for (position, part) in description.parts.iter().enumerate() {
+            let may_fold = may_fold && !part.field().is_some_and(FieldView::is_essential);
+            let side =
+                if may_fold && position >= MAX_OPEN_DETAILS { &mut rest } else { &mut details };
+            side.extend(self.detail(part, may_fold));
         }
         // The only field stands beside its object, so that a new image is one line.
         if let [part] = description.parts.as_slice()
@@ -205,22 +263,19 @@ impl Printer {
         if !row.members.is_empty() {
             body.push_str(&format!("- {}\n", self.line(&row.members)));
         }
-        let open = if is_harmless { details.len().min(MAX_OPEN_DETAILS) } else { details.len() };
-        let rest = details.split_off(open);
         body.push_str(&details.concat());
         if !rest.is_empty() {
             body.push_str(&folded(&format!("{} more", rest.len()), &rest.concat()));
         }
 
-        let depth = if row.is_nested { 2 } else { 0 };
         let whole = format!("{}\n{}", with_summary(&summary), indent(&body, 2));
         let notice = if body.is_empty() { "" } else { " (details cut)" };
         let brief = format!("{}{notice}\n", with_summary(&summary));
-        Item { brief: indent(&brief, depth), whole: indent(&whole, depth) }
+        Item { brief, whole }
     }
 
     /// A part as an item of a list.
-    fn detail(self, part: &Part, is_harmless: bool) -> Option<String> {
+    fn detail(self, part: &Part, may_fold: bool) -> Option<String> {
         if let Some(text) = self.inline(part) {
             return Some(format!("- {text}\n"));
         }
@@ -229,7 +284,7 @@ impl Printer {
         };
         let title = if diff.title.is_empty() { "text".to_owned() } else { self.line(&diff.title) };
         let mut block = fenced(&diff);
-        if is_harmless && diff.lines.len() > MAX_OPEN_LINES {
+        if may_fold && diff.lines.len() > MAX_OPEN_LINES {
             block = folded(&format!("{} lines", diff.lines.len()), &block);
         }
         Some(format!("- {title}:\n{}", indent(&block, 2)))

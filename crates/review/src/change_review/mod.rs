@@ -9,10 +9,12 @@ mod edits;
 mod field_values;
 mod findings;
 mod headline;
+mod image_items;
 mod markdown;
 mod new_object;
 mod noise;
 mod object;
+mod opening;
 mod places;
 mod plan_changes;
 mod plan_status;
@@ -61,12 +63,16 @@ pub struct ChangeContext<'c> {
     pub unplanned_edits: &'c [SourceEdit],
     /// What programs said about a broken build. Untrusted text, which is masked already.
     pub renderer_messages: &'c [String],
+    /// What programs said about the other parts that were not built, which `gaps` tell.
+    pub build_notes: &'c [String],
     /// What the plans do not show.
     pub gaps: &'c [Gap],
     /// A sentence for the first line, if the gaps may hide an effect: `1 file was not understood.`
     pub gap_summary: Option<&'c str>,
     /// Whether no project names the environments, so that a plan may have a default one.
     pub environments_are_guessed: bool,
+    /// Whether the repository deploys to several clusters, so that even a single one is named.
+    pub has_several_clusters: bool,
     /// Whether noise, bulk and the bodies of deleted objects are shown.
     pub detail: Detail,
     /// Whether the diffs of all sources follow the rows, and not only those that no row explains.
@@ -116,7 +122,7 @@ pub struct ChangeReview<'c> {
 impl<'c> ChangeReview<'c> {
     /// Reviews the plans of one change.
     pub fn new(pages: &[Page<'_>], context: ChangeContext<'c>) -> Self {
-        let places = Places::new(pages, context.environments_are_guessed);
+        let places = Places::new(pages, context);
         let mut plans: Vec<PlanChanges<'_>> =
             pages.iter().map(|page| PlanChanges::new(page, context)).collect();
         drop_repeated_edits(&mut plans);
@@ -147,7 +153,7 @@ impl<'c> ChangeReview<'c> {
         let how_to_accept = findings::how_to_accept(&findings).filter(|_| statuses.is_empty());
         Self {
             context,
-            headline: headline::headline(&plans, &entries, &places, context),
+            headline: headline::headline(&plans, &entries, &sources, &places, context),
             rows,
             omitted: noise::omitted_line(&entries),
             origin: origin(context).filter(|_| !pages.is_empty()),

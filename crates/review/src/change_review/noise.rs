@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 use countersign_manifest::{hook, object};
 use countersign_plan::diff;
+use countersign_risk::objects::class::generated_stem;
 use countersign_risk::objects::defaults;
 use serde_json::Value;
 
 use super::bulk::is_definition;
+use super::group_by;
 use super::rows::Entry;
 use crate::field_change::{FieldView, changed_fields};
 use crate::labels;
@@ -46,6 +49,8 @@ const OPTIONAL_COLLECTIONS: [&str; 15] = [
 pub(crate) enum Omission {
     VersionLabel,
     Checksum,
+    /// A reference that follows a ConfigMap or Secret to its next generated name.
+    GeneratedName,
     /// What SOPS writes anew whenever it encrypts.
     Sops,
     Default,
@@ -64,6 +69,7 @@ impl Omission {
         match self {
             Self::VersionLabel => "version label",
             Self::Checksum => "checksum annotation",
+            Self::GeneratedName => "generated name",
             Self::Sops => "SOPS metadata field",
             Self::Default => "default value",
             Self::EmptyField => "empty field",
@@ -82,6 +88,8 @@ impl Omission {
 pub(super) struct NoiseFilter {
     /// The version labels that no selector in the plan reads.
     unread_labels: Vec<&'static str>,
+    /// The old and the new id of each ConfigMap or Secret that is generated anew.
+    generations: Vec<[ResourceId; 2]>,
 }
 
 impl NoiseFilter {
@@ -92,7 +100,7 @@ impl NoiseFilter {
                 unread_labels.retain(|label| !selects_by(side, label, false));
             }
         }
-        Self { unread_labels }
+        Self { unread_labels, generations: generations(effect) }
     }
 
     /// The changed fields that are no noise, and the count of the others.
@@ -140,8 +148,37 @@ impl NoiseFilter {
         {
             return Some(Omission::Sops);
         }
+        let is_followed = |[old, new]: &[ResourceId; 2]| {
+            old.namespace == change.id.namespace
+                && field.before.as_ref() == Some(&old.name)
+                && field.after.as_ref() == Some(&new.name)
+        };
+        // A rename compares the two generations themselves, and tells of their names on its own.
+        let is_reference = change.class < Class::Outage && field.path.as_str() != "/metadata/name";
+        if is_reference && self.generations.iter().any(is_followed) {
+            return Some(Omission::GeneratedName);
+        }
         is_empty_against_absent(field, &segments, change).then_some(Omission::EmptyField)
     }
+}
+
+/// The generated objects of which the plan replaces one generation with another, and nothing is lost.
+fn generations(effect: &Effect) -> Vec<[ResourceId; 2]> {
+    let by_stem = effect.changes.iter().filter_map(|change| {
+        Some(((&change.id.kind, &change.id.namespace, generated_stem(&change.id)?), change))
+    });
+    let mut pairs = Vec::new();
+    for (_, mut changes) in group_by(by_stem) {
+        changes.sort_by_key(|change| change.before.is_null());
+        if let [old, new] = changes.as_slice()
+            && old.after.is_null()
+            && new.before.is_null()
+            && old.class <= Class::Mutating
+        {
+            pairs.push([old.id.clone(), new.id.clone()]);
+        }
+    }
+    pairs
 }
 
 /// Whether a selector somewhere in `value` names a label.

@@ -7,8 +7,8 @@ use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_project::config::is_production;
 
-use super::group_by;
 use super::object::Part;
+use super::{ChangeContext, group_by};
 use crate::span::{Line, Span};
 use crate::{DraftOf, Page};
 
@@ -42,13 +42,22 @@ pub(crate) struct Places {
     of_plans: Vec<Option<Place>>,
     /// How many different places there are.
     count: usize,
+    /// Whether even a single place tells the reader something.
+    is_one_of_several: bool,
 }
 
 impl Places {
-    pub(crate) fn new(pages: &[Page<'_>], environments_are_guessed: bool) -> Self {
-        let of_plans: Vec<Option<Place>> =
-            pages.iter().map(|page| place_of(page, pages, environments_are_guessed)).collect();
-        Self { count: of_plans.iter().flatten().collect::<BTreeSet<_>>().len(), of_plans }
+    pub(crate) fn new(pages: &[Page<'_>], context: ChangeContext<'_>) -> Self {
+        let of_plans: Vec<Option<Place>> = pages
+            .iter()
+            .map(|page| place_of(page, pages, context.environments_are_guessed))
+            .collect();
+        let has_cluster = pages.iter().any(|page| page.plan.effect.target.is_entry_point());
+        Self {
+            count: of_plans.iter().flatten().collect::<BTreeSet<_>>().len(),
+            of_plans,
+            is_one_of_several: context.has_several_clusters && has_cluster,
+        }
     }
 
     fn of(&self, plans: &PlanSet) -> BTreeSet<&Place> {
@@ -93,7 +102,7 @@ impl Places {
     fn describe(&self, places: BTreeSet<&Place>, except: &BTreeSet<&Place>) -> Line {
         let by_environment = self.has_only_environments();
         // The name of the only target tells the reader nothing.
-        if self.count < 2 && !by_environment {
+        if self.count < 2 && !by_environment && !self.is_one_of_several {
             return Line::new();
         }
         let name_of = |place: &Place| {

@@ -7,7 +7,7 @@ use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP};
 use countersign_manifest::parallel;
-use countersign_plan::built::{is_varying, marks, secrets};
+use countersign_plan::built::{UNKNOWN_VALUE, VARYING_VALUE, is_varying, marks, secrets};
 use countersign_risk::objects::assessment::Assessment;
 use countersign_risk::objects::object_fields::annotation;
 
@@ -388,6 +388,13 @@ fn plan_notes(
         let names = comma_list(&varying, context.detail, |object| Span::Object(object.id.clone()));
         let start = vec![Span::text("Values that are random or looked up are not compared: ")];
         lines.push([start, names].concat());
+    }
+    let fields = objects.iter().flat_map(|object| object.description.fields());
+    let mut values = fields.flat_map(|field| field.before.iter().chain(&field.after));
+    if values.any(|value| value.contains(UNKNOWN_VALUE) && !value.contains(VARYING_VALUE)) {
+        let placeholder = Span::Command(format!("{UNKNOWN_VALUE}..."));
+        let meaning = Span::text(" stands for a value that is encrypted or only in the cluster.");
+        lines.push(vec![placeholder, meaning]);
     }
     // A build that shows no change does not prove that there is none.
     if effect.changes.iter().all(|change| built::is_bookkeeping(effect, change)) {

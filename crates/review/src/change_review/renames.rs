@@ -1,12 +1,14 @@
-//! Pairs a deletion and a creation that are nearly equal into a rename.
+//! Pairs a deletion and a creation that are nearly equal into a rename, and the two generations of a
+//! generated ConfigMap or Secret into an update.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, Pointer, ResourceId};
-use countersign_manifest::document::effect::{Change, Step};
+use countersign_manifest::document::effect::{Change, Class, Step};
 use countersign_manifest::document::json::walk_with_pointers;
+use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
 use super::object::{Mark, ObjectChange, Part};
@@ -19,8 +21,6 @@ use crate::verb::Verb;
 const MIN_SIMILARITY: usize = 70;
 /// With more pairs to compare than this, none are.
 const MAX_COMPARISONS: usize = 10_000;
-/// The length of the digest that Kustomize appends to the name of a generated object.
-const NAME_DIGEST_LENGTH: usize = 10;
 
 /// The labels that repeat the name of an application, as a path spells them.
 const NAME_LABELS: [&str; 5] = [
@@ -78,7 +78,7 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
     let mut slots: Vec<Option<ObjectChange>> = objects.into_iter().map(Some).collect();
     for (_, old_position, new_position) in candidates {
         if let Ok([Some(old), new_slot]) = slots.get_disjoint_mut([old_position, new_position])
-            && old.renamed_to.is_none()
+            && old.description.mark == Mark::Delete
             && let Some(new) = new_slot.take()
         {
             merge(old, new, describer);
@@ -110,7 +110,7 @@ impl Renaming<'_> {
         old: &BTreeMap<Pointer, &Value>,
         new: &BTreeMap<Pointer, &Value>,
     ) -> usize {
-        if self.is_regenerated() {
+        if self.generated_stem().is_some() {
             return 100;
         }
         let is_alike = |(path, old_value): &(&Pointer, &&Value)| match (old_value, new.get(*path)) {
@@ -125,15 +125,11 @@ impl Renaming<'_> {
         (100 * alike).checked_div(old.len().max(new.len())).unwrap_or(by_name)
     }
 
-    /// Whether the names differ only in the digest that Kustomize appends.
-    fn is_regenerated(&self) -> bool {
-        let stem = |id: &ResourceId| {
-            let (stem, digest) = id.name.rsplit_once('-')?;
-            (digest.len() == NAME_DIGEST_LENGTH).then(|| (id.namespace.clone(), stem.to_owned()))
-        };
-        matches!(self.old.kind.as_str(), "ConfigMap" | "Secret")
-            && stem(self.old).is_some()
-            && stem(self.old) == stem(self.new)
+    /// The common stem, if the names differ only in the hash that a generator appends.
+    fn generated_stem(&self) -> Option<&str> {
+        let stem = generated_stem(self.old)?;
+        (self.old.namespace == self.new.namespace && generated_stem(self.new) == Some(stem))
+            .then_some(stem)
     }
 
     fn common_words(&self) -> usize {
@@ -176,6 +172,9 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     if !describer.is_full() {
         parts.retain(|part| !matches!(part, Part::Field(field) if renaming.is_only_name(field)));
     }
+    // The risk rules have found that the old generation is not needed any more.
+    let is_update = old.description.risk.class <= Class::Mutating && !describer.is_full();
+    let stem = renaming.generated_stem().filter(|_| is_update).map(str::to_owned);
     // The values of a Secret are hidden, so they may differ too.
     if old.change.resource.is_secret() {
         parts.push(Part::Note(vec![Span::text("Hidden values may change.")]));
@@ -188,8 +187,16 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     let notes = description.parts.drain(..).chain(new.description.parts);
     parts.extend(notes.filter(|part| !matches!(part, Part::Field(_))));
     description.parts = parts;
-    description.mark = Mark::Replace;
-    description.verb = Verb::Rename;
+    if let Some(stem) = stem {
+        description.mark = Mark::Update;
+        description.verb = Verb::Update;
+        description.effects.clear();
+        old.id = IdParts { name: format!("{stem}-*"), ..IdParts::clone(&old.id) }.into();
+    } else {
+        description.mark = Mark::Replace;
+        description.verb = Verb::Rename;
+        old.renamed_to = Some(new.id);
+    }
     description.risk.flags.extend(new.description.risk.flags);
     description.risk.is_blocked |= new.description.risk.is_blocked;
     if new.description.risk.class > description.risk.class {
@@ -204,5 +211,4 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     old.is_unexamined |= new.is_unexamined;
     old.omitted = omitted;
     old.numbers.extend(new.numbers);
-    old.renamed_to = Some(new.id);
 }

@@ -133,3 +133,20 @@ fn assignments(lines: &[DiffLine], separator: char) -> Vec<Assignment> {
     }
     found
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_line_of_a_module_is_not_explained_by_a_common_value() {
+        let mut values = RowValues::default();
+        values.add(true, "", &json!({"enabled": true, "size": 1, "zone": "eu-north"}));
+        let is_explained =
+            |line: &str| values.have_attributes(&[DiffLine::Text(Side::After, 0, line.to_owned())]);
+        assert!(is_explained("size = var.size") && is_explained("place = \"eu-north\""));
+        assert!(!is_explained("prevent_destroy = true") && !is_explained("retries = 1"));
+    }
+}

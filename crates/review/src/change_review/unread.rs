@@ -58,11 +58,12 @@ pub(super) fn lines(
     // The error of a broken build is told already.
     if !effect.is_broken() {
         let applications = items.iter().filter(|item| is_application(item));
-        for (reason, ids) in group_by(applications.map(|item| (reason_of(effect, item), &item.id)))
-        {
+        let reasons =
+            applications.filter_map(|item| Some((reason_of(effect, item, context)?, &item.id)));
+        for (reason, ids) in group_by(reasons) {
             let mut line = vec![Span::text("EFFECT-UNKNOWN: ")];
             line.extend(comma_list(&ids, context.detail, |id| Span::Object((*id).clone())));
-            line.extend([Span::text(": "), Span::prose(reason)]);
+            line.extend(reason);
             lines.push(line);
         }
         let reason = effect.target.unbuilt_reason();
@@ -89,8 +90,20 @@ pub(super) fn lines(
     lines
 }
 
-/// Why an application cannot be built, without its name.
-fn reason_of<'e>(effect: &'e Effect, item: &ChangeItem) -> &'e str {
-    let change = effect.changes.get(item.index);
-    change.map_or("", |change| BuildGap::of(&change.before, &change.after).reason)
+/// Why an application cannot be built, after its name; `None` if the gaps of the review tell all that.
+fn reason_of(effect: &Effect, item: &ChangeItem, context: ChangeContext<'_>) -> Option<Line> {
+    let change = effect.changes.get(item.index)?;
+    let gap = BuildGap::of(&change.before, &change.after);
+    let reasons = gap.reasons_beyond(context.build_notes);
+    if reasons.is_empty() {
+        return None;
+    }
+    let qualifier = if change.after.is_null() {
+        ", before this change: "
+    } else if gap.may_read_any_file() {
+        ", which may read any file: "
+    } else {
+        ": "
+    };
+    Some(vec![Span::text(qualifier), Span::prose(reasons.join("; "))])
 }

@@ -1,5 +1,6 @@
 //! Tests of `review`.
 
+mod everyday;
 mod first_line;
 mod hostile;
 mod html;

@@ -33,11 +33,11 @@ fn with_field(object: &mut Value, path: &[&str], value: Value) {
     *path.iter().fold(object, |inner, name| &mut inner[*name]) = value;
 }
 
-fn update(id: &str, before: Value, after: Value) -> Value {
+pub(super) fn update(id: &str, before: Value, after: Value) -> Value {
     change(id, json!(["update"]), "mutating", before, after)
 }
 
-fn plan(environment: &str, changes: &[Value]) -> PlanDocument {
+pub(super) fn plan(environment: &str, changes: &[Value]) -> PlanDocument {
     let mut plan = directory("edit", changes, &[]);
     plan["proposal"]["environment"] = json!(environment);
     plan["proposal"]["intent"]["summary"] = json!("");
@@ -50,13 +50,13 @@ fn draft<'p>(page: &Page<'p>) -> Page<'p> {
 }
 
 /// The text and the Markdown.
-fn print(plans: &[PlanDocument], context: ChangeContext<'_>) -> [String; 2] {
+pub(super) fn print(plans: &[PlanDocument], context: ChangeContext<'_>) -> [String; 2] {
     let pages: Vec<Page<'_>> = plans.iter().map(|plan| draft(&page(plan))).collect();
     let review = ChangeReview::new(&pages, context);
     [review.text(Style { width: 200, ..Style::default() }), review.markdown()]
 }
 
-fn text_of(changes: &[Value]) -> String {
+pub(super) fn text_of(changes: &[Value]) -> String {
     let [text, _] = print(&[plan("prod", changes)], ChangeContext::default());
     text
 }
@@ -296,7 +296,7 @@ fn a_hostile_plan_in_markdown_stays_in_its_items() {
     hostile::assert_stays_in_items(&text);
 }
 
-fn manifest(id: &str, metadata: Value, spec: Value) -> Value {
+pub(super) fn manifest(id: &str, metadata: Value, spec: Value) -> Value {
     let [_, kind, namespace, name] = id.split('/').collect::<Vec<_>>()[..] else { panic!("{id}") };
     let mut object = json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": spec});
     object["metadata"]["name"] = json!(name);
@@ -304,11 +304,11 @@ fn manifest(id: &str, metadata: Value, spec: Value) -> Value {
     object
 }
 
-fn create(id: &str, metadata: Value, spec: Value) -> Value {
+pub(super) fn create(id: &str, metadata: Value, spec: Value) -> Value {
     change(id, json!(["create"]), "additive", json!(null), manifest(id, metadata, spec))
 }
 
-fn delete(id: &str, metadata: Value, spec: Value) -> Value {
+pub(super) fn delete(id: &str, metadata: Value, spec: Value) -> Value {
     change(id, json!(["delete"]), "mutating", manifest(id, metadata, spec), json!(null))
 }
 

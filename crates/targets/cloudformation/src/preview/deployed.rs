@@ -16,7 +16,7 @@ use super::connection::{AccountConnection, AwsConnector};
 use super::desired::{self, NO_ECHO_PLACEHOLDER, STUCK_STATUSES};
 use super::error::ObserveError;
 use super::join_thread;
-use super::lost_text::{self, PLACEHOLDER};
+use super::lost_text::PLACEHOLDER;
 use super::mask::StackMasker;
 use crate::client::LiveStack;
 

@@ -1,0 +1,282 @@
+//! The first sentence of a review: its worst danger, or else its main change.
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::document::effect::{Certainty, Class};
+use countersign_manifest::document::json::text;
+
+use super::object::{Mark, ObjectChange};
+use super::places::PlanSet;
+use super::plan_changes::PlanChanges;
+use super::rows::Entry;
+use super::{group_by, new_object, refusals, renames};
+use crate::built::{self, VersionStep};
+use crate::field_change::FieldView;
+use crate::labels;
+use crate::span::{Line, Span};
+use crate::verb::Verb;
+use crate::version_change::{images_of_one_repository, is_version_or_size, short_version};
+
+/// A field with a longer label, or longer values, is left to its row.
+const MAX_FIELD_BYTES: usize = 32;
+
+/// The first sentence, without its place and full stop.
+pub(super) struct Opening {
+    pub(super) action: Line,
+    /// The action without the field that it names.
+    pub(super) brief_action: Option<Line>,
+    pub(super) plans: PlanSet,
+    /// The positions of the entries that it tells of.
+    pub(super) told: BTreeSet<usize>,
+}
+
+pub(super) fn plans_where(
+    plans: &[PlanChanges<'_>],
+    holds: impl Fn(&PlanChanges<'_>) -> bool,
+) -> PlanSet {
+    plans.iter().enumerate().filter(|(_, plan)| holds(plan)).map(|(position, _)| position).collect()
+}
+
+/// The word for the worst danger, and the sentence about it. What will not apply has no effects, so
+/// only a loss of data in another object, or an outage in a plan that does apply, matters more.
+pub(super) fn danger(
+    plans: &[PlanChanges<'_>],
+    entries: &[&Entry<'_>],
+    error_count: usize,
+) -> Option<(String, Opening)> {
+    const REFUSAL: &str = "WILL NOT APPLY";
+    let position_where =
+        |holds: fn(&ObjectChange) -> bool| entries.iter().position(|entry| holds(entry.first));
+    let worst = match error_count {
+        0 => Some(0),
+        _ => {
+            let applying = plans_where(plans, |plan| plan.errors.is_empty());
+            entries.iter().position(|entry| {
+                let class = entry.first.description.risk.class;
+                (class == Class::DataLoss && !entry.first.is_refused)
+                    || (class == Class::Outage && !entry.plans.is_disjoint(&applying))
+            })
+        }
+    };
+    let Some(worst) = worst else {
+        let refused = entries.iter().enumerate().filter(|(_, entry)| entry.first.is_refused);
+        let mut told: BTreeSet<usize> = refused.map(|(position, _)| position).collect();
+        // The errors are about values or files, which any of the rows may come from.
+        if told.is_empty() {
+            let harmless = entries.iter().enumerate();
+            let harmless =
+                harmless.filter(|(_, entry)| !entry.first.description.risk.is_dangerous());
+            told.extend(harmless.map(|(position, _)| position));
+        }
+        let action = refusals::summary(plans, error_count);
+        let plans = plans_where(plans, |plan| !plan.errors.is_empty());
+        return Some((REFUSAL.to_owned(), Opening { action, brief_action: None, plans, told }));
+    };
+
+    let object = entries.get(worst)?.first;
+    let risk = &object.description.risk;
+    let blocked = position_where(|object| object.description.risk.is_blocked);
+    let (word, position) = match (risk.word.filter(|_| risk.class >= Class::Outage), blocked) {
+        _ if risk.class == Class::Outage && object.change.certainty == Certainty::Possible => {
+            ("OUTAGE (possible)".to_owned(), worst)
+        }
+        (Some(word), _) => (word.to_owned(), worst),
+        (None, Some(blocked)) => (REFUSAL.to_owned(), blocked),
+        (None, None) => (labels::flag_name(labels::grave_flag(&risk.flags)?).to_uppercase(), worst),
+    };
+    Some((word, about_one(position, entries)?))
+}
+
+/// `chart argo-cd 9.5.0 -> 9.7.1`, if exactly one chart or base gets another version.
+pub(super) fn chart_upgrade(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<Opening> {
+    let mut steps = Vec::new();
+    for (position, plan) in plans.iter().enumerate() {
+        match built::version_step(&plan.page.plan.effect) {
+            Some(VersionStep { noun, name, old, new }) => {
+                steps.push(((noun, name, old, new), position))
+            }
+            None => steps
+                .extend(plan.objects.iter().filter_map(chart_step).map(|step| (step, position))),
+        }
+    }
+    let [((noun, name, old, new), plans)] = <[_; 1]>::try_from(group_by(steps)).ok()?;
+    let action =
+        [vec![Span::text(format!("{noun} ")), Span::name(name)], old_to_new(old, new)].concat();
+    // The sentence does not say which objects are the chart's, so it counts none as others.
+    Some(Opening {
+        action,
+        brief_action: None,
+        plans: PlanSet::from_iter(plans),
+        told: (0..entries.len()).collect(),
+    })
+}
+
+/// The chart and its two versions, from the label `helm.sh/chart: NAME-VERSION`.
+fn chart_step(object: &ObjectChange) -> Option<(&'static str, &str, &str, &str)> {
+    let [old, new] = [&object.change.before, &object.change.after].map(|side| {
+        let label = text(side, "/metadata/labels/helm.sh~1chart");
+        let mut splits = label
+            .match_indices('-')
+            .filter_map(|(dash, _)| label.get(..dash).zip(label.get(dash + 1..)));
+        splits.find(|(_, version)| is_version_or_size(version) && version.contains('.'))
+    });
+    let ((name, old), (new_name, new)) = old.zip(new)?;
+    (name == new_name && old != new).then_some(("chart", name, old, new))
+}
+
+/// `image web 1.4 -> 1.5`, or `3 images change`.
+pub(super) fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
+    let mut uses = Vec::new();
+    for (position, entry) in entries.iter().enumerate() {
+        let fields = entry.first.description.fields();
+        let images = fields
+            .filter(|field| field.is_image() && field.before.is_some() && field.after.is_some());
+        uses.extend(images.map(|field| (field, position, &entry.plans)));
+    }
+    let told: BTreeSet<usize> = uses.iter().map(|(_, position, _)| *position).collect();
+    // A tag in the values of a release is the same change as the image that it renders.
+    let is_rendered = |position: usize| {
+        entries.get(position).is_some_and(|entry| !built::is_application(&entry.id))
+    };
+    if uses.iter().any(|(_, position, _)| is_rendered(*position)) {
+        uses.retain(|(_, position, _)| is_rendered(*position));
+    }
+    let (first, ..) = uses.first()?;
+    let distinct: BTreeSet<_> =
+        uses.iter().map(|(field, ..)| (&field.before, &field.after)).collect();
+    let names: BTreeSet<_> = uses
+        .iter()
+        .map(|(field, ..)| images_of_one_repository(field).map(|[old, _]| old.program()))
+        .collect();
+    let action = match (images_of_one_repository(first), distinct.len()) {
+        (Some([old, new]), 1) => {
+            let name = vec![Span::text("image "), Span::name(old.program())];
+            match old.tag.map(short_version).zip(new.tag.map(short_version)) {
+                Some((old, new)) if old != new && old.len().max(new.len()) <= MAX_FIELD_BYTES => {
+                    [name, old_to_new(&old, &new)].concat()
+                }
+                Some(_) | None => [name, vec![Span::text(" changes")]].concat(),
+            }
+        }
+        (Some([old, _]), _) if names.len() == 1 => {
+            vec![Span::text("image "), Span::name(old.program()), Span::text(" changes")]
+        }
+        (None, 1) => return None,
+        // A tag in the values of a chart is not counted, so the count would pass for too much.
+        _ if entries.iter().any(|entry| has_uncounted_tag(entry.first)) => return None,
+        (_, count) => vec![Span::text(format!("{count} images change"))],
+    };
+    let plans = uses.iter().flat_map(|(.., plans)| plans.iter().copied()).collect();
+    Some(Opening { action, brief_action: None, plans, told })
+}
+
+/// Whether an image changes in a document that is a text of the object.
+fn has_uncounted_tag(object: &ObjectChange) -> bool {
+    let mut fields = object.description.fields();
+    fields.any(|field| {
+        !field.is_image() && [".image", ".tag"].iter().any(|end| field.label.ends_with(end))
+    })
+}
+
+/// What happens to one object: `deletes Service shop/web`.
+pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Opening> {
+    let entry = entries.get(position)?;
+    let object = entry.first;
+    let mut name = vec![Span::Object(entry.id.clone())];
+    let is_lost = matches!(object.description.mark, Mark::Delete | Mark::Replace);
+    if let Some(size) = new_object::claimed_size(&object.change).filter(|_| is_lost) {
+        name.extend([Span::text(" ("), Span::name(size), Span::text(")")]);
+    }
+    // Objects that change alike share a row, and a sentence.
+    let mut told = BTreeSet::from([position]);
+    if object.renamed_to.is_none() {
+        let is_alike = |other: &Entry<'_>| {
+            (&other.plans, &other.first.story) == (&entry.plans, &object.story)
+                && other.first.renamed_to.is_none()
+                && other.first.description == object.description
+        };
+        told.extend(
+            entries.iter().enumerate().filter(|(_, other)| is_alike(other)).map(|(at, _)| at),
+        );
+    }
+    if let more @ 1.. = told.len() - 1 {
+        name.push(Span::text(format!(" and {more} more")));
+    }
+    let with_verb = |verb: &str| [vec![Span::text(verb)], name.clone()].concat();
+    let story = object.story.as_ref().map(|story| {
+        built::action(story, object.description.verb, object.description.risk.class, &name)
+    });
+
+    let is_update = story.is_none() && object.description.verb == Verb::Update;
+    let action = match (story, &object.renamed_to, object.description.verb) {
+        (Some(action), ..) => lowercase_verb(action),
+        (_, Some(new), _) if new.name == object.id.name => [
+            with_verb("recreates "),
+            vec![Span::text(" in namespace "), Span::name(&new.namespace)],
+        ]
+        .concat(),
+        (_, Some(new), _) if object.description.risk.class >= Class::Outage => {
+            let is_renamed = |position: &usize| {
+                entries.get(*position).is_some_and(|other| other.first.renamed_to.is_some())
+            };
+            told.extend((0..entries.len()).filter(is_renamed));
+            let (old, new) = renames::changed_part(&object.id.name, &new.name);
+            let renaming =
+                vec![Span::text("renaming "), Span::name(old), Span::text(" to "), Span::name(new)];
+            [renaming, with_verb(" deletes ")].concat()
+        }
+        (_, Some(_), _) => with_verb("replaces "),
+        (_, None, Verb::Update) => update(object, &name).unwrap_or_else(|| with_verb("changes ")),
+        (_, None, Verb::Keep) => with_verb("affects "),
+        (_, None, verb) => with_verb(&format!("{}s ", verb.word())),
+    };
+    let brief_action = is_update.then(|| with_verb("changes "));
+    Some(Opening { action, brief_action, plans: entry.plans.clone(), told })
+}
+
+/// Names the only field that changes, if it is short.
+fn update(object: &ObjectChange, name: &Line) -> Option<Line> {
+    let fields: Vec<&FieldView> = object.description.fields().collect();
+    let [field] = fields.as_slice() else { return None };
+    let label = short_label(&field.label)?;
+    let around = |verb: &str, preposition: &str| {
+        [vec![Span::text(verb), Span::name(label), Span::text(preposition)], name.clone()].concat()
+    };
+    Some(match (field.before.as_deref(), field.after.as_deref()) {
+        (Some(old), Some(new)) if is_version_or_size(old) && is_version_or_size(new) => {
+            let start = match field.label.as_str() {
+                "replicas" => [vec![Span::text("scales ")], name.clone()].concat(),
+                _ => around("changes ", " of "),
+            };
+            [
+                start,
+                vec![Span::text(" from "), Span::name(old), Span::text(" to "), Span::name(new)],
+            ]
+            .concat()
+        }
+        (None, _) => around("adds ", " to "),
+        (_, None) => around("removes ", " from "),
+        (Some(_), Some(_)) => around("changes ", " of "),
+    })
+}
+
+/// A long label is cut to its last two members, such as `image.tag`.
+fn short_label(label: &str) -> Option<&str> {
+    if label.len() <= MAX_FIELD_BYTES {
+        return Some(label).filter(|label| !label.is_empty());
+    }
+    let (dot, _) = label.rmatch_indices('.').nth(1)?;
+    let end = label.get(dot + 1..)?;
+    (end.len() <= MAX_FIELD_BYTES && !end.contains(['[', ']'])).then_some(end)
+}
+
+fn old_to_new(old: &str, new: &str) -> Line {
+    vec![Span::text(" "), Span::name(old), Span::text(" -> "), Span::name(new)]
+}
+
+fn lowercase_verb(mut line: Line) -> Line {
+    if let Some(Span::Text(words)) = line.first_mut() {
+        words.get_mut(..1).into_iter().for_each(str::make_ascii_lowercase);
+    }
+    line
+}

@@ -1,0 +1,187 @@
+//! The review of everyday edits says each thing once, and nothing that is false.
+
+use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceKind};
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::source_diff::{SourceText, hunks};
+use countersign_project::custody::masked::Masker;
+use countersign_project::secrets::declared::DeclaredSecrets;
+use countersign_review::{ChangeContext, Detail};
+use insta::assert_snapshot;
+use serde_json::{Value, json};
+
+use super::plans::change;
+use super::whole_change::{create, plan, print, text_of, update};
+
+fn edit(path: &str, before: &str, after: &str) -> SourceEdit {
+    let side = |text| SourceText { text, secrets: &[] };
+    SourceEdit {
+        path: path.to_owned(),
+        before: Some(SourceKind::File),
+        after: Some(SourceKind::File),
+        content: SourceContent::PlacedHunks(hunks(side(before), side(after), 2)),
+    }
+}
+
+fn with_edits(mut plan: PlanDocument, edits: &[SourceEdit]) -> [PlanDocument; 1] {
+    plan.proposal.sources = edits.to_vec();
+    [plan]
+}
+
+fn pod(spec: Value) -> Value {
+    json!({"spec": {"template": {"spec": spec}}})
+}
+
+fn new_image(id: &str, old: &str, new: &str) -> Value {
+    let running = |tag: &str| {
+        pod(
+            json!({"containers": [{"name": "main", "image": format!("registry.example/web:{tag}")}]}),
+        )
+    };
+    update(id, running(old), running(new))
+}
+
+/// A generated ConfigMap gets another size, and a release follows it.
+fn regenerate(old: &str, new: &str, class: &str) -> [Value; 3] {
+    let settings =
+        |name: &str, size: &str| json!({"metadata": {"name": name}, "data": {"size": size}});
+    let release = |name: &str| json!({"spec": {"valuesFrom": [{"kind": "ConfigMap", "name": name, "valuesKey": "a"}, {"kind": "ConfigMap", "name": name, "valuesKey": "b"}]}});
+    let id = |name: &str| format!("/ConfigMap/shop/{name}");
+    [
+        change(&id(old), json!(["delete"]), class, settings(old, "small"), json!(null)),
+        change(&id(new), json!(["create"]), "additive", json!(null), settings(new, "large")),
+        update("helm.toolkit.fluxcd.io/HelmRelease/shop/web", release(old), release(new)),
+    ]
+}
+
+#[test]
+fn a_generated_name_is_one_update_in_all_environments() {
+    let plans = [
+        plan("dev", &regenerate("values-7b4mkh2c6t", "values-g9c8fd5m24", "mutating")),
+        plan("prod", &regenerate("values-kbdb459b49", "values-4f6f6cg26b", "mutating")),
+    ];
+    let [text, _] = print(&plans, ChangeContext::default());
+    assert_snapshot!(text);
+    let [full, _] =
+        print(&plans, ChangeContext { detail: Detail::Full, ..ChangeContext::default() });
+    assert!(full.contains("values-7b4mkh2c6t -> values-g9c8fd5m24"), "{full}");
+
+    let needed = text_of(&regenerate("values-7b4mkh2c6t", "values-g9c8fd5m24", "outage"));
+    assert!(needed.starts_with("OUTAGE") && needed.contains("valuesFrom[0].name"), "{needed}");
+}
+
+#[test]
+fn one_image_tag_is_one_line_of_a_comment() {
+    let release = |tag: &str| json!({"spec": {"values": {"image": {"tag": tag}}}});
+    let workloads =
+        ["apps/Deployment/shop/web", "apps/StatefulSet/shop/db", "batch/Job/shop/migrate"];
+    let mut prod = workloads.map(|id| new_image(id, "1.41.0", "1.42.0")).to_vec();
+    let dev = prod.clone();
+    prod.push(new_image("apps/Deployment/shop/canary", "1.41.0", "1.42.0"));
+    prod.push(update(
+        "helm.toolkit.fluxcd.io/HelmRelease/shop/web",
+        release("1.41.0"),
+        release("1.42.0"),
+    ));
+    let [_, comment] = print(&[plan("dev", &dev), plan("prod", &prod)], ChangeContext::default());
+    assert_eq!(comment.lines().filter(|line| line.trim_start().starts_with("- ")).count(), 1);
+    assert_snapshot!(comment);
+}
+
+#[test]
+fn the_comment_folds_no_cause_of_a_class_and_no_command() {
+    let fields =
+        |value: u32| -> Value { (0..20).map(|n| (format!("a{n:02}"), json!(value))).collect() };
+    let comment =
+        |change: Value| print(&[plan("prod", &[change])], ChangeContext::default())[1].clone();
+    let mut restarted = update("example.com/Queue/shop/web", fields(1), fields(2));
+    assert!(comment(restarted.clone()).contains("<details>"));
+    restarted["class"] = json!("disruptive");
+    assert!(!comment(restarted).contains("<details>"));
+
+    let mut spec = fields(1);
+    spec["command"] = json!(["erase"]);
+    let new = comment(create("example.com/Queue/shop/web", json!({}), spec));
+    assert!(new.split_once("<details>").unwrap().0.contains("erase"), "{new}");
+}
+
+#[test]
+fn a_commit_as_a_tag_is_shortened_unless_two_begin_alike() {
+    let commit = |start: &str, end: &str| format!("{start}{}{end}", "0".repeat(38));
+    let text =
+        text_of(&[new_image("apps/Deployment/shop/web", &commit("a", "1"), &commit("b", "1"))]);
+    assert!(text.starts_with("Image web a00000000000... -> b00000000000... in prod."), "{text}");
+    let text =
+        text_of(&[new_image("apps/Deployment/shop/web", &commit("a", "1"), &commit("a", "2"))]);
+    assert!(text.contains(&commit("a", "2")), "{text}");
+}
+
+#[test]
+fn the_permissions_of_a_file_are_octal_and_a_placeholder_is_explained() {
+    let volume = |mode: u32, server: &str| {
+        pod(json!({"volumes": [{"name": "key", "defaultMode": mode, "server": server}]}))
+    };
+    let text = text_of(&[update(
+        "apps/Deployment/shop/web",
+        volume(0o400, "a"),
+        volume(0o444, "unknown--server"),
+    )]);
+    assert!(text.contains("0400 -> 0444") && text.contains("`unknown--...` stands for"), "{text}");
+}
+
+#[test]
+fn the_first_line_fits_and_names_a_namespace_of_production() {
+    let ports = |ports: Value| json!({"spec": {"egress": {"toPorts": ports}}});
+    let id = "networking.example.com/ExternalNetworkPolicy/build-runners/build-runner-restrictions";
+    let text = text_of(&[update(id, ports(json!({})), ports(json!({"plainHttpTraffic": 80})))]);
+    let first = text.lines().next().unwrap();
+    assert!(first.len() <= 100 && first.contains("build-runner-restrictions"), "{first}");
+
+    let changes = ["shop-dev", "shop-prod"]
+        .map(|namespace| new_image(&format!("apps/Deployment/{namespace}/web"), "1", "2"));
+    let guessed = ChangeContext { environments_are_guessed: true, ..ChangeContext::default() };
+    let [text, _] = print(&[plan("prod", &changes)], guessed);
+    assert!(text.starts_with("Image web 1 -> 2. Reaches namespace shop-prod."), "{text}");
+}
+
+#[test]
+fn an_edit_that_was_not_rendered_leads_with_its_version_and_has_a_true_place() {
+    let values = |tag: &str| {
+        format!("web:\n  labels:\n    a: b\n    c: d\n    e: f\n  tag: \"{tag}@sha256:00\"\n")
+    };
+    let edits = [edit("values.yaml", &values("1.4.0"), &values("1.5.0"))];
+    let context = ChangeContext {
+        subject: "the edits",
+        unplanned_edits: &edits,
+        gap_summary: Some("1 file was not understood."),
+        ..ChangeContext::default()
+    };
+    let [text, _] = print(&[], context);
+    assert!(text.lines().next().unwrap().ends_with(" Sets version 1.5.0."), "{text}");
+    assert!(text.contains("@@ web\n"), "{text}");
+}
+
+#[test]
+fn comments_are_not_spliced_and_not_repeated() {
+    let after =
+        "# first\n# remark\na: 1\n# second remark\nsize: large\nkey: (secret 1) # was hunter2\n";
+    let edits =
+        ["a.yaml", "b.yaml"].map(|path| edit(path, "a: 1\nsize: small\nkey: (secret 1)\n", after));
+    let sized = |size: &str| json!({"data": {"size": size}});
+    let plan = plan("prod", &[update("/ConfigMap/shop/web", sized("small"), sized("large"))]);
+    let [text, _] = print(&with_edits(plan, &edits), ChangeContext::default());
+    assert!(text.contains("Comment in a.yaml, b.yaml: \"first remark … second remark\""), "{text}");
+    assert!(!text.contains("hunter2"), "{text}");
+}
+
+#[test]
+fn a_withheld_file_of_values_has_no_diff_that_leaves_the_machine() {
+    let mut declared = DeclaredSecrets::default();
+    declared.withhold(vec!["chart/values.yaml".to_owned()]);
+    let masker = Masker::with_secrets([]).with_declared(declared);
+    let edits = [edit("project/chart/values.yaml", "pin: CANARY1\n", "pin: CANARY2\n")];
+    let context = ChangeContext { unplanned_edits: &edits, ..ChangeContext::default() };
+    assert!(print(&[], context)[0].contains("CANARY2"));
+    for printed in print(&[], ChangeContext { masker: Some(&masker), ..context }) {
+        assert!(printed.contains("(hidden, new)") && !printed.contains("CANARY"), "{printed}");
+    }
+}
