@@ -3,7 +3,6 @@
 //! The build writes it into the files that the check compares, so a plan cannot claim it: as
 //! `records`, which are objects that no cluster has, and as `marks`, which are annotations.
 
-pub mod gap;
 mod guesses;
 mod left_behind;
 pub mod marks;
@@ -19,6 +18,9 @@ use countersign_risk::objects::class;
 use serde_json::Value;
 
 use self::marks::{Cause, Listed};
+
+/// Starts the placeholder for a value that only the cluster has. It is valid in names and labels.
+pub const UNKNOWN_VALUE: &str = "unknown--";
 
 /// Starts the placeholder for a field that a chart renders differently each time.
 pub const VARYING_VALUE: &str = "unknown--varies-";

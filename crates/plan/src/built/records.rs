@@ -1,13 +1,13 @@
 //! The objects by which a build describes itself. No cluster has them.
 
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Class, Flag};
 use countersign_risk::objects::assessment::{Assessment, ChangeView};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::gap::{BuildGap, GapCause};
 use super::{assessment, reason};
 use crate::check::source::effect_unknown;
 
@@ -25,7 +25,7 @@ pub enum Record {
     BuildInputs,
     /// Binds what an application downloads.
     RemoteSources,
-    /// Lists the keys in the values of a chart that no template reads.
+    /// Only in plans of earlier releases: see [`is_unbinding_file`].
     UnusedValues,
 }
 
@@ -41,6 +41,12 @@ impl Record {
             _ => None,
         }
     }
+}
+
+/// Whether a built file is an `UnusedValues`. It lists ignored values of a chart for a warning, and binds
+/// nothing. No build makes one, so it is left out where a plan or the ledger is compared with a build.
+pub fn is_unbinding_file(path: &str) -> bool {
+    path.starts_with("_cluster/unusedvalues.countersign.invalid-")
 }
 
 /// A cause of an unknown effect that has a next step of its own. The member `cause` of the record.

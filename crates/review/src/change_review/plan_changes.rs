@@ -7,7 +7,7 @@ use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP};
 use countersign_manifest::parallel;
-use countersign_plan::built::{is_varying, marks, secrets};
+use countersign_plan::built::{UNKNOWN_VALUE, VARYING_VALUE, is_varying, marks, secrets};
 use countersign_risk::objects::assessment::Assessment;
 use countersign_risk::objects::object_fields::annotation;
 
@@ -24,6 +24,7 @@ use crate::lost_comments::{self, LostComments};
 use crate::masking::PageMasker;
 use crate::span::{Line, Span, comma_list};
 use crate::text_diff::FileDiff;
+use crate::verb::Verb;
 use crate::{
     Detail, DraftOf, Page, change_notes, module_code, notes, readiness, source_diffs, tracking,
     view_model, ways_on,
@@ -137,8 +138,9 @@ impl Describer<'_> {
         let change = self.shown_change(original);
 
         let (mut parts, omitted) = self.content(item, &change);
+        let compared = secrets::comparison(&self.page.plan.effect, original);
         let has_varying_values = self.drop_varying_fields(original, &mut parts)
-            || !secrets::varying_keys(&original.before, &original.after).is_empty();
+            || compared.is_some_and(|secret| !secret.varying_keys.is_empty());
         let unknown_values = self.unknown_values(&change, &parts);
         parts.extend(unknown_values.map(Part::Note));
         parts.extend(self.secret_note(original).map(Part::Note));
@@ -173,7 +175,7 @@ impl Describer<'_> {
             description.effects.insert(0, vec![Span::text(refusal)]);
         } else if item.is_refused {
             description.drop_effects();
-        } else if has_varying_values && item.verb == "update" && description.parts.is_empty() {
+        } else if has_varying_values && item.verb == Verb::Update && description.parts.is_empty() {
             if description.restart != Restart::None || item.class >= Class::Outage {
                 let note = "It has values that are not compared.";
                 description.parts.push(Part::Note(vec![Span::text(note)]));
@@ -181,7 +183,7 @@ impl Describer<'_> {
                 // The rules have taken two placeholders for a change.
                 description.effects.clear();
                 description.risk.flags.remove(&Flag::Irreversible);
-                description.verb = if omitted.is_empty() { "keep" } else { "update" };
+                description.verb = if omitted.is_empty() { Verb::Keep } else { Verb::Update };
             }
         }
         Some(ObjectChange {
@@ -231,7 +233,7 @@ impl Describer<'_> {
         let mut omitted = Omitted::new();
         let fields = if let Some(path) = edited_file::path_of(&change.id) {
             return (vec![self.file_diff(&path)], omitted);
-        } else if built::has_no_text(effect, change) || item.verb == "unbuilt" {
+        } else if built::has_no_text(effect, change) || item.verb == Verb::Unbuilt {
             Vec::new()
         } else if change.id.group == MODULE_GROUP && change.id.kind == CHECK {
             new_object::problems_of_check(change)
@@ -311,12 +313,13 @@ impl Describer<'_> {
         change_notes::unknown_values(change, &fields, self.context.detail)
     }
 
-    /// A built Secret has only a digest of its values. In a plan, that also covers its other fields.
+    /// A built Secret has only a digest, which also covers its other fields.
     fn secret_note(&self, change: &Change) -> Option<Line> {
         let Change { before, after, .. } = change;
-        // A manifest could have the annotations of a preview, so they count only where nobody signs.
-        let values_differ = self.page.draft.and_then(|_| secrets::values_differ(before, after));
-        if !values_differ.unwrap_or_else(|| secrets::may_differ(before, after)) {
+        let compared = secrets::comparison(&self.page.plan.effect, change);
+        if !secrets::may_differ(before, after)
+            || compared.is_some_and(|secret| !secret.values_differ)
+        {
             return None;
         }
         // Only Countersign's reader of given files writes a digest for each key.
@@ -326,9 +329,8 @@ impl Describer<'_> {
         } else {
             let mut keys = secrets::kept_keys(before, after);
             let mut other_causes = changed_fields(&self.shown_change(change));
-            if values_differ.is_some() {
-                let varying = secrets::varying_keys(before, after);
-                keys.retain(|key| !varying.contains(key));
+            if let Some(secret) = compared {
+                keys.retain(|key| !secret.varying_keys.contains(key));
                 other_causes.retain(|field| !field.path.as_str().starts_with("/metadata/"));
             }
             let lead = match other_causes.is_empty() {
@@ -386,6 +388,13 @@ fn plan_notes(
         let names = comma_list(&varying, context.detail, |object| Span::Object(object.id.clone()));
         let start = vec![Span::text("Values that are random or looked up are not compared: ")];
         lines.push([start, names].concat());
+    }
+    let fields = objects.iter().flat_map(|object| object.description.fields());
+    let mut values = fields.flat_map(|field| field.before.iter().chain(&field.after));
+    if values.any(|value| value.contains(UNKNOWN_VALUE) && !value.contains(VARYING_VALUE)) {
+        let placeholder = Span::Command(format!("{UNKNOWN_VALUE}..."));
+        let meaning = Span::text(" stands for a value that is encrypted or only in the cluster.");
+        lines.push(vec![placeholder, meaning]);
     }
     // A build that shows no change does not prove that there is none.
     if effect.changes.iter().all(|change| built::is_bookkeeping(effect, change)) {

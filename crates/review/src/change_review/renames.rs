@@ -1,23 +1,26 @@
-//! Pairs a deletion and a creation that are nearly equal into a rename.
+//! Pairs a deletion and a creation that are nearly equal into a rename, and the two generations of a
+//! generated ConfigMap or Secret into an update.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use countersign_core::document::ids::ResourceId;
-use countersign_manifest::document::effect::{Change, Step};
+use countersign_core::collect::CollectMap as _;
+use countersign_core::document::ids::{IdParts, Pointer, ResourceId};
+use countersign_manifest::document::effect::{Change, Class, Step};
+use countersign_manifest::document::json::walk_with_pointers;
+use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
 use super::object::{Mark, ObjectChange, Part};
 use super::plan_changes::Describer;
 use crate::field_change::FieldView;
 use crate::span::Span;
+use crate::verb::Verb;
 
 /// The share of their values that two objects must have in common, in percent.
 const MIN_SIMILARITY: usize = 70;
 /// With more pairs to compare than this, none are.
 const MAX_COMPARISONS: usize = 10_000;
-/// The length of the digest that Kustomize appends to the name of a generated object.
-const NAME_DIGEST_LENGTH: usize = 10;
 
 /// The labels that repeat the name of an application, as a path spells them.
 const NAME_LABELS: [&str; 5] = [
@@ -75,7 +78,7 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
     let mut slots: Vec<Option<ObjectChange>> = objects.into_iter().map(Some).collect();
     for (_, old_position, new_position) in candidates {
         if let Ok([Some(old), new_slot]) = slots.get_disjoint_mut([old_position, new_position])
-            && old.renamed_to.is_none()
+            && old.description.mark == Mark::Delete
             && let Some(new) = new_slot.take()
         {
             merge(old, new, describer);
@@ -85,33 +88,14 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
 }
 
 /// The values of the one side of a manifest, by path, without those that identify it.
-fn values_of(change: &Change) -> Option<BTreeMap<String, &Value>> {
-    fn collect<'v>(path: String, value: &'v Value, found: &mut BTreeMap<String, &'v Value>) {
-        match value {
-            Value::Object(members) => {
-                members
-                    .iter()
-                    .for_each(|(name, member)| collect(format!("{path}/{name}"), member, found));
-            }
-            Value::Array(items) => {
-                items
-                    .iter()
-                    .enumerate()
-                    .for_each(|(index, item)| collect(format!("{path}/{index}"), item, found));
-            }
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-                found.insert(path, value);
-            }
-        }
-    }
+fn values_of(change: &Change) -> Option<BTreeMap<Pointer, &Value>> {
     let object = if change.after.is_null() { &change.before } else { &change.after };
     object.pointer("/metadata/name")?;
-    let mut found = BTreeMap::new();
-    collect(String::new(), object, &mut found);
-    found.retain(|path, _| {
-        !["/apiVersion", "/kind"].contains(&path.as_str()) && !path.starts_with("/metadata/")
-    });
-    Some(found)
+    let is_identity =
+        |path: &str| matches!(path, "/apiVersion" | "/kind") || path.starts_with("/metadata/");
+    let scalars =
+        walk_with_pointers(object).filter(|(_, value)| !value.is_object() && !value.is_array());
+    Some(scalars.filter(|(path, _)| !is_identity(path.as_str())).collect_map())
 }
 
 struct Renaming<'r> {
@@ -121,11 +105,15 @@ struct Renaming<'r> {
 
 impl Renaming<'_> {
     /// In percent.
-    fn similarity(&self, old: &BTreeMap<String, &Value>, new: &BTreeMap<String, &Value>) -> usize {
-        if self.is_regenerated() {
+    fn similarity(
+        &self,
+        old: &BTreeMap<Pointer, &Value>,
+        new: &BTreeMap<Pointer, &Value>,
+    ) -> usize {
+        if self.generated_stem().is_some() {
             return 100;
         }
-        let is_alike = |(path, old_value): &(&String, &&Value)| match (old_value, new.get(*path)) {
+        let is_alike = |(path, old_value): &(&Pointer, &&Value)| match (old_value, new.get(*path)) {
             (Value::String(old_text), Some(Value::String(new_text))) => {
                 old_text == new_text || self.explains(old_text, new_text)
             }
@@ -137,15 +125,11 @@ impl Renaming<'_> {
         (100 * alike).checked_div(old.len().max(new.len())).unwrap_or(by_name)
     }
 
-    /// Whether the names differ only in the digest that Kustomize appends.
-    fn is_regenerated(&self) -> bool {
-        let stem = |id: &ResourceId| {
-            let (stem, digest) = id.name.rsplit_once('-')?;
-            (digest.len() == NAME_DIGEST_LENGTH).then(|| (id.namespace.clone(), stem.to_owned()))
-        };
-        matches!(self.old.kind.as_str(), "ConfigMap" | "Secret")
-            && stem(self.old).is_some()
-            && stem(self.old) == stem(self.new)
+    /// The common stem, if the names differ only in the hash that a generator appends.
+    fn generated_stem(&self) -> Option<&str> {
+        let stem = generated_stem(self.old)?;
+        (self.old.namespace == self.new.namespace && generated_stem(self.new) == Some(stem))
+            .then_some(stem)
     }
 
     fn common_words(&self) -> usize {
@@ -188,6 +172,9 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     if !describer.is_full() {
         parts.retain(|part| !matches!(part, Part::Field(field) if renaming.is_only_name(field)));
     }
+    // The risk rules have found that the old generation is not needed any more.
+    let is_update = old.description.risk.class <= Class::Mutating && !describer.is_full();
+    let stem = renaming.generated_stem().filter(|_| is_update).map(str::to_owned);
     // The values of a Secret are hidden, so they may differ too.
     if old.change.resource.is_secret() {
         parts.push(Part::Note(vec![Span::text("Hidden values may change.")]));
@@ -200,8 +187,16 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     let notes = description.parts.drain(..).chain(new.description.parts);
     parts.extend(notes.filter(|part| !matches!(part, Part::Field(_))));
     description.parts = parts;
-    description.mark = Mark::Replace;
-    description.verb = "rename";
+    if let Some(stem) = stem {
+        description.mark = Mark::Update;
+        description.verb = Verb::Update;
+        description.effects.clear();
+        old.id = IdParts { name: format!("{stem}-*"), ..IdParts::clone(&old.id) }.into();
+    } else {
+        description.mark = Mark::Replace;
+        description.verb = Verb::Rename;
+        old.renamed_to = Some(new.id);
+    }
     description.risk.flags.extend(new.description.risk.flags);
     description.risk.is_blocked |= new.description.risk.is_blocked;
     if new.description.risk.class > description.risk.class {
@@ -216,5 +211,4 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     old.is_unexamined |= new.is_unexamined;
     old.omitted = omitted;
     old.numbers.extend(new.numbers);
-    old.renamed_to = Some(new.id);
 }

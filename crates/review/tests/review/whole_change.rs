@@ -33,11 +33,11 @@ fn with_field(object: &mut Value, path: &[&str], value: Value) {
     *path.iter().fold(object, |inner, name| &mut inner[*name]) = value;
 }
 
-fn update(id: &str, before: Value, after: Value) -> Value {
+pub(super) fn update(id: &str, before: Value, after: Value) -> Value {
     change(id, json!(["update"]), "mutating", before, after)
 }
 
-fn plan(environment: &str, changes: &[Value]) -> PlanDocument {
+pub(super) fn plan(environment: &str, changes: &[Value]) -> PlanDocument {
     let mut plan = directory("edit", changes, &[]);
     plan["proposal"]["environment"] = json!(environment);
     plan["proposal"]["intent"]["summary"] = json!("");
@@ -50,13 +50,13 @@ fn draft<'p>(page: &Page<'p>) -> Page<'p> {
 }
 
 /// The text and the Markdown.
-fn print(plans: &[PlanDocument], context: ChangeContext<'_>) -> [String; 2] {
+pub(super) fn print(plans: &[PlanDocument], context: ChangeContext<'_>) -> [String; 2] {
     let pages: Vec<Page<'_>> = plans.iter().map(|plan| draft(&page(plan))).collect();
     let review = ChangeReview::new(&pages, context);
     [review.text(Style { width: 200, ..Style::default() }), review.markdown()]
 }
 
-fn text_of(changes: &[Value]) -> String {
+pub(super) fn text_of(changes: &[Value]) -> String {
     let [text, _] = print(&[plan("prod", changes)], ChangeContext::default());
     text
 }
@@ -296,7 +296,7 @@ fn a_hostile_plan_in_markdown_stays_in_its_items() {
     hostile::assert_stays_in_items(&text);
 }
 
-fn manifest(id: &str, metadata: Value, spec: Value) -> Value {
+pub(super) fn manifest(id: &str, metadata: Value, spec: Value) -> Value {
     let [_, kind, namespace, name] = id.split('/').collect::<Vec<_>>()[..] else { panic!("{id}") };
     let mut object = json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": spec});
     object["metadata"]["name"] = json!(name);
@@ -304,11 +304,11 @@ fn manifest(id: &str, metadata: Value, spec: Value) -> Value {
     object
 }
 
-fn create(id: &str, metadata: Value, spec: Value) -> Value {
+pub(super) fn create(id: &str, metadata: Value, spec: Value) -> Value {
     change(id, json!(["create"]), "additive", json!(null), manifest(id, metadata, spec))
 }
 
-fn delete(id: &str, metadata: Value, spec: Value) -> Value {
+pub(super) fn delete(id: &str, metadata: Value, spec: Value) -> Value {
     change(id, json!(["delete"]), "mutating", manifest(id, metadata, spec), json!(null))
 }
 
@@ -438,17 +438,20 @@ fn a_random_value_is_not_compared_and_no_other_value_passes_for_one() {
 }
 
 #[test]
-fn only_a_preview_can_say_that_the_values_of_a_secret_stay() {
+fn only_the_builds_can_say_that_the_values_of_a_secret_stay() {
     let secret = |version: &str| {
-        let annotations = json!({"countersign.invalid/digest": version, "countersign.invalid/values-digest": "same"});
+        let annotations = json!({"countersign.invalid/digest": version});
         let metadata = json!({"annotations": annotations, "labels": {"team": version}});
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"login": ""}})
     };
-    let changes = [update("/Secret/shop/mail", secret("a"), secret("b"))];
-    assert!(!text_of(&changes).contains("login"));
-    let saved = plan("prod", &changes);
-    let text = countersign_review::text_for_author(&[page(&saved)], Style::default(), None);
-    assert!(text.contains("Hidden values may change: login"), "{text}");
+    let review = |compared_with: &str| {
+        let mut saved = plan("prod", &[update("/Secret/shop/mail", secret("a"), secret("b"))]);
+        let same = json!([{"before": compared_with, "after": "b", "valuesDiffer": false, "varyingKeys": []}]);
+        saved.effect.compared_secrets = serde_json::from_value(same).unwrap();
+        countersign_review::text_for_author(&[page(&saved)], Style::default(), None)
+    };
+    assert!(!review("a").contains("login"));
+    assert!(review("another").contains("Hidden values may change: login"));
 }
 
 #[test]
