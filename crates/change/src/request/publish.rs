@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use countersign_project::attestations::changes_in;
 use countersign_project::files;
 use countersign_project::git::{
-    CommitAuthor, CreatedCommit, Edit, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate,
-    Remote, Repository,
+    CommitAuthor, CreatedCommit, Edit, NewCommit, ObjectId, RefName, RefUpdate, Remote, Repository,
+    UpdateError,
 };
 
 use super::WorkTree;
@@ -169,17 +169,12 @@ pub fn push_commit(
         return Err(RequestError::Moved(to.branch.short().to_owned()));
     }
     let update = RefUpdate { name: to.branch.clone(), expected, new: made.commit.clone() };
-    let refused = |why: String| RequestError::NotPushed(to.branch.short().to_owned(), why);
-    let pushed = repository.push(&to.remote, &[update], false);
-    match pushed.map_err(|error| refused(countersign_core::error_chain::to_line(&error)))?.pop() {
-        Some(RefPushStatus::Accepted) => {}
-        Some(RefPushStatus::Moved) => {
-            return Err(RequestError::Moved(to.branch.short().to_owned()));
+    let branch = to.branch.short().to_owned();
+    match repository.update_remote_ref(&to.remote, update) {
+        Ok(()) => Ok(made),
+        Err(UpdateError::Moved) => Err(RequestError::Moved(branch)),
+        Err(UpdateError::Contended(why) | UpdateError::Failed(why)) => {
+            Err(RequestError::NotPushed(branch, why))
         }
-        Some(RefPushStatus::Refused(why) | RefPushStatus::Contended(why)) => {
-            return Err(refused(why));
-        }
-        Some(RefPushStatus::Aborted) | None => return Err(refused("no reason given".to_owned())),
     }
-    Ok(made)
 }

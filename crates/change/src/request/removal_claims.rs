@@ -8,9 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Label;
-use countersign_core::error_chain;
 use countersign_project::git::{
-    CommitAuthor, Edit, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate, Repository,
+    CommitAuthor, Edit, NewCommit, ObjectId, RefName, RefUpdate, Repository, UpdateError,
 };
 
 use super::{Destination, RemoteBranches, RequestError, WorkTree, is_plan_record, split_plan_path};
@@ -69,13 +68,12 @@ pub fn claim_removals(
         }
         let update =
             RefUpdate { name: name.clone(), expected, new: commit_claims(repository, &claims)? };
-        let refused = |why| RequestError::NotPushed(name.to_string(), why);
-        let pushed = repository.push(&to.remote, &[update], false);
-        match pushed.map_err(|error| refused(error_chain::to_line(&error)))?.pop() {
-            Some(RefPushStatus::Accepted) => return Ok(own),
-            Some(RefPushStatus::Refused(why)) => return Err(refused(why)),
-            Some(RefPushStatus::Moved | RefPushStatus::Contended(_) | RefPushStatus::Aborted)
-            | None => {}
+        match repository.update_remote_ref(&to.remote, update) {
+            Ok(()) => return Ok(own),
+            Err(UpdateError::Failed(why)) => {
+                return Err(RequestError::NotPushed(name.to_string(), why));
+            }
+            Err(UpdateError::Moved | UpdateError::Contended(_)) => {}
         }
     }
     Ok(Vec::new())

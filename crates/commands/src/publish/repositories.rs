@@ -11,7 +11,7 @@ use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
 use countersign_project::files::{Scratch, failpoints, open_or_create_folder};
 use countersign_project::git::{
-    Depth, GitError, ObjectId, RefName, RefPushStatus, RefUpdate, Refspec, Remote, Repository,
+    Depth, GitError, ObjectId, RefName, RefUpdate, Refspec, Remote, Repository,
 };
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -82,15 +82,10 @@ impl<'r> Repositories<'r> {
         let clone: Remote = format!("../../{CLONE}").parse()?;
         let name: RefName = PUBLISHED_REF.parse()?;
         let update = RefUpdate { name, expected: None, new: commit.clone() };
-        let cause = match self.repository().push(&clone, &[update], false).map(|mut all| all.pop())
-        {
-            Ok(Some(RefPushStatus::Accepted)) => return Ok(()),
-            Ok(_) => "Git did not accept the commit".to_owned(),
-            Err(error) => error_chain::to_line(&error),
-        };
+        let Err(cause) = self.repository().update_remote_ref(&clone, update) else { return Ok(()) };
         let message = format!("{} cannot be filled", folder.join(CLONE).display());
         Err(WorkflowError::new(Code::Error, message)
-            .because(cause)
+            .because(cause.to_string())
             .hint("delete it, and start again"))
     }
 
@@ -213,19 +208,12 @@ impl<'r> Repositories<'r> {
         }
         failpoints::step("publish: push");
         let update = RefUpdate { name: branch.clone(), expected, new: new.clone() };
-        let cause = match self.repository().push(to, &[update], false).map(|mut all| all.pop()) {
-            Ok(Some(RefPushStatus::Accepted)) => {
-                failpoints::step("publish: pushed");
-                return Ok(());
-            }
-            Ok(Some(RefPushStatus::Refused(why) | RefPushStatus::Contended(why))) => why,
-            Ok(Some(RefPushStatus::Moved | RefPushStatus::Aborted) | None) => {
-                "the branch has moved meanwhile".to_owned()
-            }
-            Err(error) => error_chain::to_line(&error),
+        let Err(cause) = self.repository().update_remote_ref(to, update) else {
+            failpoints::step("publish: pushed");
+            return Ok(());
         };
         Err(failed
-            .because(cause)
+            .because(cause.to_string())
             .hint("let this user push to that branch; the next round tries again"))
     }
 }

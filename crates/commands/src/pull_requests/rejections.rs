@@ -14,7 +14,7 @@ use countersign_gate::approval;
 use countersign_plan::in_change::digest_of_other_paths;
 use countersign_project::attestations::Attestations;
 use countersign_project::files::{self, line_endings::crlf_to_lf};
-use countersign_project::git::{CommitAuthor, Edit, NewCommit, RefName, RefPushStatus, RefUpdate};
+use countersign_project::git::{CommitAuthor, Edit, NewCommit, RefName, RefUpdate};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
@@ -54,20 +54,9 @@ impl<'t> RejectionCopies<'t> {
         let new = repository.commit(&NewCommit { parent: None, edits, author, message })?.commit;
         let expected = repository.remote_ref(&repository.default_remote()?, &name)?;
         let update = RefUpdate { name: name.clone(), expected, new };
-        match repository
-            .push(&repository.default_remote()?, &[update], false)
-            .map_err(WorkflowError::general)?
-            .pop()
-        {
-            Some(RefPushStatus::Accepted) => Ok(()),
-            Some(RefPushStatus::Refused(why)) => Err(
-                countersign_change::request::RequestError::RecordsNotPushed(name.to_string(), why)
-                    .into(),
-            ),
-            Some(_) | None => {
-                Err(WorkflowError::new(Code::Error, format!("origin did not take {name}")))
-            }
-        }
+        repository.update_remote_ref(&repository.default_remote()?, update).map_err(|error| {
+            RequestError::RecordsNotPushed(name.to_string(), error.to_string()).into()
+        })
     }
 
     /// Fails if the checkout lacks a rejection of its standing approvals, or of a plan that it has.

@@ -151,15 +151,8 @@ impl Repository {
         paths: &[String],
         scratch: &Scratch,
     ) -> Result<ObjectId, GitError> {
-        let index = scratch.path().join("index");
-        let read = GitCommand::new("git read-tree", &["read-tree", commit.as_str()]);
-        self.run(read.with_index(&index))?.into_stdout()?;
-        let input: String = paths.iter().flat_map(|path| [path, "\0"]).collect();
-        let arguments = ["update-index", "--add", "--remove", "-z", "--stdin"];
-        let update = GitCommand::new("git update-index", &arguments);
-        self.run(update.with_index(&index).stdin(input.into()))?.into_stdout()?;
-        let write = GitCommand::new("git write-tree", &["write-tree"]).with_index(&index);
-        self.run(write)?.into_text()?.trim_end().parse()
+        let input = paths.iter().flat_map(|path| [path, "\0"]).collect();
+        self.edit_tree(commit, &["--add", "--remove", "--stdin"], input, scratch)
     }
 
     /// Writes an unreferenced tree that differs from `tree` in the content of one file.
@@ -173,14 +166,26 @@ impl Repository {
         bytes: Vec<u8>,
         scratch: &Scratch,
     ) -> Result<ObjectId, GitError> {
-        let index = scratch.path().join("index");
         let store = GitCommand::new("git hash-object", &["hash-object", "-w", "--stdin"]);
         let blob = self.run(store.stdin(bytes))?.into_text()?;
+        let entry = format!("100644 {}\t{path}\0", blob.trim_end());
+        self.edit_tree(tree, &["--index-info"], entry, scratch)
+    }
+
+    /// Writes the tree that `git update-index` makes of `tree`, with these options and this input.
+    pub(super) fn edit_tree(
+        &self,
+        tree: &ObjectId,
+        options: &[&str],
+        input: String,
+        scratch: &Scratch,
+    ) -> Result<ObjectId, GitError> {
+        let index = scratch.path().join("index");
         let read = GitCommand::new("git read-tree", &["read-tree", tree.as_str()]);
         self.run(read.with_index(&index))?.into_stdout()?;
-        let entry = format!("100644 {}\t{path}\0", blob.trim_end());
-        let update = GitCommand::new("git update-index", &["update-index", "-z", "--index-info"]);
-        self.run(update.with_index(&index).stdin(entry.into()))?.into_stdout()?;
+        let arguments = [&["update-index", "-z"], options].concat();
+        let update = GitCommand::new("git update-index", &arguments);
+        self.run(update.with_index(&index).stdin(input.into()))?.into_stdout()?;
         let write = GitCommand::new("git write-tree", &["write-tree"]).with_index(&index);
         self.run(write)?.into_text()?.trim_end().parse()
     }

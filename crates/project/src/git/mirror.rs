@@ -53,13 +53,7 @@ impl Repository {
                 None => format!("0 {}\t{path}\0", self.null_id()),
             });
         }
-        let index = scratch.path().join("index");
-        let read = GitCommand::new("git read-tree", &["read-tree", tree.as_str()]);
-        self.run(read.with_index(&index))?.into_stdout()?;
-        let update = GitCommand::new("git update-index", &["update-index", "-z", "--index-info"]);
-        self.run(update.with_index(&index).stdin(entries.into()))?.into_stdout()?;
-        let write = GitCommand::new("git write-tree", &["write-tree"]).with_index(&index);
-        self.run(write)?.into_text()?.trim_end().parse()
+        self.edit_tree(tree, &["--index-info"], entries, scratch)
     }
 
     /// The YAML files of a commit or tree that contain one of `words`, each with its text.

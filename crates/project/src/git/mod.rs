@@ -47,7 +47,7 @@ pub use history::{AuthoredCommit, CommitSummary, DeletedFile};
 pub use name::{ObjectId, RefName, Remote};
 pub use object::{EntryKind, TreeEntry};
 pub use redact::redact_urls;
-pub use remote::{Depth, PushError, RefPushStatus, RefUpdate, Refspec};
+pub use remote::{Depth, PushError, RefPushStatus, RefUpdate, Refspec, UpdateError};
 pub use transport::HttpSettings;
 pub use walk::Commit;
 

@@ -36,6 +36,20 @@ pub enum RefPushStatus {
     Aborted,
 }
 
+/// Why a remote ref does not have its new value. Messages of the remote are untrusted text.
+#[derive(Debug, Error)]
+pub enum UpdateError {
+    /// It did not have the expected value.
+    #[error("somebody else has moved it meanwhile")]
+    Moved,
+    /// The remote failed to update it, possibly because of a concurrent push.
+    #[error("{0}")]
+    Contended(String),
+    /// The remote refused the update, or gave no answer.
+    #[error("{0}")]
+    Failed(String),
+}
+
 /// A push that produced no per-ref results.
 #[derive(Debug, Error)]
 pub enum PushError {
@@ -117,6 +131,22 @@ impl Repository {
             call = call.argument(format!("+{from}:{to}"));
         }
         self.run(call.with_login())?.into_stdout().map(|_| ())
+    }
+
+    /// Updates one remote ref, only if it has its expected value.
+    ///
+    /// # Errors
+    /// [`UpdateError`].
+    pub fn update_remote_ref(&self, remote: &Remote, update: RefUpdate) -> Result<(), UpdateError> {
+        match self.push(remote, &[update], false).map(|mut statuses| statuses.pop()) {
+            Ok(Some(RefPushStatus::Accepted)) => Ok(()),
+            Ok(Some(RefPushStatus::Moved | RefPushStatus::Aborted) | None) => {
+                Err(UpdateError::Moved)
+            }
+            Ok(Some(RefPushStatus::Contended(why))) => Err(UpdateError::Contended(why)),
+            Ok(Some(RefPushStatus::Refused(why))) => Err(UpdateError::Failed(why)),
+            Err(error) => Err(UpdateError::Failed(countersign_core::error_chain::to_line(&error))),
+        }
     }
 
     /// Updates each remote ref only if it has its expected value; with `atomic`, all or none.
