@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::{TextChange, config_at, protected_tip};
+use countersign_change::request::{TextChange, config_at, protected_tip, taken_names};
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::{SourceContent, SourceEdit};
 use countersign_gate::policy::live_text::StorablePlan;
@@ -57,7 +57,7 @@ impl PlanningContext<'_> {
         if !config_at(tree, &changes.before)?.is_some_and(|earlier| earlier.signs_changes()) {
             return Ok(false);
         }
-        if args.request_author.is_some() || !self.unmerged_changes(found).is_empty() {
+        if args.request_author.is_some() || self.has_own_change(found)? {
             return Ok(true);
         }
         // Whoever names plans addresses them one by one, and expects nothing else in `plans/`.
@@ -73,6 +73,17 @@ impl PlanningContext<'_> {
         let repository = tree.repository();
         let left_at = tree.base(Some(tip.as_str())).unwrap_or_else(|_| changes.before.clone());
         Ok(repository.merge_base(&left_at, &changes.before)?.is_none_or(|common| common == left_at))
+    }
+
+    /// Whether the branch has a change already. With an old commit as the base, those that were merged
+    /// since are new too, and belong to other pull requests.
+    fn has_own_change(&self, found: &EditsToPlan) -> Result<bool, WorkflowError> {
+        let changes = self.unmerged_changes(found);
+        if changes.is_empty() {
+            return Ok(false);
+        }
+        let merged = taken_names(&found.tree, None)?;
+        Ok(changes.iter().any(|change| !merged.contains(change.content().name.as_str())))
     }
 
     /// Writes the change of the `planned` plans and the `other_files`. One that still fits stays as it is,
