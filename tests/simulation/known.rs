@@ -17,12 +17,12 @@ pub(crate) struct StoredStory {
 }
 
 impl StoredStory {
-    /// The stories of a directory beside this file, by name.
+    /// The stories of a directory beside this file, by name. Git keeps no directory without files.
     pub(crate) fn read_all(directory: &str) -> Vec<Self> {
         let entries =
             std::fs::read_dir(format!("{}/tests/simulation/{directory}", crate::REPOSITORY));
         let mut stories: Vec<Self> =
-            entries.unwrap().map(|entry| Self::read(&entry.unwrap().path())).collect();
+            entries.into_iter().flatten().map(|entry| Self::read(&entry.unwrap().path())).collect();
         stories.sort_by(|first, second| first.name.cmp(&second.name));
         stories
     }

@@ -42,7 +42,7 @@ pub use approve::{
 pub use check::{PullRequestCheck, check_request};
 pub use drift::{DriftRequest, DriftState, FieldReport, ItemReport, TargetReport, drift};
 pub use evidence::{EvidenceRequest, evidence};
-pub use history::line_after;
+pub use history::{Landing, LandingFinder, RequestsOf};
 pub use plan::{
     AgentRequest, CreatedPlan, PlanOutcome, PlanRequest, PlanSource, SetRequest, StackRequest,
     no_edits_message, stray_files_message, unchanged_message,

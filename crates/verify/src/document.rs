@@ -323,10 +323,10 @@ impl Document {
         self.decisions.iter().any(|(_, said)| said.decision == Decision::Reject)
     }
 
-    /// Whether one of its decisions is given by a time, and has not expired then.
-    pub(crate) fn is_current(&self, time: Instant) -> bool {
+    /// Whether one of its decisions is given and not expired at some time of a period.
+    pub(crate) fn is_current_between(&self, since: Instant, until: Instant) -> bool {
         let mut decisions = self.decisions.iter().map(|(_, decision)| decision);
-        decisions.any(|one| time < one.expires_at && !approval::is_future_dated(one, time))
+        decisions.any(|said| since < said.expires_at && !approval::is_future_dated(said, until))
     }
 
     /// The quorum of an environment that has approved it, or else the signer of an emergency.

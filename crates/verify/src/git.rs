@@ -10,12 +10,13 @@ use countersign_core::document::source_edit::SourceKind;
 use countersign_core::instant::Instant;
 use thiserror::Error;
 
-use crate::path_change::Version;
+use crate::path_change::{PathChange, Version};
 
 /// The largest file that is read.
 pub const MAX_FILE_BYTES: u64 = 1 << 30;
 /// `git diff-tree` repeats a line that names no object, which shows where its answer ends.
 const END_OF_ANSWER: &str = "end\n";
+const READ_OBJECTS: [&str; 2] = ["cat-file", "--batch"];
 
 /// Why the repository cannot be read.
 #[derive(Debug, Error)]
@@ -116,7 +117,7 @@ impl Repository {
         let empty = run(&directory, "hash-object", &["-t", "tree", "--stdin"])?;
         Ok(Self {
             empty_tree: empty.trim_end().to_owned(),
-            objects: Conversation::start(&directory, &["cat-file", "--batch"])?,
+            objects: Conversation::start(&directory, &READ_OBJECTS)?,
             differences: Conversation::start(&directory, &comparison)?,
             last_comparison: Default::default(),
             directory,
@@ -230,6 +231,17 @@ impl Repository {
         self.differences(&self.empty_tree.clone(), tree)
     }
 
+    /// Both versions of a changed path.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn read_change(&mut self, difference: &Difference) -> Result<PathChange, GitError> {
+        let Difference { path, before, after } = difference;
+        let before = before.as_ref().map(|entry| self.read(entry)).transpose()?;
+        let after = after.as_ref().map(|entry| self.read(entry)).transpose()?;
+        Ok(PathChange { path: path.clone(), before, after })
+    }
+
     /// The content of an entry.
     ///
     /// # Errors
@@ -244,6 +256,8 @@ impl Repository {
         let size = header.trim_end().strip_prefix(&format!("{id} blob ")).ok_or_else(unusable)?;
         let size: u64 = size.parse().map_err(|_| unusable())?;
         if size > MAX_FILE_BYTES {
+            // A caller may go on, and the unread content must not pose as the next answer.
+            self.objects = Conversation::start(&self.directory, &READ_OBJECTS)?;
             return Err(GitError::TooLarge(id.clone()));
         }
         let mut bytes = Vec::new();

@@ -1,5 +1,7 @@
 //! The two versions of a changed path, and whether signed edits lead from one to the other.
 
+use std::collections::BTreeMap;
+
 use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceKind, SourceLine};
 
@@ -111,6 +113,11 @@ impl PathChange {
         let hides_lines = lines.any(|line| matches!(line, SourceLine::Hidden { .. }));
         self.texts().filter(|_| hides_lines).map(KnownLines::of).unwrap_or_default()
     }
+}
+
+/// Whether each of the diffs is all that happens to its path. `changes` are by their paths.
+pub fn are_diffs_of(diffs: &[SourceEdit], changes: &BTreeMap<String, PathChange>) -> bool {
+    diffs.iter().all(|diff| changes.get(&diff.path).is_some_and(|path| path.is_result_of(&[diff])))
 }
 
 /// The owners whose edits of one path keep them from fitting; none if they all fit together.

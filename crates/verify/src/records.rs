@@ -46,6 +46,11 @@ pub fn is_record(prefix: &str, path: &str) -> bool {
     split_standing_path(path).is_some_and(|(_, file)| file == TERMS_FILE || is_statement(file))
 }
 
+/// Whether a file in the directory of a document is an approval or a rejection.
+pub fn is_decision(file: &str) -> bool {
+    file.starts_with("approvals/")
+}
+
 fn is_statement(file: &str) -> bool {
     let Some(("approvals" | "receipts", name)) = file.split_once('/') else { return false };
     (name.ends_with(".json") || name.ends_with(".json.sig")) && !name.contains('/')

@@ -27,7 +27,7 @@ pub struct Report {
     /// The last commit of the branch.
     pub tip: String,
     /// The merges, oldest first.
-    pub merges: Vec<Merge>,
+    pub merges: Vec<JudgedMerge>,
     /// Where the walk ended early, because the rules were not known from there on.
     pub stopped: Option<Stop>,
     /// [`NOT_PROVED`].
@@ -36,7 +36,7 @@ pub struct Report {
 
 /// Consecutive commits that were judged as one change.
 #[derive(Clone, Debug, Serialize)]
-pub struct Merge {
+pub struct JudgedMerge {
     /// The last of them.
     pub commit: String,
     /// How many they are.
@@ -97,9 +97,15 @@ impl Report {
         }
     }
 
-    pub(crate) fn add(&mut self, merge: Merge) {
+    pub(crate) fn add(&mut self, merge: JudgedMerge) {
         self.passed &= merge.unsigned.is_empty();
         self.merges.push(merge);
+    }
+
+    /// How bad it is: whether it ends early, and how many merges fail.
+    pub(crate) fn faults(&self) -> (bool, usize) {
+        let failed = self.merges.iter().filter(|merge| !merge.unsigned.is_empty());
+        (self.stopped.is_some(), failed.count())
     }
 
     /// Says how the merges passed, unless a quorum has signed each in time.
@@ -168,7 +174,7 @@ impl fmt::Display for Report {
     }
 }
 
-impl fmt::Display for Merge {
+impl fmt::Display for JudgedMerge {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:.12}", self.commit)?;
         if self.commits > 1 {

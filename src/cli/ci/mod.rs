@@ -4,7 +4,6 @@ pub(super) mod comment;
 mod event;
 mod expire;
 mod merged;
-mod merges;
 mod output;
 mod pushes;
 mod request;

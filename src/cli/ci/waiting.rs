@@ -6,9 +6,9 @@
 
 use countersign_change::request::{RequestError, WorkTree, config_at};
 use countersign_commands::session::{checkout, masker};
+use countersign_commands::{Landing, LandingFinder, RequestsOf};
 use countersign_core::document::exit_code::Code;
-use countersign_core::error_chain;
-use countersign_project::git::{ObjectId, RefName, RefPushStatus, RefUpdate, Repository};
+use countersign_project::git::{ObjectId, RefName, RefUpdate, Repository};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_setup::host::Api;
@@ -16,7 +16,6 @@ use countersign_setup::pipeline::{Applier, find_applier, mark_commit};
 use countersign_terminal::session::Session;
 
 use super::event::CiEvent;
-use super::merges::{Merge, MergeFinder};
 use super::{GIT_TIMEOUT, MergedArgs, merged};
 
 /// Runs `ci merged`. Only a job of the pipeline that `ci setup` wrote looks for merges by itself.
@@ -34,7 +33,8 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
     }
     let tree = checkout::open(GIT_TIMEOUT, &session.workflow())?;
     let tip = tree.repository().head()?.ok_or(RequestError::Unborn)?;
-    let finder = MergeFinder::new(&tree, Api::of_job(session.context()));
+    let host = Api::of_job(session.context()).map(ask_host);
+    let finder = LandingFinder { tree: &tree, host, now: session.context().now() };
     if let Some(name) = &args.retry {
         return try_merge(&finder.named(name, &tip)?, &tree, args, session);
     }
@@ -46,7 +46,7 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
 }
 
 fn try_merge(
-    merge: &Merge,
+    merge: &Landing,
     tree: &WorkTree,
     args: &MergedArgs,
     session: &mut Session<'_, '_>,
@@ -58,13 +58,17 @@ fn try_merge(
     merged::run(Some(merge.base.as_str()), args, session)
 }
 
+fn ask_host(api: Api) -> RequestsOf {
+    Box::new(move |commit| Ok(api.merged_requests_of(commit)?))
+}
+
 /// A job of the protected branch, whose newest commit was `tip` when it was created.
 struct Job<'a> {
     tree: &'a WorkTree,
     tip: ObjectId,
     event: CiEvent,
     applier: Applier,
-    finder: MergeFinder<'a>,
+    finder: LandingFinder<'a>,
     args: &'a MergedArgs,
 }
 
@@ -121,15 +125,15 @@ impl Job<'_> {
     }
 
     /// The push that has started this job. The first push of a branch has no base, and is no merge.
-    fn pushed_merge(&self) -> Result<Option<Merge>, WorkflowError> {
+    fn pushed_merge(&self) -> Result<Option<Landing>, WorkflowError> {
         let Some(before) = &self.event.base else { return Ok(None) };
         let base = self.tree.repository().resolve_revision(before)?;
         let base = base.ok_or_else(|| RequestError::NoBase(before.clone()))?;
-        Ok(Some(Merge { base, last: self.tip.clone() }))
+        Ok(Some(Landing { base, last: self.tip.clone() }))
     }
 
     /// The mark, and the merges after it up to `end`, the oldest first.
-    fn find_waiting(&self, end: &ObjectId) -> Result<(Option<Mark>, Vec<Merge>), WorkflowError> {
+    fn find_waiting(&self, end: &ObjectId) -> Result<(Option<Mark>, Vec<Landing>), WorkflowError> {
         let repository = self.tree.repository();
         let Some(name) = &self.applier.mark else { return Ok((None, Vec::new())) };
         let mark = Mark::fetch(name.parse()?, repository)?;
@@ -184,19 +188,8 @@ impl Mark {
             expected: self.commit.clone(),
             new: commit.clone(),
         };
-        match repository
-            .push(&remote, &[update], false)
-            .map_err(|error| error_chain::to_line(&error))?
-            .pop()
-        {
-            Some(RefPushStatus::Accepted) => {
-                self.commit = Some(commit.clone());
-                Ok(())
-            }
-            Some(RefPushStatus::Refused(why) | RefPushStatus::Contended(why)) => Err(why),
-            Some(RefPushStatus::Moved | RefPushStatus::Aborted) | None => {
-                Err("another job has moved it".to_owned())
-            }
-        }
+        repository.update_remote_ref(&remote, update).map_err(|error| error.to_string())?;
+        self.commit = Some(commit);
+        Ok(())
     }
 }

@@ -9,12 +9,13 @@ other directories are not implemented.
 
 import json
 import sys
+from itertools import combinations
 from pathlib import Path
 
 from verify_history_beside import read_entries
 from verify_history_formats import File, Json, Tree, parse_time
 from verify_history_line import Line
-from verify_history_route import find_line, oldest_bypassed
+from verify_history_route import bypassed, find_line, may_skip
 from verify_history_rules import readable_rules
 
 
@@ -29,8 +30,8 @@ def read_trees(commits: list[Json], parents: list[list[int]], project: Json) -> 
     return [{path: File(**file) for path, file in files.items() if file} for files in listings]
 
 
-def read_line(vector: Json, project: Json, tip: int) -> tuple[Line, int | None]:
-    """The line that ends with a commit, and the oldest recorded merge that it leaves out."""
+def is_divisible(vector: Json, project: Json, tip: int, checks_bypass: bool) -> bool:
+    """Whether one of the lines that end with a commit divides into proved merges."""
     commits, beside = vector["commits"][: tip + 1], vector.get("beside", {})
     parents = [commit.get("parents", [n - 1] if n else []) for n, commit in enumerate(commits)]
     trees = read_trees(commits, parents, project)
@@ -38,22 +39,27 @@ def read_line(vector: Json, project: Json, tip: int) -> tuple[Line, int | None]:
     ids = beside.get("ids", [])[: tip + 1]
     entries = read_entries(records, {name: n for n, name in enumerate(ids)})
     rules = readable_rules(trees)
-    numbers = find_line(parents, entries, rules)
-    positions = {ids[n]: position for position, n in enumerate(numbers) if n < len(ids)}
-    line = Line(
-        trees=[trees[n] for n in numbers],
-        dates=[parse_time(commits[n]["time"]) for n in numbers],
-        entries=read_entries(records, positions),
-        refs=as_sets(beside.get("refs", [])),
-    )
-    return line, oldest_bypassed(parents, entries, rules)
+    ends = {entry.last for entry in entries}
+    possible = [n for n in range(tip + 1) if may_skip(n, parents, trees, ends)]
+    for skips in (set(some) for n in range(len(possible) + 1) for some in combinations(possible, n)):
+        ordered = [own[::-1] if n in skips else own for n, own in enumerate(parents)]
+        numbers = find_line(ordered, entries, rules)
+        positions = {ids[n]: position for position, n in enumerate(numbers) if n < len(ids)}
+        line = Line(
+            trees=[trees[n] for n in numbers],
+            dates=[parse_time(commits[n]["time"]) for n in numbers],
+            entries=read_entries(records, positions),
+            refs=as_sets(beside.get("refs", [])),
+            skips={position for position, n in enumerate(numbers) if n in skips},
+        )
+        sides = bypassed(parents, numbers, entries, rules) if checks_bypass else []
+        if line.is_valid() and not any(is_divisible(vector, project, n, False) for n in sides):
+            return True
+    return False
 
 
 def passes(vector: Json, project: Json) -> bool:
-    line, bypassed = read_line(vector, project, len(vector["commits"]) - 1)
-    if bypassed is not None and read_line(vector, project, bypassed)[0].is_valid():
-        return False
-    return line.is_valid()
+    return is_divisible(vector, project, len(vector["commits"]) - 1, True)
 
 
 def main(directory: Path) -> int:

@@ -36,8 +36,9 @@ class Line:
         dates: list[float],
         entries: list[Entry],
         refs: list[Tree],
+        skips: set[int],
     ) -> None:
-        self.trees, self.entries, self.refs = trees, entries, refs
+        self.trees, self.entries, self.refs, self.skips = trees, entries, refs, skips
         self.now = time.time()
         self.times = [min(date, self.now) for date in accumulate(dates, max)]
         self.rules = readable_rules(trees)
@@ -66,12 +67,17 @@ class Line:
     def successors(self, state: State) -> Iterator[State]:
         rules = self.rules[state.at]
         if entries := self.range_from(state.at, rules):
-            yield from self.recorded_range(state, entries)
+            if self.skips.isdisjoint(range(state.at + 1, entries[0].last + 1)):
+                yield from self.recorded_range(state, entries)
             return
         for last in range(state.at + 1, len(self.trees))[:LONGEST_MERGE]:
             if last == state.at + 1 or not self.swallows_another(state, last):
-                for merge in [*self.committed(state, last), *self.unrecorded(state, last)]:
-                    yield state.after(merge, last)
+                merges = list(self.committed(state, last))
+                if self.skips.isdisjoint(range(state.at + 1, last + 1)):
+                    merges += self.unrecorded(state, last)
+                else:
+                    merges = [merge for merge in merges if merge.taken]
+                yield from (state.after(merge, last) for merge in merges)
             if self.range_from(last, rules):
                 break
 
@@ -123,7 +129,7 @@ class Line:
     def unrecorded(self, state: State, last: int) -> Iterator[Merge]:
         sets = self.refs + [entry.files for entry in self.entries if entry.last == last]
         sets = [files for files in sets if not is_rejected(files, self.rules[state.at])]
-        for beside in unions(sets):
+        for beside in unions(sets) if last == state.at + 1 else sets:
             merge = self.merge(state, state.at, last, beside)
             shorter = (self.merge(state, base, last, beside) for base in range(state.at + 1, last))
             is_shortest = not any(takes_from(each, beside) for each in shorter)

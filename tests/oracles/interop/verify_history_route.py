@@ -6,7 +6,10 @@ Commits are known by their number in the vector. The pinned one is 0, and the ti
 from typing import NamedTuple
 
 from verify_history_beside import Entry
+from verify_history_formats import Tree, changed_paths
 from verify_history_rules import Rules
+
+RECORD_DIRECTORIES = ("plans/", "standing-approvals/")
 
 
 class Goal(NamedTuple):
@@ -76,12 +79,33 @@ def find_line(parents: list[list[int]], entries: list[Entry], rules: dict[int, R
     return route.commits
 
 
-def oldest_bypassed(
-    parents: list[list[int]], entries: list[Entry], rules: dict[int, Rules]
-) -> int | None:
-    """The `last` of the oldest valid entry that the tip has and the line leaves out."""
-    left_out = ancestors_of_each(parents)[-1] - set(find_line(parents, entries, rules))
-    for entry in entries:
-        if entry.last in left_out and entry.base in rules and entry.is_valid(rules[entry.base]):
-            return entry.last
-    return None
+def bypassed(
+    parents: list[list[int]], line: list[int], entries: list[Entry], rules: dict[int, Rules]
+) -> list[int]:
+    """The `last` of each valid entry that the tip has and the line leaves out."""
+    left_out = ancestors_of_each(parents)[-1] - set(line)
+    return [
+        entry.last
+        for entry in entries
+        if entry.last in left_out and entry.base in rules and entry.is_valid(rules[entry.base])
+    ]
+
+
+def may_skip(commit: int, parents: list[list[int]], trees: list[Tree], ends: set[int]) -> bool:
+    """Whether a line may go to the second parent of a commit without an entry."""
+    if len(parents[commit]) != 2:
+        return False
+    own, second = parents[commit]
+    branch = ancestors_of_each(parents)[second] | {second}
+    has_edits = False  # among the later commits that are left out
+    while own not in branch:
+        first, *merged = parents[own]
+        if own in ends or not branch.issuperset(merged):
+            return False
+        changed = set() if merged else changed_paths(trees[first], trees[own])
+        has_edits |= any(not path.startswith(RECORD_DIRECTORIES) for path in changed)
+        written = changed.intersection(trees[own])
+        if has_edits and any(path.startswith("plans/") and "/approvals/" in path for path in written):
+            return False
+        own = first
+    return True

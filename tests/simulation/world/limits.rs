@@ -57,13 +57,11 @@ const REFUSALS: &[Limit] = &[
         },
     },
     Limit {
-        judges: &[Judge::Verifier],
+        judges: &[Judge::Verifier, Judge::Audit],
         page: "verifier.md",
-        quotation: "An unrecorded rebased pull request whose first commit passes under standing terms",
+        quotation: "A fast-forward after merging `main` that the [records do not show]",
         applies: |world, index| {
-            is_unrecorded(world, index)
-                && world.landings[index].commits.len() > 1
-                && !world.account.rule_signers.is_empty()
+            world.setup.commits_records() && is_hidden_fast_forward(world, index)
         },
     },
     Limit {
@@ -112,6 +110,21 @@ const MISSES: &[Limit] = &[
 
 fn passed_without_people(landing: &Landing) -> bool {
     landing.findings.iter().any(|finding| matches!(finding.basis, Basis::SignFrom | Basis::Rule))
+}
+
+/// Whether a landing has merged main after its last signature, and main had at most one signed change.
+fn is_hidden_fast_forward(world: &World, index: usize) -> bool {
+    let landing = &world.landings[index];
+    let is_signed = |landing: &Landing| {
+        landing.findings.iter().any(|finding| matches!(finding.basis, Basis::People(_)))
+    };
+    let own = format!("{}^", landing.last());
+    let earlier = world.landings[..index].iter().filter(|earlier| is_signed(earlier));
+    let brought = earlier.filter(|earlier| !world.host.is_ancestor(earlier.last(), &own));
+    let has_changes = !world.setup.has(Variant::FirstEdition);
+    landing.green == Some(Method::FastForward)
+        && !world.host.is_ancestor(&landing.base, &own)
+        && !(has_changes && is_signed(landing) && brought.count() > 1)
 }
 
 /// Committed records never get an entry of the applier.

@@ -157,6 +157,8 @@ scripts! {
         a_project_switches_with_pull_requests_open,
         a_ref_cannot_hide_what_the_branch_has,
         a_later_entry_hides_no_recorded_push_from_the_audit,
+        the_audit_finds_a_rollback_to_before_the_key,
+        a_job_without_the_api_takes_a_rebased_pull_request_whole,
         a_reused_work_tree_makes_no_open_pull_request_merged,
         an_encrypted_manifest_is_signed_by_its_digest,
         only_what_is_dangerous_or_unknown_needs_a_signature,

@@ -530,6 +530,34 @@ a_later_entry_hides_no_recorded_push_from_the_audit() {
   same "$(countersign audit -o json | jq -c '[.rows[-3:][].kind]')" '["uncovered","uncovered","approved"]'
 }
 
+the_audit_finds_a_rollback_to_before_the_key() {
+  team github
+  old=$(git rev-parse HEAD^) set_up=$(git rev-parse HEAD)
+  change carol one a 2
+  sign one
+  land one
+  as alice && branch main
+  exits 0 countersign audit
+  # Its first parent knows no applier, and its files are those from before the pull request.
+  merged=$(tip main)
+  git push -q origin "$(git commit-tree -m Back -p "$old" -p "$merged" "$set_up^{tree}"):main"
+  branch main
+  exits 11 countersign audit
+  says "it leads past the recorded merge $merged"
+}
+
+a_job_without_the_api_takes_a_rebased_pull_request_whole() {
+  RECORDS=branch
+  team github
+  as carol && branch one && edit a 2 && git commit -qam First && edit b 2 && push
+  sign one
+  (runner && git push -q origin origin/one:main)
+  runner
+  echo '{"repository": {"full_name": "team/shop", "default_branch": "main"}}' >../event.json
+  GITHUB_EVENT_PATH=../event.json COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 0 countersign ci merged
+  says "Applied plans/one"
+}
+
 a_reused_work_tree_makes_no_open_pull_request_merged() {
   team github
   change carol open a 2

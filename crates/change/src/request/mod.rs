@@ -39,7 +39,7 @@ pub use authors::{Authors, editors, is_unknown_person, target_of_plan};
 pub use base_files::{export_path, export_trusted_side};
 pub use beside::{
     LapsedRejection, RecordedMerge, RecordedMerges, Records, RequestRef, RequestSummary,
-    are_diffs_of, fetch_beside, fetch_newest_beside, refspecs_beside,
+    fetch_beside, fetch_newest_beside, refspecs_beside,
 };
 pub use built::{BuiltChange, changed_files};
 pub use change_set::{ChangeSet, TargetName};
@@ -76,7 +76,7 @@ pub use removal_claims::claim_removals;
 pub use removed_plans::{RemovedPlan, removed_plans};
 pub use rules::RULES_TARGET;
 pub use source_change::SourceChange;
-pub use sources::ChangedSource;
+pub use sources::{ChangedSource, read_path_changes};
 pub use target_edits::TargetEdits;
 pub use text_change::TextChange;
 pub use upstream::{UpstreamChanges, fast_forward, fetch_changes as fetch_upstream_changes};

@@ -272,7 +272,10 @@ impl ChangeSet {
 }
 
 /// Reads both versions of each changed path.
-pub(super) fn read_path_changes(
+///
+/// # Errors
+/// [`RequestError`].
+pub fn read_path_changes(
     tree: &WorkTree,
     differences: Vec<Difference>,
     config: &Config,

@@ -11,16 +11,19 @@ use countersign_core::instant::Instant;
 use countersign_gate::standing::{StandingFolder, TERMS_FILE};
 use countersign_ledger::StoredPlan;
 use countersign_project::attestations::Attestations;
-use countersign_project::git::{AuthoredCommit, Difference};
+use countersign_project::git::Difference;
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::history::find::Search;
 
 use super::Limit;
+use super::authors::AuditedBranch;
 use super::change::Judged;
 use super::plans::{self, Listing};
 use super::receipts::Receipts;
 use super::row::{Kind, Row};
 use crate::Session;
-use crate::history::{ApprovedRules, ChangeJudge, History, MAX_COMMITS, Merge, Step};
+use crate::history::{ApprovedRules, Candidate, ChangeJudge, Clues, History, MAX_COMMITS, Step};
 
 /// How many commits are read from Git at once, and the most that their files may have, in bytes.
 pub(super) const BATCH: usize = 200;
@@ -38,9 +41,9 @@ pub(super) struct Snapshot {
 /// What is known about the branch up to the commit being judged.
 pub(super) struct Auditor<'w> {
     pub(super) tree: &'w WorkTree,
+    pub(super) branch: &'w AuditedBranch,
+    /// That of the branch.
     pub(super) history: &'w History,
-    /// What each commit of the history brings.
-    pub(super) commits: Vec<Vec<AuthoredCommit>>,
     pub(super) receipts: Receipts,
     pub(super) push_records: PushRecords,
     pub(super) rebuild: bool,
@@ -85,15 +88,14 @@ impl ChangeJudge for Auditor<'_> {
 impl<'w> Auditor<'w> {
     pub(super) fn new(
         tree: &'w WorkTree,
-        history: &'w History,
-        commits: Vec<Vec<AuthoredCommit>>,
+        branch: &'w AuditedBranch,
         receipts: Receipts,
         rebuild: bool,
     ) -> Self {
         Self {
             tree,
-            history,
-            commits,
+            branch,
+            history: &branch.history,
             receipts,
             push_records: PushRecords::default(),
             rebuild,
@@ -113,37 +115,60 @@ impl<'w> Auditor<'w> {
         }
     }
 
-    /// Judges the merge that begins with a commit.
+    /// Judges the merge that begins with a commit: the first of the proposals that passes.
     fn judge_from(&self, at: usize, session: &mut Session<'_>) -> Result<Judged, WorkflowError> {
-        let alone = Merge::of_commits(at..=at);
+        let alone = Candidate::of_commits(at..=at);
         let Some(rules) = self.rules.in_force() else { return self.judge(&alone, session) };
-        let mut refused = None;
-        for merge in self.history.merges_beside(at, rules) {
-            let judged = self.judge(&merge, session)?;
-            let is_alone = *merge.range.end() == at;
-            // Only a plan excuses commits together. An applier's entry alone must not hide a reverted push.
-            if !judged.is_uncovered() && (is_alone || !judged.covering.is_empty()) {
-                return Ok(judged);
+        let recorded = self.history.recorded_candidates(at, rules);
+        let is_recorded = recorded.iter().any(|version| version.seen_at.is_some());
+        let ends_push = |last: &Step| self.has_receipt_of_push(at, last);
+        let mut clues = Clues::new(self.history, &rules.config);
+        clues.recorded_ends = recorded.iter().map(|version| *version.range.end()).collect();
+        clues.ends_push = &ends_push;
+
+        let mut search = Search::new(at);
+        let mut refused: Option<Judged> = None;
+        while let Some(end) = search.next_end(&mut clues) {
+            let is_alone = end == at;
+            let unrecorded =
+                if is_recorded { None } else { self.history.unrecorded_candidate(at..=end, rules) };
+            let versions = recorded.iter().filter(|version| *version.range.end() == end);
+            for candidate in versions.chain(&unrecorded) {
+                let judged = self.judge(candidate, session)?;
+                if judged.passes() {
+                    return Ok(judged);
+                }
+                if judged.is_uncovered() && (is_alone || candidate.seen_at.is_some()) {
+                    refused.get_or_insert(judged);
+                }
             }
-            if judged.is_uncovered() && (is_alone || merge.seen_at.is_some()) {
-                refused.get_or_insert(judged);
-            }
-        }
-        let judged = match refused {
-            Some(judged) if judged.is_rejected => return Ok(judged),
-            Some(judged) => judged,
-            None => self.judge(&alone, session)?,
-        };
-        if judged.is_uncovered() {
-            let ends_push = |last: &Step| self.has_receipt_of_push(at, last);
-            for merge in self.history.committed_merges(at, rules, ends_push) {
-                let whole = self.judge(&merge, session)?;
-                if !whole.is_uncovered() && !whole.covering.is_empty() {
-                    return Ok(whole);
+            let may_be_committed = if is_alone {
+                refused.is_none()
+            } else {
+                let is_pushed = self.history.steps.get(end).is_some_and(ends_push);
+                self.history.may_be_committed_merge(&(at..=end), is_pushed, rules)
+                    && !refused.as_ref().is_some_and(|judged| judged.is_rejected)
+                    && (is_recorded || !self.has_rejected_ref(at, rules)?)
+            };
+            if may_be_committed {
+                let judged = self.judge(&Candidate::of_commits(at..=end), session)?;
+                if judged.passes() {
+                    return Ok(judged);
+                }
+                if is_alone {
+                    refused = Some(judged);
                 }
             }
         }
-        Ok(judged)
+        refused.map_or_else(|| self.judge(&alone, session), Ok)
+    }
+
+    /// Whether a commit alone is a pull request that somebody has rejected in its ref.
+    fn has_rejected_ref(&self, at: usize, rules: &Trusted) -> Result<bool, WorkflowError> {
+        let Some(candidate) = self.history.unrecorded_candidate(at..=at, rules) else {
+            return Ok(false);
+        };
+        Ok(!candidate.records.rejections(self.tree, rules)?.is_empty())
     }
 
     /// Whether a row at this time and place is reported.
@@ -248,6 +273,7 @@ impl<'w> Auditor<'w> {
         }
         if is_first {
             let author = self
+                .branch
                 .commits
                 .get(step)
                 .and_then(|commits| commits.first())

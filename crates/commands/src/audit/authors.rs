@@ -6,18 +6,27 @@ use countersign_change::request::{RequestError, WorkTree, is_plan_record};
 use countersign_core::instant::Instant;
 use countersign_project::git::{AuthoredCommit, Commit, ObjectId};
 
-use crate::history::{History, find_line};
+use crate::history::{History, Line, find_line};
 
-/// Reads the branch. For each of its commits, also returns the commits that it brings, without the files
-/// of plans.
-pub(super) fn read_history(
+/// The protected branch.
+pub(super) struct AuditedBranch {
+    pub(super) history: History,
+    /// For each of its commits, those that it brings and then itself, without the files of plans.
+    pub(super) commits: Vec<Vec<AuthoredCommit>>,
+    /// See [`Line::guessed`].
+    pub(super) guessed: HashSet<String>,
+    /// See [`Line::bypassed`].
+    pub(super) bypassed: Vec<String>,
+}
+
+pub(super) fn read_branch(
     tree: &WorkTree,
     tip: &ObjectId,
     now: Instant,
-) -> Result<(History, Vec<Vec<AuthoredCommit>>), RequestError> {
+) -> Result<AuditedBranch, RequestError> {
     let repository = tree.repository();
     let all = repository.commits(tip)?;
-    let line = find_line(tree, &all, tip)?;
+    let Line { commits: line, guessed, bypassed } = find_line(tree, &all, tip)?;
     let line = Vec::from_iter(&line);
     let mut seen: HashSet<&ObjectId> = HashSet::new();
     let mut brought: Vec<Vec<&Commit>> = Vec::new();
@@ -61,5 +70,5 @@ pub(super) fn read_history(
         });
         commits.push(brought.chain([own]).collect());
     }
-    Ok((history, commits))
+    Ok(AuditedBranch { history, commits, guessed, bypassed })
 }

@@ -21,7 +21,7 @@ use super::builds::Built;
 use super::plans::{self, Examined, Examiner};
 use super::row::{Kind, Row};
 use crate::Session;
-use crate::history::{self, Merge, Step, is_plan_of, needs_approval};
+use crate::history::{self, Candidate, Step, is_plan_of, needs_approval};
 
 /// How many causes an uncovered row names.
 const MAX_CAUSES: usize = 5;
@@ -47,12 +47,18 @@ impl Judged {
     pub(super) fn is_uncovered(&self) -> bool {
         self.rows.iter().any(|row| row.kind == Kind::Uncovered)
     }
+
+    /// Only a plan excuses commits together. An applier's entry alone must not hide a reverted push.
+    pub(super) fn passes(&self) -> bool {
+        !self.is_uncovered()
+            && (self.range.start() == self.range.end() || !self.covering.is_empty())
+    }
 }
 
 impl Auditor<'_> {
     pub(super) fn judge(
         &self,
-        merge: &Merge,
+        merge: &Candidate,
         session: &mut Session<'_>,
     ) -> Result<Judged, WorkflowError> {
         let (tree, steps) = (self.tree, self.history.slice(&merge.range));
@@ -79,7 +85,7 @@ impl Auditor<'_> {
             return Ok(judged);
         };
         let commits: Vec<AuthoredCommit> =
-            self.commits.get(merge.range.clone()).unwrap_or_default().concat();
+            self.branch.commits.get(merge.range.clone()).unwrap_or_default().concat();
         let author = commits.iter().find(|one| !one.files.is_empty()).or(commits.last());
         let row = Row::new(
             Kind::Outside,
@@ -187,6 +193,12 @@ impl Auditor<'_> {
         }
         let (covering, others): (Vec<Examined>, Vec<Examined>) =
             examined.into_iter().partition(|one| names.contains(&one.name));
+        if causes.is_empty()
+            && covering.is_empty()
+            && steps.iter().any(|step| self.branch.guessed.contains(step.id.as_str()))
+        {
+            causes.push("no plan covers the commits of its first parent".to_owned());
+        }
         judged.rows.extend(covering.iter().map(|one| row.clone().with_plan(one)));
         if !causes.is_empty() {
             let refusals = others.iter().filter_map(|one| {
@@ -243,7 +255,7 @@ impl Auditor<'_> {
         request: &ChangeSet,
         differences: &[Difference],
         all_authors: &Authors,
-        merge: &Merge,
+        merge: &Candidate,
         rules: &Trusted,
         session: &Session<'_>,
     ) -> Result<Vec<Examined>, WorkflowError> {

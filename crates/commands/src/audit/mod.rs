@@ -5,6 +5,7 @@ mod applies;
 mod auditor;
 mod authors;
 mod builds;
+mod bypassed;
 mod change;
 mod plans;
 mod receipts;
@@ -103,8 +104,8 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     };
     session.progress("reading the history");
     let fetched = history::fetch_if_used(&tree, &tip);
-    let (history, commits) = authors::read_history(&tree, &tip, session.now())?;
-    let steps = &history.steps;
+    let branch = authors::read_branch(&tree, &tip, session.now())?;
+    let steps = &branch.history.steps;
     let limit = |bound: &Option<Bound>| {
         bound.as_ref().map(|bound| find_limit(bound, &tree, steps)).transpose()
     };
@@ -119,7 +120,7 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     session.progress("reading the ledger");
     let (receipts, mut not_checked) = Receipts::read(&tree, steps, session)?;
     let has_unread_ledger = !not_checked.is_empty();
-    let mut auditor = Auditor::new(&tree, &history, commits, receipts, args.rebuild);
+    let mut auditor = Auditor::new(&tree, &branch, receipts, args.rebuild);
     if fetched.is_err() {
         let text = "origin cannot be reached, so the plans and signatures of pull requests are known only as far as this clone has them";
         not_checked.push(text.to_owned());
@@ -132,7 +133,8 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     (auditor.period, auditor.rules_since) = ((since, until), rules_since);
     let start = crate::rules::starting_rules::find(&tree, &tip, session);
     auditor.start = start.and_then(|start| steps.iter().position(|step| step.id == start));
-    history.walk(0, &mut auditor, session)?;
+    branch.history.walk(0, &mut auditor, session)?;
+    auditor.add_bypassed(session)?;
     if auditor.rules.in_force().is_none() {
         return Err(WorkflowError::new(Code::TrustInvalid, format!("no commit up to {tip} has rules that load"))
             .hint("commit countersign.toml and trust.json to the protected branch, or name another with --branch"));

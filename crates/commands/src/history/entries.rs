@@ -7,7 +7,7 @@ use countersign_change::request::{RecordedMerge, RecordedMerges};
 use countersign_project::trusted::Trusted;
 use countersign_verify::beside::MergeEntry;
 
-use super::{History, Merge, Step};
+use super::{Candidate, History, Step};
 
 /// A commit of the records branch, by its position there, and the commits that its entry claims.
 #[derive(Clone)]
@@ -43,9 +43,14 @@ impl History {
         self.entries_at(at).next().map(|(_, merge)| merge)
     }
 
+    /// Whether an entry claims that a commit belongs to a pull request.
+    pub(super) fn has_recorded_request(&self, at: usize) -> bool {
+        self.recorded_at(at).is_some_and(|merge| !merge.entry.requests.is_empty())
+    }
+
     /// The recorded versions of the merge that goes on with a commit, newest first. `rules` are those
     /// before the commit.
-    pub(super) fn recorded_from(&self, at: usize, rules: &Trusted) -> Vec<Merge> {
+    pub(super) fn recorded_from(&self, at: usize, rules: &Trusted) -> Vec<Candidate> {
         let base = self.steps.get(at).and_then(|step| step.parent.as_ref());
         let mut merges = Vec::new();
         for (placed, recorded) in self.entries_at(at) {
@@ -55,7 +60,7 @@ impl History {
             }
             let entry = verified_entry(recorded, rules)
                 .filter(|entry| base.is_some_and(|base| base.as_str() == entry.base));
-            merges.push(Merge {
+            merges.push(Candidate {
                 range,
                 records: recorded.records.clone(),
                 seen_at: entry.map(|entry| entry.time),

@@ -101,7 +101,7 @@ pub(crate) fn ensure_approved_since(
     paths.sort();
     paths.dedup();
     let line = history::line_after(tree, since, tip)?;
-    let history = History::of_paths(tree, &Vec::from_iter(&line), &paths, session.now())?;
+    let history = History::of_paths(tree, since, &Vec::from_iter(&line), &paths, session.now())?;
     let head = repository.head()?.unwrap_or_else(|| tip.clone());
     let mut search = Search::new(tree, &history.records, head)?;
     if let Some(since) = since {

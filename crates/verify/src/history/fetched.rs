@@ -1,6 +1,6 @@
 //! Reads the records that a clone has beside the branch. Anybody may have written them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Label;
 use countersign_core::instant::Instant;
@@ -36,6 +36,8 @@ pub(super) struct Recorded {
 pub(super) struct FetchedRecords {
     /// By the base that they claim, oldest first.
     recorded: BTreeMap<String, Vec<Recorded>>,
+    /// The last commits that they claim.
+    pub(super) claimed_ends: BTreeSet<String>,
     pub(super) refs: Vec<RecordSet>,
 }
 
@@ -58,6 +60,7 @@ impl FetchedRecords {
                 let envelope = repository.read(file)?.bytes;
                 let Some(mut entry) = MergeEntry::claimed(&envelope) else { continue };
                 entry.time = entry.time.min(now);
+                fetched.claimed_ends.insert(entry.last.clone());
                 let versions = fetched.recorded.entry(entry.base.clone()).or_default();
                 // A commit of another project repeats the files of this one.
                 if versions.iter().all(|known| known.records != records) {
@@ -74,9 +77,12 @@ impl FetchedRecords {
     }
 
     /// The sets whose entries claim a merge that ends with `last`, whoever has signed them.
-    pub(super) fn ending_at(&self, last: &Commit) -> impl Iterator<Item = &RecordSet> {
+    pub(super) fn ending_at(&self, last: &Commit) -> Vec<&RecordSet> {
+        if !self.claimed_ends.contains(&last.id) {
+            return Vec::new();
+        }
         let claimed = self.all_recorded().filter(|recorded| recorded.entry.last == last.id);
-        claimed.map(|recorded| &recorded.records)
+        claimed.map(|recorded| &recorded.records).collect()
     }
 
     /// The entries that an applier has signed for a merge into `base`, oldest first.

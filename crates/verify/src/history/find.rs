@@ -1,99 +1,209 @@
-//! Proposes which commits are one merge. It follows the applier's entries, and searches only where there
-//! is none. To trust a report, you need not read this file.
+//! Proposes which commits are one merge, for the verifier, the audit, the publisher and `ci merged`.
 //!
-//! The approvals of a rebased pull request come after its edits. So a commit that is not signed waits,
-//! until approvals sign it together with later ones.
+//! Git does not mark where a rebased pull request begins. That is known from the applier's entry, or else
+//! from the diffs of the pull request. Nothing here is trusted: a wrong proposal can make a good history
+//! fail, but no bad one pass. To trust a report, you need not read this file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
+use std::rc::Rc;
 
-use super::judge::{Judge, Proposal};
-use crate::git::GitError;
+use countersign_core::document::source_edit::SourceEdit;
 
-/// The waiting commits that brought a quorum in vain, each with the groups of those documents.
-type InVain = Vec<(String, BTreeSet<String>)>;
+use super::MAX_COMMITS_PER_MERGE;
+use crate::path_change::{PathChange, are_diffs_of};
+use crate::records::{self, is_decision};
 
-/// Has all commits of the line judged.
-pub(super) fn find_merges(judge: &mut Judge<'_>) -> Result<(), GitError> {
-    let mut in_vain = InVain::new();
-    while !judge.has_stopped() {
-        let waiting = judge.waiting().len();
-        if waiting > 0 && (judge.is_full() || judge.recorded_after(waiting).is_some()) {
-            propose_each(judge, waiting)?;
-        } else if let Some(commits) = judge.recorded_commits() {
-            for _ in waiting..commits {
-                judge.read_commit()?;
+/// How often a guess lets a pull request be edited after a decision. Without a limit, a history in which
+/// no diff fits would take hours.
+const MAX_LATER_EDITS: usize = 12;
+
+/// What the search needs to know about a commit.
+#[derive(Debug, Default)]
+pub struct Outline {
+    /// The changed paths that are no records.
+    pub edits: BTreeSet<String>,
+    /// Whether it writes a file in `plans/`.
+    pub writes_plans: bool,
+    /// Whether one of those is an approval or a rejection.
+    pub signs: bool,
+    /// Whether it merges another branch into this one.
+    pub is_merge: bool,
+    /// The diffs of the `change.json` that it writes.
+    pub diffs: Vec<SourceEdit>,
+}
+
+/// Consecutive commits, each known by its position. What cannot be read gives no clue.
+pub trait Branch {
+    /// `None` after the last commit.
+    fn outline(&mut self, at: usize) -> Option<Rc<Outline>>;
+    /// Where the entries say that the merge of a commit ends.
+    fn recorded_ends(&mut self, at: usize) -> Vec<usize>;
+    /// Later commits that a weaker witness, such as a receipt, names as the end of a merge.
+    fn possible_ends(&mut self, at: usize) -> Vec<usize>;
+    /// The diffs of each ref that no entry names, if it has a diff of a path that the commit edits.
+    fn open_diffs(&mut self, at: usize, commit: &Outline) -> Vec<Vec<SourceEdit>>;
+    /// What some commits together do to those of the paths that they change.
+    fn changes(
+        &mut self,
+        commits: RangeInclusive<usize>,
+        paths: &BTreeSet<&String>,
+    ) -> BTreeMap<String, PathChange>;
+}
+
+impl Outline {
+    /// Notes a changed path of a commit. `prefix` is the project's directory.
+    pub fn add(&mut self, path: &str, is_written: bool, prefix: &str) {
+        if !records::is_record(prefix, path) {
+            self.edits.insert(path.to_owned());
+        } else if let Some((_, file)) = path.strip_prefix(prefix).and_then(records::split_plan_path)
+            && is_written
+        {
+            self.writes_plans = true;
+            self.signs |= is_decision(file);
+        }
+    }
+
+    /// Whether the commit edits a path of these diffs.
+    pub fn touches(&self, diffs: &[SourceEdit]) -> bool {
+        diffs.iter().any(|diff| self.edits.contains(&diff.path))
+    }
+}
+
+/// The commits with which the merge that begins at one commit may end, the likeliest first. A judge takes
+/// the first that passes, so the costly guesses are made only for a commit that fails alone.
+#[derive(Debug)]
+pub struct Search {
+    at: usize,
+    /// How many of the [`CLUES`] are used up.
+    clues: usize,
+    waiting: VecDeque<usize>,
+    proposed: BTreeSet<usize>,
+}
+
+type Clue = fn(&mut dyn Branch, usize) -> Vec<usize>;
+
+/// Diffs come before the commit alone, because the first commit of a pull request may pass by itself.
+const CLUES: [Clue; 5] =
+    [|branch, at| branch.recorded_ends(at), ends_of_change, end_of_ref, |_, at| vec![at], guesses];
+
+impl Search {
+    /// For the merge that begins with the commit `at`.
+    pub fn new(at: usize) -> Self {
+        Self { at, clues: 0, waiting: VecDeque::new(), proposed: BTreeSet::new() }
+    }
+
+    /// The next end to try. The commit itself is always among them.
+    pub fn next_end(&mut self, branch: &mut dyn Branch) -> Option<usize> {
+        loop {
+            while let Some(end) = self.waiting.pop_front() {
+                if self.proposed.insert(end) {
+                    return Some(end);
+                }
             }
-            if !judge.judge(Proposal::Recorded)? {
-                propose_each(judge, commits)?;
+            self.waiting = CLUES.get(self.clues)?(branch, self.at).into();
+            self.clues += 1;
+        }
+    }
+}
+
+/// If a commit is the first of a pull request that commits its `change.json`, the commits that sign that
+/// change, in order. If none does, the commit that writes it.
+pub fn ends_of_change(branch: &mut dyn Branch, at: usize) -> Vec<usize> {
+    let may_begin =
+        |first: &Rc<Outline>| !first.edits.is_empty() && !first.signs && !first.is_merge;
+    let Some(first) = branch.outline(at).filter(may_begin) else { return Vec::new() };
+    let mut written = None;
+    let mut is_current = false;
+    let mut signing = Vec::new();
+    for end in at..at + MAX_COMMITS_PER_MERGE {
+        let Some(commit) = branch.outline(end).filter(|commit| !commit.is_merge) else { break };
+        if !commit.edits.is_empty() || !commit.diffs.is_empty() {
+            if !signing.is_empty() {
+                break;
             }
-        } else if let Some(approved) = judge.read_commit()? {
-            search(judge, approved, &mut in_vain)?;
-        } else {
-            return propose_each(judge, waiting);
+            is_current =
+                first.touches(&commit.diffs) && is_shortest_run(branch, at..=end, &commit.diffs);
+            if is_current {
+                written = Some(end);
+            }
+        }
+        match (commit.signs, is_current) {
+            (true, true) => signing.push(end),
+            (true, false) => break,
+            (false, _) => {}
         }
     }
-    Ok(())
+    if signing.is_empty() { Vec::from_iter(written) } else { signing }
 }
 
-/// Proposes each of the first waiting commits as a merge of its own.
-fn propose_each(judge: &mut Judge<'_>, commits: usize) -> Result<(), GitError> {
-    (0..commits).try_for_each(|_| judge.judge(Proposal::First).map(drop))
+fn end_of_ref(branch: &mut dyn Branch, at: usize) -> Vec<usize> {
+    let Some(first) = branch.outline(at).filter(|first| !first.signs) else { return Vec::new() };
+    let open = branch.open_diffs(at, &first);
+    Vec::from_iter(end_of_diffs(branch, at, &open))
 }
 
-/// Looks for a merge that ends with the newest commit, which has given a quorum to the `approved` groups.
-fn search(
-    judge: &mut Judge<'_>,
-    approved: BTreeSet<String>,
-    in_vain: &mut InVain,
-) -> Result<(), GitError> {
-    let Some((last, before)) = judge.waiting().split_last() else { return Ok(()) };
-    let brings_quorum = !approved.is_empty();
-    if let Some(parent) = before.last()
-        && brings_quorum
-        && judge.is_whole_merge(parent, last)?
-    {
-        return propose_committed_after(judge, before.len());
+/// The first commit up to which the commits from `at` on make the diffs of one of these pull requests.
+pub fn end_of_diffs(
+    branch: &mut dyn Branch,
+    at: usize,
+    requests: &[Vec<SourceEdit>],
+) -> Option<usize> {
+    let first = branch.outline(at)?;
+    let requests = Vec::from_iter(requests.iter().filter(|diffs| first.touches(diffs)));
+    let paths: BTreeSet<&String> =
+        requests.iter().copied().flatten().map(|diff| &diff.path).collect();
+    if paths.is_empty() || first.is_merge {
+        return None;
     }
-    // Usually the pull request begins right after the last merge.
-    if (before.is_empty() || judge.has_quorum()) && judge.judge(Proposal::Committed)? {
-        return Ok(());
-    }
-    if let Some((unsigned, _)) = judge.shortest_unrecorded()? {
-        propose_each(judge, unsigned)?;
-        return judge.judge(Proposal::Unrecorded).map(drop);
-    }
-    if !brings_quorum || propose_earlier_bases(judge)? {
-        return Ok(());
-    }
-
-    // Commits that are not signed may have come before a rebased pull request. The search ends at the
-    // approvals of another one. Otherwise a history in which no diff fits would take hours.
-    let other = in_vain.iter().rfind(|(_, groups)| groups.is_disjoint(&approved));
-    let first = other.and_then(|(id, _)| before.iter().position(|commit| commit.id == *id));
-    for (position, base) in before.iter().enumerate().skip(first.unwrap_or_default()) {
-        if judge.is_whole_merge(base, last)? {
-            return propose_committed_after(judge, position + 1);
+    for end in at..at + MAX_COMMITS_PER_MERGE {
+        let commit = branch.outline(end).filter(|commit| !commit.is_merge)?;
+        if requests.iter().any(|diffs| commit.touches(diffs)) {
+            let changes = branch.changes(at..=end, &paths);
+            let mut fitting = requests.iter().filter(|diffs| are_diffs_of(diffs, &changes));
+            if fitting.any(|diffs| end == at || is_shortest_run(branch, at..=end, diffs)) {
+                return Some(end);
+            }
         }
     }
-    in_vain.push((last.id.clone(), approved));
-    Ok(())
+    None
 }
 
-/// Proposes the first waiting commits one by one, and the rest as one merge.
-fn propose_committed_after(judge: &mut Judge<'_>, unsigned: usize) -> Result<(), GitError> {
-    propose_each(judge, unsigned)?;
-    while judge.waiting().len() > 1 && judge.is_first_routine()? && judge.judge(Proposal::First)? {}
-    if !judge.judge(Proposal::Committed)? {
-        propose_earlier_bases(judge)?;
-    }
-    Ok(())
+/// Whether some commits make exactly these diffs, and would not without their first ones.
+fn is_shortest_run(
+    branch: &mut dyn Branch,
+    commits: RangeInclusive<usize>,
+    diffs: &[SourceEdit],
+) -> bool {
+    let (first, last) = commits.into_inner();
+    let paths = diffs.iter().map(|diff| &diff.path).collect();
+    let mut is_made_from = |start: usize| {
+        branch.outline(start).is_some_and(|commit| commit.touches(diffs))
+            && are_diffs_of(diffs, &branch.changes(start..=last, &paths))
+    };
+    is_made_from(first) && !(first + 1..=last).rev().any(is_made_from)
 }
 
-fn propose_earlier_bases(judge: &mut Judge<'_>) -> Result<bool, GitError> {
-    for base in judge.earlier_bases() {
-        if judge.judge(Proposal::CommittedSince(base))? {
-            return Ok(true);
+/// The ends for records whose diffs tell nothing: plans without a change, those of earlier releases, and
+/// diffs that give a file only together with an auto-approval rule.
+fn guesses(branch: &mut dyn Branch, at: usize) -> Vec<usize> {
+    let Some(first) = branch.outline(at) else { return Vec::new() };
+    let open = branch.open_diffs(at, &first);
+    let mut ends = BTreeSet::from_iter(branch.possible_ends(at));
+    let mut is_signed = first.signs;
+    let mut later_edits = 0;
+    for end in at + 1..at + MAX_COMMITS_PER_MERGE {
+        let Some(commit) = branch.outline(end) else { break };
+        if is_signed || commit.writes_plans || open.iter().any(|diffs| commit.touches(diffs)) {
+            ends.insert(end);
         }
+        let has_edits = !commit.edits.is_empty();
+        later_edits += usize::from(is_signed && has_edits);
+        // A commit with both edits and approvals is a squash or a merge commit.
+        if (has_edits && commit.signs) || later_edits == MAX_LATER_EDITS {
+            break;
+        }
+        is_signed |= commit.signs;
     }
-    Ok(false)
+    ends.into_iter().collect()
 }

@@ -1,14 +1,17 @@
 //! Finds the commits that a branch has pointed at, for the verifier and for all other judges.
 //!
 //! Those are its first parents, unless somebody merges the branch into a pull request and that is then
-//! fast-forwarded. Only an entry of the applier still tells where the branch was before.
+//! fast-forwarded. An entry of the applier tells where the branch was before, and committed records
+//! allow a guess.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::iter::successors;
 
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::TrustRoot;
 
+use super::MAX_COMMITS_PER_MERGE;
+use super::fast_forward::Fork;
 use crate::beside::MergeEntry;
 
 /// The parents of each commit, in order.
@@ -16,6 +19,26 @@ pub type Graph<'g> = HashMap<&'g str, Vec<&'g str>>;
 
 /// What an entry claims, and the envelope that may show an applier to have said so.
 pub type ClaimedEntry<'e> = (&'e MergeEntry, &'e [u8]);
+
+/// Reads the commits of a [`Graph`]. Each is compared with its first parent.
+pub trait CommitReader {
+    /// The project's name and its `trust.json` in a commit.
+    fn trust(&mut self, commit: &str) -> Option<(Label, TrustRoot)>;
+    /// The files that a commit writes in `plans/`, from the project's directory.
+    fn plan_files(&mut self, commit: &str) -> Vec<String>;
+    /// Whether a commit changes anything but records, or cannot be read.
+    fn has_edits(&mut self, commit: &str) -> bool;
+}
+
+/// The commits that a branch has pointed at.
+#[derive(Debug, Default)]
+pub struct Line<'g> {
+    /// Oldest first.
+    pub commits: Vec<&'g str>,
+    /// Those that follow their second parent without an entry. The commits of the first are not judged,
+    /// so people must have signed their result: the merge of such a commit needs a committed document.
+    pub guessed: HashSet<&'g str>,
+}
 
 /// A step of the line that does not go to the first parent.
 struct Detour<'g> {
@@ -25,39 +48,60 @@ struct Detour<'g> {
     taken_parent: &'g str,
 }
 
-/// The line that ends with `tip`, oldest first. `claimed` is oldest first too. `trust_at` reads the
-/// project's name and its `trust.json` in a commit.
+/// The line that ends with `tip`. `claimed` is oldest first.
 pub fn find_line<'g>(
     graph: &Graph<'g>,
     tip: &'g str,
     claimed: &[ClaimedEntry<'_>],
-    mut trust_at: impl FnMut(&str) -> Option<(Label, TrustRoot)>,
-) -> Vec<&'g str> {
+    may_guess: bool,
+    reader: &mut dyn CommitReader,
+) -> Line<'g> {
     let mut entries: BTreeMap<usize, &MergeEntry> =
         claimed.iter().map(|(entry, _)| *entry).enumerate().collect();
     loop {
-        let (line, detours) = follow(graph, tip, &entries);
-        let on_line: HashSet<&str> = line.iter().copied().collect();
+        let (line, detours) = follow(graph, tip, &entries, may_guess, reader);
+        let on_line: HashSet<&str> = line.commits.iter().copied().collect();
         let refused = detours.into_iter().find(|detour| {
-            let side =
-                successors(Some(detour.first_parent), |commit| graph.get(commit)?.first().copied());
+            let side = first_parents(graph, detour.first_parent);
             let skipped: HashSet<&str> =
                 side.take_while(|commit| !on_line.contains(commit)).collect();
             let envelope = claimed.get(detour.entry).map_or(&[][..], |(_, envelope)| envelope);
             // The side that is left must agree. Otherwise an entry could lead to keys that vouch for it, or
             // around the revocation of its own key.
             entries.range(..detour.entry).any(|(_, older)| skipped.contains(older.last.as_str()))
-                || !is_valid(envelope, trust_at(detour.first_parent))
-                || !is_valid(envelope, trust_at(detour.taken_parent))
+                || !is_valid(envelope, reader.trust(detour.first_parent))
+                || !is_valid(envelope, reader.trust(detour.taken_parent))
         });
         let Some(detour) = refused else { return line };
         entries.remove(&detour.entry);
     }
 }
 
+/// The last commits of the recorded merges that the graph has, and that are not among the `judged` ones.
+///
+/// A merge can have an old commit as its first parent, and so take back all that came after it. Anybody
+/// can write commits whose own keys vouch for an entry, so such a merge counts only if its history passes.
+pub fn find_bypassed<'e>(
+    graph: &Graph<'_>,
+    judged: &HashSet<&str>,
+    claimed: &[ClaimedEntry<'e>],
+    reader: &mut dyn CommitReader,
+) -> BTreeSet<&'e str> {
+    let left_out = claimed.iter().filter(|(entry, envelope)| {
+        graph.contains_key(entry.last.as_str())
+            && !judged.contains(entry.last.as_str())
+            && is_valid(envelope, reader.trust(&entry.base))
+    });
+    left_out.map(|&(entry, _)| entry.last.as_str()).collect()
+}
+
 /// Whether an entry is valid under the name and the `trust.json` of a commit.
-pub(super) fn is_valid(envelope: &[u8], trust: Option<(Label, TrustRoot)>) -> bool {
+fn is_valid(envelope: &[u8], trust: Option<(Label, TrustRoot)>) -> bool {
     trust.is_some_and(|(project, root)| MergeEntry::verified(envelope, &project, &root).is_some())
+}
+
+fn first_parents<'g>(graph: &Graph<'g>, start: &'g str) -> impl Iterator<Item = &'g str> {
+    successors(Some(start), |commit| graph.get(commit)?.first().copied())
 }
 
 /// The line that the entries claim, oldest first, and its detours, newest first.
@@ -65,7 +109,9 @@ fn follow<'g>(
     graph: &Graph<'g>,
     tip: &'g str,
     entries: &BTreeMap<usize, &MergeEntry>,
-) -> (Vec<&'g str>, Vec<Detour<'g>>) {
+    may_guess: bool,
+    reader: &mut dyn CommitReader,
+) -> (Line<'g>, Vec<Detour<'g>>) {
     // The oldest entry decides, so that a key which is stolen later cannot lead around the past.
     let mut oldest: HashMap<&str, (usize, &MergeEntry)> = HashMap::new();
     for (&position, entry) in entries {
@@ -82,7 +128,7 @@ fn follow<'g>(
         route = path_between(graph, &ranks, tip, &entry.last);
     }
 
-    let mut line = Vec::new();
+    let mut line = Line::default();
     let mut detours = Vec::new();
     let mut next = Some(tip);
     while let Some((commit, parents)) = next.and_then(|id| graph.get_key_value(id)) {
@@ -93,17 +139,55 @@ fn follow<'g>(
             leader = *position;
             route = path_between(graph, &ranks, commit, &entry.base);
         }
-        let first_parent = parents.first().copied();
-        next = route.pop().or(first_parent);
-        line.push(*commit);
-        if let Some((first_parent, taken_parent)) = first_parent.zip(next)
-            && first_parent != taken_parent
+        next = parents.first().copied();
+        if let Some(taken_parent) = route.pop() {
+            if let Some(first_parent) = next.replace(taken_parent)
+                && first_parent != taken_parent
+            {
+                detours.push(Detour { entry: leader, first_parent, taken_parent });
+            }
+        } else if may_guess
+            && let [first, second] = *parents.as_slice()
+            && let Some(skipped) = own_commits(graph, &ranks, first, second)
+            && skipped.iter().all(|commit| !oldest.contains_key(commit))
         {
-            detours.push(Detour { entry: leader, first_parent, taken_parent });
+            let has_one_parent = |id: &&str| graph.get(id).is_some_and(|all| all.len() == 1);
+            let later = line.commits.iter().rev().take(MAX_COMMITS_PER_MERGE).copied();
+            let later = Vec::from_iter(later.take_while(has_one_parent));
+            let skipped = Vec::from_iter(skipped.into_iter().rev().filter(has_one_parent));
+            let fork = Fork { commit, skipped: &skipped, later: &later };
+            if !skipped.is_empty() && fork.is_likely(reader) && fork.may_skip(reader) {
+                line.guessed.insert(commit);
+                next = Some(second);
+            }
         }
+        line.commits.push(commit);
     }
-    line.reverse();
+    line.commits.reverse();
     (line, detours)
+}
+
+/// The commit `head` and its first parents, as far as `branch` lacks them, newest first. `None` if they
+/// are too many for a pull request, or have merged anything but commits of that branch.
+fn own_commits<'g>(
+    graph: &Graph<'g>,
+    ranks: &HashMap<&str, usize>,
+    head: &'g str,
+    branch: &'g str,
+) -> Option<Vec<&'g str>> {
+    let is_on_branch =
+        |commit: &str| commit == branch || !path_between(graph, ranks, branch, commit).is_empty();
+    let mut own = Vec::new();
+    for commit in first_parents(graph, head).take(MAX_COMMITS_PER_MERGE + 1) {
+        if is_on_branch(commit) {
+            return Some(own);
+        }
+        if !graph.get(commit)?.iter().skip(1).all(|merged| is_on_branch(merged)) {
+            break;
+        }
+        own.push(commit);
+    }
+    None
 }
 
 /// Numbers `tip` and its ancestors, each higher than its parents.

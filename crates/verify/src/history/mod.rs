@@ -1,27 +1,29 @@
 //! Divides a branch into merges, and proves each by the rules before it.
 //!
-//! Git does not mark where a rebased pull request begins. `find` proposes that, and is not trusted:
-//! `judge` decides about each proposal. A wrong one can make a good history fail, but no bad one pass.
+//! [`line`](mod@line) says which commits the branch has pointed at. [`find`] proposes which of them are one
+//! merge, and is not trusted: `judge` decides about each proposal.
 
 mod documents;
+mod fast_forward;
 mod fetched;
-mod find;
+pub mod find;
 mod judge;
 pub mod line;
 mod project;
 
 use std::collections::{HashMap, HashSet};
 
+use countersign_core::document::ids::Label;
 use countersign_core::instant::Instant;
+use countersign_core::trust::root::TrustRoot;
 use thiserror::Error;
 
-use self::documents::Documents;
 use self::fetched::FetchedRecords;
-use self::judge::{Judge, Line};
-use self::line::{Graph, find_line, is_valid};
-use self::project::Project;
+use self::judge::{Commits, Judge};
+use self::line::{CommitReader, Graph, find_bypassed, find_line};
 pub use self::project::RulesError;
-use crate::git::{Commit, GitError, Repository};
+use self::project::{Project, record_path};
+use crate::git::{Commit, Difference, GitError, Repository};
 use crate::report::Report;
 
 /// The most commits that one rebased pull request may have. It bounds the search for its beginning.
@@ -81,12 +83,13 @@ fn verify_merges(
     range: Range<'_>,
     commits_per_merge: usize,
 ) -> Result<Report, HistoryError> {
-    let (mut report, bypassed) = verify_line(repository, range, commits_per_merge)?;
-    // A merge can have an old commit as its first parent, and so take back all that came after it. Only
-    // a signed history shows that, because anybody can write commits whose own keys vouch for an entry.
-    if let Some(last) = bypassed.filter(|_| report.passed) {
-        let recorded = Range { tip: &last, pull_request: None, ..range };
-        match verify_line(repository, recorded, commits_per_merge) {
+    let pinned = repository.commit(range.pinned)?;
+    let rules = open_project(repository, &pinned, range.prefix)?.rules;
+    let fetched = FetchedRecords::read(repository, &rules, range.now)?;
+    let mut verifier = Verifier { repository, pinned, fetched, range, commits_per_merge };
+    let (mut report, mut bypassed) = verifier.verify_branch(range.tip, range.pull_request)?;
+    while let Some(last) = bypassed.pop().filter(|_| report.passed) {
+        match verifier.verify_branch(&last, None) {
             Ok((side, _)) if side.passed => {
                 let reason = format!("the branch leads past the recorded merge {last}");
                 report.stop(&report.tip.clone(), reason);
@@ -98,77 +101,126 @@ fn verify_merges(
     Ok(report)
 }
 
-/// Also returns the last commit of the oldest recorded merge that the line leaves out.
-fn verify_line(
+fn open_project(
     repository: &mut Repository,
-    range: Range<'_>,
-    commits_per_merge: usize,
-) -> Result<(Report, Option<String>), HistoryError> {
-    let pinned = repository.commit(range.pinned)?;
-    let tip = repository.commit(range.tip)?;
-
-    let files = repository.all_files(&pinned.tree)?;
-    let project = Project::open(repository, &files, range.prefix)?
-        .map_err(|error| HistoryError::PinnedRules(pinned.id.clone(), error))?;
-    let fetched = FetchedRecords::read(repository, &project.rules, range.now)?;
-    let (line, bypassed) = read_line(repository, &pinned, &tip, &fetched, range)?;
-    let documents =
-        Documents::open(repository, &pinned, &fetched, &project.rules, pinned.time.min(range.now))?;
-    let report = Report::new(pinned.id.clone(), tip.id);
-    let mut judge =
-        Judge::new(repository, project, documents, &fetched, report, &line, commits_per_merge);
-    find::find_merges(&mut judge)?;
-    Ok((judge.finish(), bypassed))
+    commit: &Commit,
+    prefix: &str,
+) -> Result<Project, HistoryError> {
+    let files = repository.all_files(&commit.tree)?;
+    Project::open(repository, &files, prefix)?
+        .map_err(|error| HistoryError::PinnedRules(commit.id.clone(), error))
 }
 
-/// The commits after the pinned one, each with the time at which it is judged. Also returns the last
-/// commit of the oldest recorded merge that the tip has, and that is neither among them nor pinned.
-fn read_line(
-    repository: &mut Repository,
-    pinned: &Commit,
-    tip: &Commit,
-    fetched: &FetchedRecords,
-    range: Range<'_>,
-) -> Result<(Line, Option<String>), HistoryError> {
-    let all = repository.ancestry(tip)?;
-    let by_id: HashMap<&str, &Commit> =
-        all.iter().map(|commit| (commit.id.as_str(), commit)).collect();
-    let graph: Graph<'_> = all
-        .iter()
-        .map(|commit| (commit.id.as_str(), commit.parents.iter().map(String::as_str).collect()))
-        .collect();
-    let mut recorded = Vec::from_iter(fetched.all_recorded());
-    recorded.sort_by_key(|recorded| recorded.position);
-    let entries = Vec::from_iter(recorded.iter().map(|set| (&set.entry, set.envelope.as_slice())));
+struct Verifier<'v> {
+    repository: &'v mut Repository,
+    pinned: Commit,
+    fetched: FetchedRecords,
+    range: Range<'v>,
+    commits_per_merge: usize,
+}
 
-    let trusted = repository.ancestry(pinned)?;
-    let mut trust_at = |commit: &str| {
-        let files = repository.all_files(&by_id.get(commit)?.tree).ok()?;
-        let rules = Project::open(repository, &files, range.prefix).ok()?.ok()?.rules;
+impl Verifier<'_> {
+    /// Also returns the last commits of the recorded merges that the line leaves out.
+    fn verify_branch(
+        &mut self,
+        tip: &str,
+        pull_request: Option<&str>,
+    ) -> Result<(Report, Vec<String>), HistoryError> {
+        let tip = self.repository.commit(tip)?;
+        let mut best: Option<(Report, Vec<String>)> = None;
+        // A guess about a fast-forward may be wrong, so it is made only if the branch fails without.
+        for may_guess in [false, true] {
+            if let Some((commits, bypassed)) = self.read_line(&tip, pull_request, may_guess)? {
+                let report = Report::new(self.pinned.id.clone(), tip.id.clone());
+                let report = Judge::judge_all(self, &commits, report)?;
+                if best.as_ref().is_none_or(|(other, _)| report.faults() < other.faults()) {
+                    best = Some((report, bypassed));
+                }
+            }
+            if self.commits_per_merge == 1 || best.as_ref().is_some_and(|(best, _)| best.passed) {
+                break;
+            }
+        }
+        best.ok_or_else(|| HistoryError::NotOnBranch(self.pinned.id.clone()))
+    }
+
+    /// The commits after the pinned one, each with the time at which it is judged, and the merges that they
+    /// leave out. `None` if the line misses the pinned commit, or if there is nothing to guess.
+    fn read_line(
+        &mut self,
+        tip: &Commit,
+        pull_request: Option<&str>,
+        may_guess: bool,
+    ) -> Result<Option<(Commits, Vec<String>)>, GitError> {
+        let Self { repository, pinned, fetched, range, .. } = self;
+        let all = repository.ancestry(tip)?;
+        let trusted = repository.ancestry(pinned)?;
+        let by_id: HashMap<&str, &Commit> =
+            all.iter().map(|commit| (commit.id.as_str(), commit)).collect();
+        let graph: Graph<'_> = all
+            .iter()
+            .map(|commit| (commit.id.as_str(), commit.parents.iter().map(String::as_str).collect()))
+            .collect();
+        let mut recorded = Vec::from_iter(fetched.all_recorded());
+        recorded.sort_by_key(|recorded| recorded.position);
+        let entries = recorded.iter().map(|set| (&set.entry, set.envelope.as_slice()));
+        let entries = Vec::from_iter(entries);
+
+        let mut reader = Reader { repository, by_id: &by_id, prefix: range.prefix };
+        let line = find_line(&graph, &tip.id, &entries, may_guess, &mut reader);
+        let mut ids = line.commits.iter().copied();
+        if (may_guess && line.guessed.is_empty()) || !ids.any(|id| id == pinned.id) {
+            return Ok(None);
+        }
+        let known = trusted.iter().map(|commit| commit.id.as_str());
+        let known: HashSet<&str> = known.chain(ids.clone()).collect();
+        let bypassed = find_bypassed(&graph, &known, &entries, &mut reader);
+
+        let mut commits = Vec::from_iter(ids.filter_map(|id| by_id.get(id).copied().cloned()));
+        if let Some(name) = pull_request {
+            let head = repository.commit(name)?;
+            commits.push(Commit { tree: repository.merge(tip, &head)?, time: range.now, ..head });
+        }
+        // Anybody can choose the date of a commit. At least it must not run backwards or ahead.
+        let mut time = pinned.time;
+        for commit in &mut commits {
+            time = commit.time.max(time).min(range.now);
+            commit.time = time;
+        }
+        let guessed = line.guessed.into_iter().map(str::to_owned).collect();
+        let commits = Commits { pinned: pinned.clone(), all: commits, guessed };
+        Ok(Some((commits, bypassed.into_iter().map(str::to_owned).collect())))
+    }
+}
+
+struct Reader<'r> {
+    repository: &'r mut Repository,
+    by_id: &'r HashMap<&'r str, &'r Commit>,
+    prefix: &'r str,
+}
+
+impl Reader<'_> {
+    fn differences(&mut self, commit: &str) -> Option<Vec<Difference>> {
+        let commit = self.by_id.get(commit)?;
+        let parent = self.by_id.get(commit.parents.first()?.as_str())?;
+        self.repository.differences(&parent.tree, &commit.tree).ok()
+    }
+}
+
+impl CommitReader for Reader<'_> {
+    fn trust(&mut self, commit: &str) -> Option<(Label, TrustRoot)> {
+        let rules = open_project(self.repository, self.by_id.get(commit)?, self.prefix).ok()?.rules;
         Some((rules.settings.name, rules.root))
-    };
-    let ids = find_line(&graph, &tip.id, &entries, &mut trust_at);
-    let known: HashSet<&str> =
-        trusted.iter().map(|commit| commit.id.as_str()).chain(ids.iter().copied()).collect();
-    let bypassed = entries.iter().find(|(entry, envelope)| {
-        graph.contains_key(entry.last.as_str())
-            && !known.contains(entry.last.as_str())
-            && is_valid(envelope, trust_at(&entry.base))
-    });
-    let mut ids = ids.into_iter();
-    if !ids.any(|id| id == pinned.id) {
-        return Err(HistoryError::NotOnBranch(pinned.id.clone()));
     }
-    let mut commits = Vec::from_iter(ids.filter_map(|id| by_id.get(id).copied().cloned()));
-    if let Some(name) = range.pull_request {
-        let head = repository.commit(name)?;
-        commits.push(Commit { tree: repository.merge(tip, &head)?, time: range.now, ..head });
+
+    fn plan_files(&mut self, commit: &str) -> Vec<String> {
+        let differences = self.differences(commit).unwrap_or_default();
+        let written = differences.iter().filter(|file| file.after.is_some());
+        written.filter_map(|file| record_path(&file.path, self.prefix)).map(str::to_owned).collect()
     }
-    // Anybody can choose the date of a commit. At least it must not run backwards or ahead.
-    let mut time = pinned.time;
-    for commit in &mut commits {
-        time = commit.time.max(time).min(range.now);
-        commit.time = time;
+
+    fn has_edits(&mut self, commit: &str) -> bool {
+        let Some(differences) = self.differences(commit) else { return true };
+        differences.iter().any(|file| record_path(&file.path, self.prefix).is_none())
     }
-    Ok((Line { pinned: pinned.clone(), commits }, bypassed.map(|(entry, _)| entry.last.clone())))
 }

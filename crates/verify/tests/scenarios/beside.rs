@@ -4,6 +4,7 @@ use countersign_core::document::source_edit::SourceEdit;
 use serde_json::json;
 
 use crate::support::beside::Texts;
+use crate::support::edits::diff;
 use crate::support::history::{HOUR, History, MANIFEST, PROD, STAGING};
 use crate::support::people::{EVERYBODY, Key, OPERATORS, label};
 
@@ -328,6 +329,30 @@ scenarios! {
         let records = squash(history, OPERATORS);
         history.beside.refs.push(records);
         unsigned
+    }
+
+    fn an_unrecorded_rebase_may_begin_under_standing_terms(history) {
+        history.merge_terms(|_| {});
+        history.replace(PROD, "web:1.0", "web:1.1");
+        history.commit();
+        history.replace(PROD, "debug: false", "debug: true");
+        let edit = diff(PROD, Some(MANIFEST), history.text(PROD));
+        let records = sign(history, "debug", &[edit], OPERATORS);
+        history.commit();
+        history.beside.refs.push(records);
+        vec![]
+    }
+
+    fn a_push_does_not_hide_around_an_unrecorded_squash(history) {
+        history.replace(PROD, "debug: false", "debug: true");
+        let push = history.commit();
+        let edit = history.scale(STAGING);
+        let of_staging = sign(history, "staging", &[edit], EVERYBODY);
+        history.commit();
+        history.write(PROD, MANIFEST);
+        let of_prod = squash(history, OPERATORS);
+        history.beside.refs.extend([of_staging, of_prod]);
+        vec![push, push + 2]
     }
 
     fn an_unrecorded_queue_has_several_refs(history) {

@@ -4,8 +4,9 @@ use serde_json::json;
 
 use crate::support::beside::Texts;
 use crate::support::git::TestRepository;
-use crate::support::history::{History, PROD, STAGING};
+use crate::support::history::{HOUR, History, MANIFEST, PROD, STAGING};
 use crate::support::people::{DEVELOPER, EVERYBODY, Key, OPERATORS, label};
+use crate::support::records::Record;
 
 /// Where the branch is before the fast-forward.
 const MAIN: usize = 1;
@@ -75,7 +76,106 @@ fn enrol_applier_and_record(history: &mut History) -> usize {
     recorded
 }
 
+/// Commits an edit of prod and its change on top of the pinned commit, while the branch has `merges` signed
+/// ones. Returns the last of those, and the change.
+fn open_pull_request(history: &mut History, merges: usize) -> (usize, Record) {
+    for (old, new) in [("2", "3"), ("1Gi", "2Gi")].into_iter().take(merges) {
+        let edit = history.replace(STAGING, old, new);
+        history.merge(&["staging"], &[edit], DEVELOPER);
+    }
+    let edit = history.scale(PROD);
+    history.commit_on(&[0]);
+    let change = history.propose("prod", &["prod"], &[edit]);
+    history.commit();
+    (merges, change)
+}
+
+/// Merges the branch, which ends with `main`, into the newest commit.
+fn catch_up(history: &mut History, main: usize) -> usize {
+    for (path, file) in
+        history.commits[1..=main].to_vec().into_iter().flat_map(|commit| commit.files)
+    {
+        history.put(&path, file);
+    }
+    history.commit_on(&[history.commits.len() - 1, main])
+}
+
 scenarios! {
+    fn committed_approvals_may_follow_a_merge_of_the_branch(history) {
+        let (main, change) = open_pull_request(history, 1);
+        catch_up(history, main);
+        history.approve(&change, OPERATORS);
+        history.commit();
+        vec![]
+    }
+
+    fn a_committed_change_may_follow_a_merge_of_the_branch(history) {
+        let edit = history.scale(STAGING);
+        let main = history.merge(&["staging"], &[edit], DEVELOPER);
+        let edit = history.scale(PROD);
+        history.commit_on(&[0]);
+        catch_up(history, main);
+        history.merge(&["prod"], &[edit], OPERATORS);
+        vec![]
+    }
+
+    fn a_fast_forward_does_not_let_earlier_merges_expire(history) {
+        let (main, change) = open_pull_request(history, 2);
+        history.wait(48 * HOUR);
+        history.approve(&change, OPERATORS);
+        history.commit();
+        catch_up(history, main);
+        vec![]
+    }
+
+    fn a_fast_forward_with_committed_records_hides_no_push(history) {
+        history.scale(STAGING);
+        let push = history.commit();
+        let edit = history.scale(PROD);
+        history.commit_on(&[0]);
+        catch_up(history, push);
+        history.merge(&["prod"], &[edit], OPERATORS);
+        vec![push]
+    }
+
+    fn a_second_parent_hides_no_reverted_push_without_a_document(history) {
+        let (main, change) = open_pull_request(history, 2);
+        history.write(PROD, MANIFEST);
+        let revert = history.commit();
+        history.approve(&change, &["stranger"]);
+        history.commit();
+        catch_up(history, main);
+        vec![main + 1, revert]
+    }
+
+    fn a_second_parent_hides_no_push_after_an_approval(history) {
+        let (main, change) = open_pull_request(history, 2);
+        history.approve(&change, OPERATORS);
+        history.commit();
+        history.write("prod/stray.yaml", "a: 1\n");
+        let push = history.commit();
+        history.put("prod/stray.yaml", None);
+        let revert = history.commit();
+        catch_up(history, main);
+        vec![push, revert]
+    }
+
+    fn an_unsigned_merge_that_is_left_out_excuses_no_signed_one(history) {
+        history.enrol_applier();
+        history.scale(PROD);
+        let dropped = history.commit();
+        history.record_merge(1, &Texts::new());
+        let edit = history.scale(STAGING);
+        let change = history.propose("staging", &["staging"], &[edit]);
+        history.approve(&change, DEVELOPER);
+        let records = history.take_records();
+        let signed = history.commit_on(&[0]);
+        record(history, "applier", [0, signed], &records);
+        let merge = history.commit_on(&[0, dropped, signed]);
+        record(history, "stranger", [0, merge], &Texts::new());
+        vec![merge]
+    }
+
     fn a_first_parent_that_is_older_than_the_applier_hides_no_recorded_merge(history) {
         let recorded = enrol_applier_and_record(history);
         // It has the files of the pinned commit, which takes both merges back.

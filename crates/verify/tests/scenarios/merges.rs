@@ -149,6 +149,19 @@ scenarios! {
         vec![history.merge(&["staging"], &[edit], DEVELOPER)]
     }
 
+    fn terms_that_the_first_commit_deletes_allow_no_later_one(history) {
+        history.merge_terms(|_| {});
+        history.remove_all("standing-approvals/");
+        let edit = history.write("README.md", "a\n");
+        history.commit();
+        history.replace(PROD, "web:1.0", "web:1.1");
+        let push = history.commit();
+        let edits = [edit, history.scale(STAGING)];
+        history.commit();
+        history.merge(&["staging"], &edits, DEVELOPER);
+        vec![push]
+    }
+
     fn an_approval_counts_once(history) {
         let records = scale_up_and_down(history);
         history.scale(PROD);

@@ -6,13 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceLine};
 use countersign_core::instant::Instant;
-use countersign_project::config::Config;
 use countersign_project::git::Difference;
 use countersign_project::trusted::Trusted;
 use countersign_verify::approval::{self, ApprovalFile};
 use countersign_verify::change::Change;
 use countersign_verify::document::{Circumstances, Document};
-use countersign_verify::path_change::PathChange;
+use countersign_verify::path_change::{PathChange, are_diffs_of};
 use countersign_verify::records::{CHANGE_FILE, PLAN_FILE, split_plan_path};
 
 use super::{RecordedMerges, RequestRef};
@@ -111,7 +110,11 @@ impl RequestRef {
         let may_lack_plans =
             !trusted.standing.is_empty() || trusted.config.passes_unsigned_changes();
         candidate.edits.len() == differences.len()
-            && are_diffs_of(&candidate.edits, differences.to_vec(), tree, &trusted.config)
+            && differences
+                .iter()
+                .all(|file| candidate.edits.iter().any(|edit| edit.path == file.path))
+            && read_path_changes(tree, differences.to_vec(), &trusted.config)
+                .is_ok_and(|versions| are_diffs_of(&candidate.edits, &versions))
             && (may_lack_plans || !self.records.documents().is_empty())
             && self.records.rejections(tree, trusted).is_ok_and(|all| all.is_empty())
             && self
@@ -178,23 +181,6 @@ impl Candidate {
                 || versions.get(&own.path).is_some_and(|change| change.is_result_of(&theirs))
         })
     }
-}
-
-/// Whether `differences` change each path of `edits` exactly as those say.
-pub fn are_diffs_of(
-    edits: &[SourceEdit],
-    mut differences: Vec<Difference>,
-    tree: &WorkTree,
-    config: &Config,
-) -> bool {
-    let paths: BTreeSet<&String> = edits.iter().map(|edit| &edit.path).collect();
-    differences.retain(|file| paths.contains(&file.path));
-    differences.len() == paths.len()
-        && read_path_changes(tree, differences, config).is_ok_and(|versions| {
-            edits.iter().all(|edit| {
-                versions.get(&edit.path).is_some_and(|change| change.is_result_of(&[edit]))
-            })
-        })
 }
 
 /// Drops the pull requests that repeat others, as stacked or reopened ones do. The best come first.

@@ -10,15 +10,12 @@ mod request_ref;
 
 use std::cmp::Reverse;
 
-use countersign_core::error_chain;
 use countersign_project::git::{
-    CommitAuthor, Edit, GitError, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate,
-    Repository,
+    CommitAuthor, Edit, GitError, NewCommit, ObjectId, RefName, RefUpdate, Repository, UpdateError,
 };
 use countersign_verify::beside::{RECORDS_BRANCH, REQUEST_REFS};
 
 pub use lapsed::LapsedRejection;
-pub use matching::are_diffs_of;
 pub use merges::{RecordedMerge, RecordedMerges};
 pub use records::Records;
 pub use request_ref::{RequestRef, RequestSummary};
@@ -121,14 +118,11 @@ fn push_on_top(
         return Ok(Some(parent.clone()));
     }
     let update = RefUpdate { name: name.clone(), expected: parent.cloned(), new: new.clone() };
-    let pushed = repository.push(&repository.default_remote()?, &[update], false);
-    let reason = match pushed.map(|mut statuses| statuses.pop()) {
-        Ok(Some(RefPushStatus::Accepted)) => return Ok(Some(new)),
-        Ok(Some(RefPushStatus::Refused(reason))) => reason,
-        Ok(_) => return Ok(None),
-        Err(error) => error_chain::to_line(&error),
-    };
-    Err(RequestError::RecordsNotPushed(name.to_string(), reason))
+    match repository.update_remote_ref(&repository.default_remote()?, update) {
+        Ok(()) => Ok(Some(new)),
+        Err(UpdateError::Moved | UpdateError::Contended(_)) => Ok(None),
+        Err(UpdateError::Failed(why)) => Err(RequestError::RecordsNotPushed(name.to_string(), why)),
+    }
 }
 
 fn contended_error(name: &RefName) -> RequestError {

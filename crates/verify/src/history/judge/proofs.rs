@@ -1,74 +1,86 @@
-//! Asks for the proof of a range of commits, with each kind of records. Nothing is concluded here.
+//! Asks for the proof of a run of commits, with each kind of records. Nothing is concluded here.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
+use countersign_core::document::statement::Decision;
 use countersign_core::instant::Instant;
 
 use super::Judge;
 use crate::document::{Circumstances, Document};
-use crate::git::{Commit, Difference, GitError, Repository};
-use crate::history::documents::{OpenSet, may_sign};
-use crate::history::fetched::Recorded;
-use crate::path_change::PathChange;
+use crate::git::{Commit, Difference, GitError};
+use crate::history::documents::{Brought, OpenRef};
+use crate::history::fetched::{RecordSet, Recorded};
 use crate::proof::{self, Cause, Question, Signed, Unsigned};
 use crate::rules::Need;
 
 pub(super) type Verdict = Result<Signed, Vec<Unsigned>>;
 
-/// The documents that a proof may use.
-#[derive(Clone, Copy)]
-pub(super) enum Offer<'d> {
-    /// No document, and no standing terms either.
-    Rejected,
-    Nothing,
-    /// Those that the commits in question add or sign.
-    Brought,
-    /// Also these, from beside the branch.
-    Beside(&'d [Document]),
-    /// Also those of the other commits that wait. This only explains a refusal.
-    Pending(&'d [Document]),
+/// Consecutive commits that are not judged yet.
+pub(super) struct Run<'w> {
+    pub(super) commits: RangeInclusive<usize>,
+    /// The commit before them.
+    pub(super) base: &'w Commit,
+    pub(super) last: &'w Commit,
+    /// Sorted by path.
+    pub(super) differences: Vec<Difference>,
+    pub(super) brought: Brought,
+    /// The documents that they add or sign.
+    pub(super) committed: Vec<Document>,
 }
 
-impl Judge<'_> {
-    /// Asks for a proof of all that changes from `base` to `last`.
+impl Run<'_> {
+    fn changes(&self, path: &str) -> bool {
+        self.differences.binary_search_by_key(&path, |difference| &difference.path).is_ok()
+    }
+
+    fn concerns(&self, document: &Document) -> bool {
+        document.edits.iter().any(|edit| self.changes(&edit.path))
+    }
+}
+
+impl<'w> Judge<'w> {
+    pub(super) fn read_run(&mut self, commits: RangeInclusive<usize>) -> Result<Run<'w>, GitError> {
+        let base = self.commits.before(*commits.start());
+        let last = self.commits.before(commits.end() + 1);
+        let mut differences = self.repository.differences(&base.tree, &last.tree)?;
+        differences.sort_by(|first, second| first.path.cmp(&second.path));
+        let judged = self.commits.before(self.next);
+        let since_judged = self.repository.differences(&judged.tree, &last.tree)?;
+        let rules = &self.project.rules;
+        let brought = self.documents.brought(&differences, &since_judged, rules);
+        let committed = self.documents.read(self.repository, &brought, &[], rules)?;
+        Ok(Run { commits, base, last, differences, brought, committed })
+    }
+
+    /// Asks for a proof of all `differences`. `documents` is `None` for a pull request that is rejected,
+    /// which standing terms do not allow either.
     pub(super) fn prove(
         &mut self,
-        base: &Commit,
-        last: &Commit,
+        differences: &[Difference],
         time: Instant,
-        offer: Offer<'_>,
+        documents: Option<&[Document]>,
     ) -> Result<Verdict, GitError> {
-        let differences = self.repository.differences(&base.tree, &last.tree)?;
         let rules = &self.project.rules;
         let mut changes = Vec::new();
         let mut excused = BTreeSet::new();
-        for difference in &differences {
+        for difference in differences {
             if rules.need(&difference.path) == Need::Nothing {
                 continue;
             }
-            let change = read_change(self.repository, difference)?;
+            let change = self.repository.read_change(difference)?;
             if self.project.is_record_of_another(&change) {
                 excused.insert(change.path);
             } else {
                 changes.push(change);
             }
         }
-        let (mut documents, beside) = match offer {
-            Offer::Rejected | Offer::Nothing => (Vec::new(), &[][..]),
-            Offer::Brought => (self.documents.brought_by(&differences, rules), &[][..]),
-            Offer::Beside(beside) => (self.documents.brought_by(&differences, rules), beside),
-            Offer::Pending(beside) => (self.documents.about(&differences), beside),
-        };
-        // Those beside the branch have the committed decisions too.
-        documents.retain(|committed| beside.iter().all(|other| other.name != committed.name));
-        documents.extend(beside);
-        let is_rejected = matches!(offer, Offer::Rejected);
-        let standing = if is_rejected { Vec::new() } else { self.project.standing_at(time) };
+        let standing = documents.map(|_| self.project.standing_at(time)).unwrap_or_default();
         Ok(proof::prove(Question {
             rules,
             changes: &Vec::from_iter(&changes),
             excused: &excused,
-            documents: &documents,
+            documents: &Vec::from_iter(documents.unwrap_or_default()),
             standing: &standing,
             circumstances: Circumstances {
                 time: Some(time),
@@ -77,65 +89,30 @@ impl Judge<'_> {
         }))
     }
 
-    /// Whether documents sign all from `base` to `last`, and none of them is about an earlier edit.
-    pub(in crate::history) fn is_whole_merge(
-        &mut self,
-        base: &Commit,
-        last: &Commit,
-    ) -> Result<bool, GitError> {
-        let differences = self.repository.differences(&base.tree, &last.tree)?;
+    pub(super) fn prove_committed(&mut self, run: &Run<'_>) -> Result<Verdict, GitError> {
+        self.prove(&run.differences, run.last.time, Some(&run.committed))
+    }
+
+    /// Whether some commits bring documents that sign them, and that are about no other edit.
+    pub(super) fn is_complete(&mut self, commits: RangeInclusive<usize>) -> Result<bool, GitError> {
+        let run = self.read_run(commits)?;
+        let mut edits = run.committed.iter().flat_map(|document| &document.edits);
         let rules = &self.project.rules;
-        let changed: BTreeSet<&String> = differences.iter().map(|change| &change.path).collect();
-        let brought = self.documents.brought_by(&differences, rules);
-        let mut edits = brought.iter().flat_map(|document| &document.edits);
-        if edits
-            .any(|edit| !changed.contains(&edit.path) && rules.need(&edit.path) != Need::Nothing)
-        {
+        if edits.any(|edit| !run.changes(&edit.path) && rules.need(&edit.path) != Need::Nothing) {
             return Ok(false);
         }
-        let verdict = self.prove(base, last, last.time, Offer::Brought)?;
-        Ok(verdict.is_ok_and(|signed| signed.uses_document()))
+        Ok(self.prove_committed(&run)?.is_ok_and(|signed| signed.uses_document()))
     }
 
-    /// Whether the first waiting commit passes without any document.
-    pub(in crate::history) fn is_first_routine(&mut self) -> Result<bool, GitError> {
-        let Some(first) = self.waiting().first() else { return Ok(false) };
-        Ok(self.prove(self.judged, first, first.time, Offer::Nothing)?.is_ok())
-    }
-
-    /// The shortest run of the last waiting commits that records without an entry prove: how many
-    /// commits wait before it, and the proof. A longer run could hide a push and its revert.
-    pub(in crate::history) fn shortest_unrecorded(
-        &mut self,
-    ) -> Result<Option<(usize, Signed)>, GitError> {
-        let Some((last, before)) = self.waiting().split_last() else { return Ok(None) };
-        let offers = self.approved_unrecorded(last)?;
-        let bases = Vec::from_iter(std::iter::once(self.judged).chain(before));
-        for (earlier, base) in bases.into_iter().enumerate().rev() {
-            if let Some(signed) = self.prove_unrecorded(base, last, &offers)? {
-                return Ok(Some((earlier, signed)));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Why the documents of all waiting commits do not sign one of them either. For an edit of a
-    /// rebased pull request, that says more than that the commit has no document.
-    pub(super) fn explain(&mut self, commit: &Commit) -> Result<Option<Vec<Unsigned>>, GitError> {
-        let time = self.waiting().last().map_or(commit.time, |last| last.time);
-        let beside = self.open_unrecorded(commit)?.concat();
-        Ok(self.prove(self.judged, commit, time, Offer::Pending(&beside))?.err())
-    }
-
-    /// The first proof that a version gives of all up to `last`, or else why the newest gives none.
+    /// The first proof that a version gives, or else why the newest gives none.
     pub(super) fn prove_recorded(
         &mut self,
-        last: &Commit,
+        run: &Run<'_>,
         versions: &[&Recorded],
     ) -> Result<Verdict, GitError> {
         let mut refusal = Vec::new();
         for version in versions {
-            match self.prove_version(last, version)? {
+            match self.prove_version(run, version)? {
                 Ok(signed) => return Ok(Ok(signed)),
                 Err(unsigned) => refusal = unsigned,
             }
@@ -143,76 +120,120 @@ impl Judge<'_> {
         Ok(Err(refusal))
     }
 
-    fn prove_version(&mut self, last: &Commit, version: &Recorded) -> Result<Verdict, GitError> {
+    fn prove_version(&mut self, run: &Run<'_>, version: &Recorded) -> Result<Verdict, GitError> {
         let Recorded { entry, records, .. } = version;
         let rules = &self.project.rules;
         // An entry with an earlier time must not bring expired approvals back.
-        let time = entry.time.max(last.time);
+        let time = entry.time.max(run.last.time);
         if let Some(person) = records.rejected_by(self.repository, rules)? {
-            let mut verdict = self.prove(self.judged, last, time, Offer::Rejected)?;
+            let mut verdict = self.prove(&run.differences, time, None)?;
             for path in verdict.as_mut().err().into_iter().flatten() {
                 path.cause = Cause::Rejected(person.clone());
             }
             return Ok(verdict);
         }
-        let mut documents = self.documents.open_beside(self.repository, records, rules)?;
-        self.documents.remove_unlisted(&mut documents, &entry.approvals);
-        self.prove(self.judged, last, time, Offer::Beside(&documents))
+        // The applier had not seen the other approvals at the time of its entry.
+        let committed = run.committed.iter().flat_map(Document::approval_ids);
+        let known: BTreeSet<_> = committed.chain(&entry.approvals).collect();
+        let mut documents =
+            self.documents.read(self.repository, &run.brought, &[records], rules)?;
+        for document in &mut documents {
+            document.retain_decisions(|said| {
+                said.decision == Decision::Reject || known.contains(&said.approval_id)
+            });
+        }
+        self.prove(&run.differences, time, Some(&documents))
     }
 
-    fn prove_unrecorded(
-        &mut self,
-        base: &Commit,
-        last: &Commit,
-        offers: &[Vec<Document>],
-    ) -> Result<Option<Signed>, GitError> {
-        for documents in offers {
-            if let Ok(signed) = self.prove(base, last, last.time, Offer::Beside(documents))?
-                && documents
-                    .iter()
-                    .flat_map(Document::approval_ids)
-                    .any(|id| signed.approvals.contains(id))
-            {
-                return Ok(Some(signed));
+    /// A proof with the records of one pull request that has no valid entry. A single commit may have
+    /// those of several, as from a merge queue.
+    pub(super) fn prove_unrecorded(&mut self, run: &Run<'w>) -> Result<Option<Signed>, GitError> {
+        let (first, last) = run.commits.clone().into_inner();
+        let sets = self.unrecorded_sets(run)?;
+        let together = (first == last && sets.len() > 1).then_some(sets.as_slice());
+        'sets: for sets in sets.chunks(1).chain(together) {
+            let Some(signed) = self.prove_with(run, sets)? else { continue };
+            // A longer run than it takes could hide a push and its revert.
+            for start in (first + 1..=last).rev() {
+                let shorter = self.read_run(start..=last)?;
+                if self.prove_with(&shorter, sets)?.is_some() {
+                    continue 'sets;
+                }
             }
+            return Ok(Some(signed));
         }
         Ok(None)
     }
 
-    /// The documents of each pull request with a quorum, and then all of them, as a merge queue has them.
-    fn approved_unrecorded(&mut self, last: &Commit) -> Result<Vec<Vec<Document>>, GitError> {
-        let opened = self.open_unrecorded(last)?;
-        let circumstances =
-            Circumstances { time: Some(last.time), is_used: &|id| self.documents.is_used(id) };
-        let mut offers = Vec::new();
-        for documents in opened {
-            // Counting a quorum is slow, and most refs of a long history belong to another time.
-            let mut current = documents.iter().filter(|document| document.is_current(last.time));
-            if current.any(|document| may_sign(document, &self.project.rules, circumstances)) {
-                offers.push(documents.to_vec());
+    /// A proof that takes a document.
+    fn prove_with(
+        &mut self,
+        run: &Run<'_>,
+        sets: &[&RecordSet],
+    ) -> Result<Option<Signed>, GitError> {
+        let rules = &self.project.rules;
+        let documents = self.documents.read(self.repository, &run.brought, sets, rules)?;
+        let verdict = self.prove(&run.differences, run.last.time, Some(&documents))?;
+        Ok(verdict.ok().filter(Signed::uses_document))
+    }
+
+    /// The records that may be those of a run, and whose pull requests are not rejected.
+    fn unrecorded_sets(&mut self, run: &Run<'_>) -> Result<Vec<&'w RecordSet>, GitError> {
+        let mut sets = Vec::new();
+        for records in self.fetched.ending_at(run.last) {
+            if records.rejected_by(self.repository, &self.project.rules)?.is_none() {
+                sets.push(records);
             }
         }
-        if let [_, _, ..] = offers.as_slice() {
-            offers.push(offers.concat());
+        for OpenRef { records, documents } in self.open_refs()? {
+            let signs_committed =
+                records.plans.keys().any(|name| self.documents.is_committed(name, &run.brought));
+            // Counting a quorum is slow, and most refs of a long history belong to another time.
+            let time = run.last.time;
+            let mut current =
+                documents.iter().filter(|document| document.is_current_between(time, time));
+            if signs_committed
+                || current.any(|document| run.concerns(document) && self.may_sign(document, time))
+            {
+                sets.push(records);
+            }
         }
-        Ok(offers)
+        Ok(sets)
     }
 
-    /// The documents of each pull request that may end with a commit, unless it is rejected.
-    fn open_unrecorded(&mut self, last: &Commit) -> Result<Vec<OpenSet>, GitError> {
-        let rules = &self.project.rules;
-        let claimed = self.fetched.ending_at(last);
-        let mut opened = self.documents.open_unrejected(self.repository, claimed, rules)?;
-        opened.extend(self.documents.open_refs(self.repository, self.fetched, rules)?);
-        Ok(opened)
+    pub(super) fn open_refs(&mut self) -> Result<Vec<OpenRef<'w>>, GitError> {
+        self.documents.open_refs(self.repository, self.fetched, &self.project.rules)
     }
-}
 
-fn read_change(
-    repository: &mut Repository,
-    Difference { path, before, after }: &Difference,
-) -> Result<PathChange, GitError> {
-    let before = before.as_ref().map(|entry| repository.read(entry)).transpose()?;
-    let after = after.as_ref().map(|entry| repository.read(entry)).transpose()?;
-    Ok(PathChange { path: path.clone(), before, after })
+    fn may_sign(&self, document: &Document, time: Instant) -> bool {
+        let root = &self.project.rules.root;
+        let circumstances =
+            Circumstances { time: Some(time), is_used: &|id| self.documents.is_used(id) };
+        document.environments.keys().any(|environment| {
+            document.signers(environment, root, circumstances).is_ok()
+                || document.highest_signers(environment, root, circumstances).is_ok()
+        })
+    }
+
+    /// The verdict on a commit with its own documents. For an edit of a rebased pull request, later commits
+    /// and the refs say more than that it has none.
+    pub(super) fn explain(&mut self, run: &Run<'_>) -> Result<Verdict, GitError> {
+        let mut in_refs = Vec::new();
+        for open in self.open_refs()? {
+            in_refs
+                .extend(open.documents.iter().filter(|document| run.concerns(document)).cloned());
+        }
+        if let Err(unsigned) = self.prove(&run.differences, run.last.time, Some(&in_refs))? {
+            self.note_causes(unsigned);
+        }
+        let mut verdict = self.prove_committed(run)?;
+        for Unsigned { path, cause } in verdict.as_mut().err().into_iter().flatten() {
+            if *cause == Cause::NoDiff
+                && let Some(better) = self.causes.remove(path.as_str())
+            {
+                *cause = better;
+            }
+        }
+        Ok(verdict)
+    }
 }
