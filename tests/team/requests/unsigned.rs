@@ -1,10 +1,11 @@
 //! Under `sign-from`, each edited file needs an effect of its own, in at least one environment.
 
+use super::exceptions::{Office, deployment};
 use super::signed_sources::{rewrite_rules, with_staging};
 use super::team::Team;
 
 /// The overlay of prod sets the tags of the images, and that of staging leaves them to the base.
-fn with_sign_from(environments: &str) -> Team {
+pub(super) fn with_sign_from(environments: &str) -> Team {
     let team = with_staging();
     rewrite_rules(
         &team,
@@ -73,4 +74,51 @@ fn a_lost_permission_needs_people_at_any_class() {
         "merge; branch narrow; sed -i 's/sync:1.0/sync:1.1/; s/get, list/get/' manifests/sync.yaml",
     );
     team.says("check", 11, "takes a permission away");
+}
+
+fn with_limits_and_probes() -> String {
+    deployment("cart")
+        + "        resources: {limits: {memory: 256Mi, example.com/gpu: 1}, requests: {memory: 64Mi}}
+        livenessProbe: {httpGet: {path: /live, port: 80}, timeoutSeconds: 2}
+        readinessProbe: {httpGet: {path: /ready, port: 80}, initialDelaySeconds: 5}\n"
+}
+
+#[test]
+fn only_a_higher_limit_and_a_more_lenient_probe_are_known() {
+    let team = with_sign_from("prod staging");
+    team.ok("branch cart");
+    team.write("manifests/cart.yaml", &with_limits_and_probes());
+    team.ok("merge");
+    for (edit, is_known) in [
+        ("s/256Mi/1Gi/", true),
+        ("s/timeoutSeconds: 2/timeoutSeconds: 5, failureThreshold: 6/", true),
+        ("s/DelaySeconds: 5/DelaySeconds: 30/", true),
+        ("s/256Mi/200Mi/", false),
+        ("s/memory: 256Mi, //", false),
+        ("s/256Mi/1Gi/; s/64Mi/1Gi/", false),
+        ("s/gpu: 1/gpu: 2/", false),
+        ("s/, timeoutSeconds: 2//", false),
+        ("s/timeoutSeconds: 2/timeoutSeconds: 5, failureThreshold: 2/", false),
+        ("s/timeoutSeconds: 2/timeoutSeconds: 5/; s/path: .live/path: other/", false),
+        ("s/DelaySeconds: 5/DelaySeconds: 3600/", false),
+    ] {
+        let review = team.says(
+            &format!("sed '{edit}' manifests/cart.yaml > ../new.yaml; cs diff manifests/cart.yaml ../new.yaml"),
+            0,
+            "restarts its pods",
+        );
+        assert_eq!(!review.contains("No risk rule knows"), is_known, "{edit}: {review}");
+    }
+    team.ok(
+        "branch more; sed -i 's/256Mi/1Gi/; s/Seconds: 2/Seconds: 5/' manifests/cart.yaml; check",
+    );
+    let unknown = "the field resources of Deployment shop/cart is not fully known";
+    team.says("branch less; sed -i s/256Mi/200Mi/ manifests/cart.yaml; check", 11, unknown);
+}
+
+#[test]
+fn no_auto_approval_rule_covers_a_higher_limit() {
+    let rule = "propose wide --env staging --object '*/*/*/*' --field '/**/*' --class outage --flag unpinned-image; cosign wide bob";
+    let office = Office::new("", &[("staging/cart.yaml", &with_limits_and_probes())], rule);
+    office.says("sed -i s/256Mi/1Gi/ staging/cart.yaml; check", 11, "a limit or a probe of");
 }

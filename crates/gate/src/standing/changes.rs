@@ -70,6 +70,11 @@ impl Terms {
             let name = display_id(&change.id);
             self.cover_risk(change, assessment).map_err(|why| format!("{name} {why}"))?;
         }
+        // Terms put no bound on a number, so their signers have not agreed to any limit or timeout.
+        if let Some((change, _)) = assessed().find(|(_, found)| found.relaxes_container()) {
+            let name = display_id(&change.id);
+            return Err(format!("a limit or a probe of {name} changes, which no such rule covers"));
+        }
         // No rule knows what a variable means to its program, so the signers must have named it.
         let is_unexamined = |(change, assessment): &(&Change, &Assessment)| {
             assessment.is_guess()

@@ -96,6 +96,9 @@ pub(crate) const ROLE_NARROWED_RULE: &str = "role.narrowed";
 /// The rule for a subject that a binding loses.
 pub(crate) const SUBJECT_REMOVED_RULE: &str = "binding.subject-removed";
 
+/// The rule for a higher limit or a more lenient probe.
+pub(crate) const RELAXED_RULE: &str = "pod.relaxed";
+
 /// The explanation of a rolling restart.
 pub(crate) const RESTARTS_PODS: &str = "restarts its pods";
 
@@ -182,6 +185,11 @@ impl Assessment {
     pub(crate) fn keeps_host_access(&self) -> bool {
         let has_rule = |rule| self.reasons.iter().any(|reason| reason.rule == rule);
         has_rule(HOST_CODE_RULE) && !has_rule(HOST_RULE) && !has_rule(HIDDEN_RULE)
+    }
+
+    /// Whether a container gets a higher limit or a more lenient probe.
+    pub fn relaxes_container(&self) -> bool {
+        self.reasons.iter().any(|reason| reason.rule == RELAXED_RULE)
     }
 
     /// Whether a workload replaces its pods one after another.

@@ -2,6 +2,7 @@
 
 mod data;
 mod references;
+mod relaxed;
 
 use std::collections::BTreeSet;
 
@@ -9,6 +10,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::Value;
 
+use crate::objects::assessment::RELAXED_RULE;
 use crate::objects::class::aliases::{CERTAIN, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::grants;
@@ -136,6 +138,8 @@ fn mark_unexamined_fields(edit: &PodEdit<'_>, out: &mut Findings) {
             for key in differing(pair.before, pair.after, "") {
                 if PROGRAM_SETTINGS.contains(&key) {
                     changes_program = true;
+                } else if relaxed::is_relaxed(pair, key) {
+                    out.add_at(&pair.at.join(key), MUTATING, CERTAIN, RELAXED_RULE, "");
                 } else if !EXAMINED_IN_CONTAINER.contains(&key) {
                     unknown_fields.push(pair.at.join(key));
                 }
