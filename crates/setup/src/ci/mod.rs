@@ -19,6 +19,7 @@ use clap::{Args, Parser as _};
 use countersign_change::request::{RecordedMerges, WorkTree, config_at};
 use countersign_commands::session::checkout;
 use countersign_commands::state_error;
+use countersign_core::document::class::Class;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::trust::fingerprint::Fingerprint;
@@ -51,7 +52,7 @@ pub struct SetupArgs {
     forge: Forge,
     /// Write only a workflow that comments the review on each pull request; it needs no project,
     /// key, secret or ledger
-    #[arg(long, conflicts_with_all = ["drift", "bots", "owner", "approvers"])]
+    #[arg(long, conflicts_with_all = ["drift", "bots", "owner", "approvers", "sign_from"])]
     comment_only: bool,
     /// The logins of those who approve, yours too, each as LOGIN or NAME=LOGIN; new people are
     /// added with the keys that the Git host has for them
@@ -65,6 +66,10 @@ pub struct SetupArgs {
         requires = "approvers"
     )]
     fingerprints: Vec<Fingerprint>,
+    /// Ask for signatures only from this class of change on, such as `outage`, in every environment;
+    /// the Git host's review is enough below it
+    #[arg(long, value_name = "CLASS", value_parser = settings::parse_class)]
+    sign_from: Option<Class>,
     /// Add a daily job that fails if a target has drifted
     #[arg(long)]
     drift: bool,
@@ -136,6 +141,9 @@ pub fn run(args: &SetupArgs, session: &mut Session<'_, '_>) -> Result<Code, Work
     let mut toml = read(&project.join("countersign.toml")).unwrap_or_default();
     if is_new {
         toml = settings::with_records_in_refs(toml);
+    }
+    if let Some(class) = args.sign_from {
+        toml = settings::with_sign_from(toml, class)?;
     }
     let (toml, config) = settings::for_pipeline(&toml, &remote.branch, &args.bots, &team.logins)?;
     let needs = Needs::of(&config);

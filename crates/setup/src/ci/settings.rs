@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use countersign_change::request::USUAL_BRANCHES;
 use countersign_commands::ledger::open::{OpenMode, open};
 use countersign_commands::session::external_access;
+use countersign_core::document::class::Class;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_ledger::LedgerError;
@@ -91,6 +92,35 @@ pub(super) fn with_records_in_refs(text: String) -> String {
     // A key that is written already is now there twice, which does not parse.
     let edited = set_in_table(&text, "requests", &[], "records = \"ref\"");
     if Config::parse(&edited).is_ok() { edited } else { text }
+}
+
+pub(super) fn parse_class(text: &str) -> Result<Class, String> {
+    let names = Class::ALL.map(|class| class.to_string()).join(", ");
+    let class = Class::ALL.into_iter().find(|class| class.to_string() == text);
+    class.ok_or_else(|| format!("{text:?} is not a class; classes are {names}"))
+}
+
+/// Sets `sign-from` in every environment.
+pub(super) fn with_sign_from(mut text: String, class: Class) -> Result<String, WorkflowError> {
+    let config = Config::parse(&text)
+        .map_err(|error| WorkflowError::from_error(Code::TrustInvalid, &error))?;
+    let refusal = WorkflowError::new(Code::Error, "`sign-from` cannot be set in countersign.toml");
+    if !config.keeps_records_in_refs() {
+        return Err(refusal.because("this project commits its plans").hint(
+            "first set `edition = 2`, and `records = \"ref\"` under `[requests]`: docs/reference/records.md has the steps",
+        ));
+    }
+    let line = format!("sign-from = \"{class}\"");
+    for name in config.environments.keys().filter(|name| config.sign_from(name) != Some(class)) {
+        text = set_in_table(&text, &format!("environments.{name}"), &["sign-from"], &line);
+    }
+    let is_set = Config::parse(&text).is_ok_and(|edited| {
+        edited.environments.keys().all(|name| edited.sign_from(name) == Some(class))
+    });
+    if !is_set {
+        return Err(refusal.hint(format!("add `{line}` to each environment, then run this again")));
+    }
+    Ok(text)
 }
 
 /// Sets a person's login, in whichever way the file writes that table.
