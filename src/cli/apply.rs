@@ -43,6 +43,17 @@ fn report_commit(applied: &ApplyResult, session: &mut Session<'_, '_>) {
     }
 }
 
+/// `2 files written`, `1 file was written already`, or both.
+fn describe_writes(new: usize, earlier: usize, noun: &str) -> String {
+    let items = |count: usize| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+    let verb = if earlier == 1 { "was" } else { "were" };
+    match (new, earlier) {
+        (_, 0) => format!("{} written", items(new)),
+        (0, _) => format!("{} {verb} written already", items(earlier)),
+        _ => format!("{} written, {earlier} {verb} written already", items(new)),
+    }
+}
+
 fn report_outcome(
     args: &ApplyRequest,
     done: &AppliedPlan,
@@ -56,9 +67,12 @@ fn report_outcome(
     let code = exit_code(applied);
     let message = match receipt.outcome {
         Outcome::Applied => {
-            let plural = if written == 1 { "" } else { "s" };
-            let items = applied.item_noun;
-            session.print_line(&format!("Applied {plan}: {written} {items}{plural} written."));
+            let counts = describe_writes(
+                count(Fate::Written),
+                count(Fate::AlreadyWritten),
+                applied.item_noun,
+            );
+            session.print_line(&format!("Applied {plan}: {counts}."));
             for item in &receipt.items {
                 let word = match item.fate {
                     Fate::Written => "written",
