@@ -1,6 +1,6 @@
 //! `countersign approve` and `countersign reject`
 
-mod named_request;
+pub(crate) mod named_request;
 
 use std::path::PathBuf;
 
@@ -144,6 +144,7 @@ pub(super) fn run(
         prepare: args.prepare,
         emergency: args.emergency,
         shown: Vec::new(),
+        reviewed: None,
     };
     session.set_full_detail(args.full);
     let pushed_to = args.push.then(|| branch_with_ref(&session.workflow())).flatten();

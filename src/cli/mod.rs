@@ -2,7 +2,7 @@
 //! arguments, call a workflow and print the result.
 
 mod apply;
-mod approve;
+pub(crate) mod approve;
 mod ask;
 mod audit;
 mod ci;

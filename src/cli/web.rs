@@ -7,7 +7,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
 
-/// Browse, review and approve plans in a local web page
+/// Review and approve pull requests and plans in a local web page
 ///
 /// Example: countersign web --apply
 #[derive(Debug, Args)]

@@ -79,7 +79,7 @@ fn folder(plan: &Label) -> PathBuf {
 }
 
 /// The key set in the environment, if any.
-fn key(context: &Context) -> Option<String> {
+pub(super) fn key(context: &Context) -> Option<String> {
     context.variable("COUNTERSIGN_KEY")
 }
 

@@ -1,4 +1,4 @@
-//! The local web interface. It shows plans, signs decisions with the user's key and, if enabled,
+//! The local web interface. It shows plans and pull requests, signs decisions with the user's key and, if enabled,
 //! applies plans. It listens only locally and serves only browsers that have logged in.
 
 mod listener;
@@ -10,6 +10,7 @@ mod frame;
 mod guard;
 mod history;
 mod plans;
+mod pull_request;
 mod routes;
 mod upstream;
 mod browser_user;

@@ -111,14 +111,21 @@ impl Change<'_> {
                     examined.iter().map(|checks| Page::new(checks.plan(), None)),
                 ));
             }
-            let views: Vec<PageData<'_>> =
-                examined.iter().map(|checks| PageData::for_review(checks, context)).collect();
-            let approvals: Vec<_> = views.iter().map(PageData::approval_status).collect();
-            let pages = std::iter::zip(&views, &approvals)
-                .map(|(view, approvals)| view.page(approvals.as_ref(), None));
-            show(&Vec::from_iter(pages))
+            with_pages(examined, context, show)
         })
     }
+}
+
+/// Calls `show` with the pages of these plans, including their verdicts and approvals.
+pub(super) fn with_pages<'p>(
+    plans: impl IntoIterator<Item = &'p OfflineChecks>,
+    context: &Context,
+    show: impl FnOnce(&[Page<'_>]) -> Html,
+) -> Html {
+    let views = Vec::from_iter(plans.into_iter().map(|plan| PageData::for_review(plan, context)));
+    let approvals = Vec::from_iter(views.iter().map(PageData::approval_status));
+    let pages = std::iter::zip(&views, &approvals);
+    show(&Vec::from_iter(pages.map(|(view, approvals)| view.page(approvals.as_ref(), None))))
 }
 
 impl Snapshot {

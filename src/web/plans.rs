@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::http::StatusCode;
-use countersign_change::request::UpstreamChanges;
 use countersign_commands::{PlanState, PlanStatus};
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::ids::Label;
 use countersign_core::instant::Instant;
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::plan::PlanDocument;
@@ -19,8 +18,9 @@ use countersign_review::{Detail, Page};
 use super::Server;
 use super::frame::{Reply, Tab, render_error};
 use super::plan_cache::{CachedPlan, PlanCache, Snapshot};
+use super::pull_request::RequestRow;
 use super::routes::{Fields, field};
-use super::upstream::WaitingRequest;
+use super::upstream::RemoteState;
 
 /// A plan in the list.
 struct PlanRow<'r> {
@@ -51,8 +51,9 @@ struct PlanListTemplate<'l> {
     rows: Vec<PlanRow<'l>>,
     unread: &'l [(String, WorkflowError)],
     person: Option<&'l Label>,
-    news: Option<UpstreamChanges>,
-    waiting: Vec<WaitingRequest>,
+    /// `None` until the remote has answered for the first time.
+    remote: Option<&'l RemoteState>,
+    requests: Vec<&'l RequestRow>,
     form: &'l str,
     text: &'l str,
     state: &'l str,
@@ -82,39 +83,42 @@ pub(super) fn list(server: &Arc<Server>, fields: &Fields) -> Result<Reply, Workf
     let mut rows: Vec<PlanRow<'_>> =
         found.plans.iter().map(|known| row(known, &found, now)).collect();
     let words: Vec<String> = text.to_lowercase().split_whitespace().map(str::to_owned).collect();
-    rows.retain(|row| {
-        (state.is_empty() || id(row.state) == state)
-            && words.iter().all(|word| row.search_text.contains(word))
-    });
+    let is_wanted = |own_state: PlanState, search_text: &str| {
+        (state.is_empty() || id(own_state) == state)
+            && words.iter().all(|word| search_text.contains(word))
+    };
+    rows.retain(|row| is_wanted(row.state, &row.search_text));
     let order = |state: PlanState| STATES.iter().position(|one| *one == state);
     rows.sort_by_cached_key(|row| {
         (!row.own, order(row.state), Reverse(row.class), row.name.to_owned())
     });
+    let remote = server.upstream.state(server);
+    let mut requests = Vec::from_iter(remote.iter().flat_map(|remote| &remote.requests));
+    let all = found.plans.len() + requests.len();
+    requests.retain(|row| is_wanted(row.state, &row.search_text));
     let list = PlanListTemplate {
         root: server.login.root(),
         rows,
         unread: &found.unread,
         person: found.person.as_ref(),
-        news: server.upstream.new_commits(server),
-        waiting: server.upstream.waiting(),
+        remote: remote.as_deref(),
+        requests,
         form: server.login.csrf_token(),
         text,
         state,
-        all: found.plans.len(),
+        all,
     };
     Ok(Reply::new("Plans", Tab::Plans, Html::from_template(&list))
-        .with_live_reload(version(server, &found)))
+        .with_live_reload(version_of(&found, remote.as_deref())))
 }
 
 /// A version string that changes whenever the list would change.
 pub(super) fn version(server: &Arc<Server>, found: &Snapshot) -> String {
-    let news = server.upstream.new_commits(server);
-    let commit = news.map(|news| news.commit.as_str().to_owned()).unwrap_or_default();
-    let mut version = format!("{}{commit}", found.version);
-    for request in server.upstream.waiting() {
-        version = Digest::of(format!("{version}{}", request.description).as_bytes()).to_string();
-    }
-    version
+    version_of(found, server.upstream.state(server).as_deref())
+}
+
+fn version_of(found: &Snapshot, remote: Option<&RemoteState>) -> String {
+    format!("{}{}", found.version, remote.map_or("", |remote| remote.version.as_str()))
 }
 
 /// Pulls upstream commits and shows the list.
@@ -168,7 +172,7 @@ fn row<'r>(known: &'r CachedPlan, found: &'r Snapshot, now: Instant) -> PlanRow<
         label,
         tone: tone(status),
         place,
-        sentence: known.page("lead", || html::lead(&Page::new(examined.plan(), None))),
+        sentence: known.page("lead", || html::lead(&[Page::new(examined.plan(), None)])),
         origin,
         own: state == PlanState::Waiting
             && found.person.as_ref().is_some_and(|one| could.contains(&one)),
@@ -197,6 +201,11 @@ impl PlanListTemplate<'_> {
         STATES.iter().map(|state| (id(*state), state.label())).collect()
     }
 
+    /// Whether it is known that there is nothing to list.
+    fn has_nothing(&self) -> bool {
+        self.all == 0 && self.remote.is_some_and(RemoteState::is_empty)
+    }
+
     fn fault(&self, fault: &WorkflowError) -> Html {
         Html::text(fault.message())
     }
@@ -208,8 +217,16 @@ fn id(state: PlanState) -> String {
 }
 
 fn tone(status: &PlanStatus) -> &'static str {
-    match status.state {
-        PlanState::Waiting if status.is_denied() => "bad",
+    if status.state == PlanState::Waiting && status.is_denied() {
+        "bad"
+    } else {
+        tone_of(status.state)
+    }
+}
+
+/// The CSS class of a state.
+pub(super) fn tone_of(state: PlanState) -> &'static str {
+    match state {
         PlanState::Refused
         | PlanState::Broken
         | PlanState::Begun

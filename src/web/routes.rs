@@ -16,7 +16,7 @@ use countersign_review::html::{Html, SCRIPT, STYLE};
 
 use super::frame::{self, Reply, error_page, render_response};
 use super::plan_cache::PlanCache;
-use super::{Server, apply, decide, history, plans};
+use super::{Server, apply, decide, history, plans, pull_request};
 
 /// Maximum size of a request body.
 const MAX_FORM_BYTES: usize = 64 << 10;
@@ -43,9 +43,9 @@ pub(super) fn router(server: &Arc<Server>) -> Router {
     let of_plan = |path: &str| at(&format!("/plans/{{plan}}{path}"));
     Router::new()
         .route("/enter/{token}", get(log_in))
-        .route(&at("/"), get(list))
+        .route(&at("/"), show_form(plans::list))
         .route(&at("/update"), post(update))
-        .route(&at("/history"), get(show_history))
+        .route(&at("/history"), show_form(history::page))
         .route(&at("/version"), get(version))
         .route(&at("/style.css"), text("text/css", STYLE))
         .route(&at("/page.js"), text("text/javascript", SCRIPT))
@@ -54,6 +54,16 @@ pub(super) fn router(server: &Arc<Server>) -> Router {
         .route(&of_plan("/approve"), show(decide::approval_form).merge(submit(decide::approve)))
         .route(&of_plan("/reject"), show(decide::rejection_form).merge(submit(decide::reject)))
         .route(&of_plan("/apply"), get(follow_apply).merge(submit(apply::start)))
+        // The name of a branch can have slashes, so it is in the query.
+        .route(&at("/request"), show_form(pull_request::show))
+        .route(
+            &at("/request/approve"),
+            show_form(pull_request::approval_form).merge(submit_form(pull_request::approve)),
+        )
+        .route(
+            &at("/request/reject"),
+            show_form(pull_request::rejection_form).merge(submit_form(pull_request::reject)),
+        )
         .fallback(|| async { (StatusCode::NOT_FOUND, "There is no such page.\n") })
         .layer(DefaultBodyLimit::max(MAX_FORM_BYTES))
         .layer(middleware::from_fn_with_state(Arc::clone(server), guard_request))
@@ -143,19 +153,11 @@ async fn handle_form(
     page(server, move |server| make(server, &fields)).await
 }
 
-async fn list(State(server): ServerState, Query(fields): Query<Fields>) -> Response {
-    page(server, move |server| plans::list(server, &fields)).await
-}
-
 async fn update(State(server): ServerState, Form(fields): Form<Fields>) -> Response {
     let root = format!("{}/", server.login.root());
     let answer = handle_form(server, fields, plans::update).await;
     // Redirect, so that reloading does not resubmit the form.
     if answer.status() == StatusCode::OK { Redirect::to(&root).into_response() } else { answer }
-}
-
-async fn show_history(State(server): ServerState, Query(fields): Query<Fields>) -> Response {
-    page(server, move |server| history::page(server, &fields)).await
 }
 
 /// Returns the version string that pages poll to know when to reload.
@@ -173,6 +175,22 @@ async fn version(State(server): ServerState, Query(fields): Query<Fields>) -> Re
 
 async fn follow_apply(State(server): ServerState, Path(plan): Path<Label>) -> Response {
     page(server, move |server| apply::show_progress(server, &plan)).await
+}
+
+/// Makes a page from the fields of a query or a form.
+type FormPage = fn(&Arc<Server>, &Fields) -> Result<Reply, WorkflowError>;
+
+fn show_form(make: FormPage) -> MethodRouter<Arc<Server>> {
+    get(move |State(server): ServerState, Query(fields): Query<Fields>| {
+        page(server, move |server| make(server, &fields))
+    })
+}
+
+/// Answers `POST` of a form, if the form came from this server.
+fn submit_form(make: FormPage) -> MethodRouter<Arc<Server>> {
+    post(move |State(server): ServerState, Form(fields): Form<Fields>| {
+        handle_form(server, fields, make)
+    })
 }
 
 /// Makes a page about one plan.

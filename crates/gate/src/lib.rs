@@ -41,6 +41,7 @@ pub use refusal::{Refusal, Refusals};
 pub use scope::check_trust_root;
 pub use signed_receipt::verify_receipt;
 pub use submission::{Author, Submission};
+pub use unsigned::obstacle_to_sign_from;
 pub use verify::{
     CheckedApproval, ClearedPlan, OfflineChecks, PastInputs, UncountedApproval, VerifyInputs,
     verify_offline, verify_past,

@@ -1,6 +1,8 @@
 //! `sign-from`: lets a harmless change pass without a signature. This is the one place where the
 //! analysis opens the gate, so everything that it does not fully understand needs people.
 
+use std::cmp::Reverse;
+
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::instant::Instant;
@@ -8,7 +10,7 @@ use countersign_core::trust::quorum::{CountedApproval, QuorumStatus};
 use countersign_ledger::MAX_STORED_BYTES;
 use countersign_manifest::document::basis::{Basis, Merge};
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Change, Class, Flag, PreviewState};
+use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, PreviewState};
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
 use countersign_project::config::Config;
@@ -82,8 +84,17 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
     if effect.changes.is_empty() {
         return Err(NeedsSignature::Unknown("an edit that changes no object".to_owned()));
     }
-    let mut changes = effect.changes.iter().zip(plan.assessments());
-    changes.try_for_each(|(change, assessment)| ensure_harmless(change, assessment, sign_from))
+    // The refusal names the worst change.
+    let mut changes = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
+    changes.sort_by_key(|(change, _)| Reverse(change.class));
+    changes.iter().try_for_each(|(change, found)| ensure_harmless(change, found, sign_from))
+}
+
+/// What in a plan keeps it from passing under the `sign-from` of its environment. Untrusted text.
+/// `None` proves nothing: the check also looks at the policies and at each edited file.
+pub fn obstacle_to_sign_from(plan: &Plan, config: &Config) -> Option<String> {
+    let sign_from = config.sign_from(&plan.document().proposal.environment)?;
+    ensure_below(plan, sign_from, config).err().map(|reason| reason.to_string())
 }
 
 fn ensure_harmless(
@@ -109,10 +120,13 @@ fn ensure_harmless(
     let is_examined = !assessment.is_in_doubt() && !assessment.is_guess();
     let has_hidden_values = matches!(change.id.kind.as_str(), "Secret" | "SealedSecret");
     if is_object && is_previewed && is_examined && !has_hidden_values {
-        Ok(())
-    } else {
-        Err(NeedsSignature::Unknown(name))
+        return Ok(());
     }
+    let mut doubts = assessment.reasons.iter().filter(|why| why.certainty == Certainty::Unknown);
+    Err(NeedsSignature::Unknown(match doubts.find_map(|why| why.path.segments().last()) {
+        Some(field) => format!("the field {field} of {name}"),
+        None => name,
+    }))
 }
 
 /// What takes the place of the quorum, if the plan of a merge needs none.

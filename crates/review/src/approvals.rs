@@ -110,9 +110,25 @@ fn describe_approver(counted: &CountedApproval) -> String {
 
 fn describe_missing(missing: &MissingApprovals) -> String {
     let MissingApprovals { role, count, could } = missing;
+    let places = match (count, role.as_str()) {
+        (1, _) => format!("1 {role}"),
+        (_, "approver") => format!("{count} approvers"),
+        // Roles are the team's own words, whose plural is not known.
+        _ => format!("{count} people with the role {role}"),
+    };
     match could.is_empty() {
-        true => format!("{count} {role}; no eligible approver is left."),
-        false => format!("{count} {role} ({}).", labels::short_list(could, "or")),
+        true => format!("{places}; no eligible approver is left."),
+        false => format!("{places} ({}).", who_must_sign(missing)),
+    }
+}
+
+/// `bob or carol`, `bob and carol`, or `any 2 of alice, bob and carol`.
+pub fn who_must_sign(MissingApprovals { count, could, .. }: &MissingApprovals) -> String {
+    match *count as usize {
+        1 => labels::short_list(could, "or"),
+        all if all == could.len() => labels::short_list(could, "and"),
+        too_many if too_many > could.len() => format!("only {}", labels::short_list(could, "and")),
+        some => format!("any {some} of {}", labels::short_list(could, "and")),
     }
 }
 

@@ -65,15 +65,24 @@ pub fn markdown(pages: &[Page<'_>], detail: Detail, masker: &Masker) -> Masked {
     masker.mask_rendered(&ChangeReview::new(pages, context).markdown())
 }
 
-/// The plans in the comment of the check, which itself says who signs and whether to merge.
-pub fn markdown_of_check(pages: &[Page<'_>], is_mergeable: bool, masker: &Masker) -> Masked {
+/// The comment of the check: the effect of the plans, and then the `verdict`. That is Markdown, and says
+/// who signs, with which command, and whether to merge.
+pub fn markdown_of_check(
+    pages: &[Page<'_>],
+    verdict: &str,
+    is_mergeable: bool,
+    masker: &Masker,
+) -> Masked {
     if pages.is_empty() {
-        return Masked::from_static("");
+        return masker.mask_rendered(verdict);
     }
     let context = ChangeContext { masker: Some(masker), ..ChangeContext::default() };
     let mut review = ChangeReview::new(pages, context);
-    if !is_mergeable {
-        review.statuses.iter_mut().for_each(|status| status.hide_approval_state());
+    for status in &mut review.statuses {
+        status.drop_approve_command();
+        if !is_mergeable {
+            status.hide_approval_state();
+        }
     }
-    masker.mask_rendered(&review.markdown())
+    masker.mask_rendered(&review.markdown_with(Some(verdict)))
 }

@@ -44,21 +44,33 @@ impl NamedRequest {
         outcome: &ApproveOutcome,
         session: &mut Session<'_, '_>,
     ) -> Result<(), WorkflowError> {
-        let Some(to_check) = &outcome.to_check else { return Ok(()) };
-        let next = if to_check.request.merged_onto.is_none() {
-            let address = self.url.as_ref().map(|url| url.repository.to_string());
-            match rerun_check(to_check, address, session.context())? {
-                Rerun::Started => "The check is running again.".to_owned(),
-                Rerun::NoHost => "Run the check again, so that it sees your decision.".to_owned(),
-            }
-        } else if outcome.signed.iter().all(|signed| signed.purpose == Purpose::Review) {
-            "The job of the next merge records your signature.".to_owned()
-        } else {
-            format!("To apply the change, run the job `merged` of {} again.", to_check.request.head)
-        };
-        if !session.json() {
+        let address = self.url.as_ref().map(|url| url.repository.to_string());
+        if let Some(next) = start_check(outcome, address, session.context())?
+            && !session.json()
+        {
             session.print_line(&format!("Pushed. {next}"));
         }
         Ok(())
     }
+}
+
+/// Starts the check that has not seen the signatures in a ref, and says what happens next. `address` is
+/// that of the repository, if the user gave it.
+pub(crate) fn start_check(
+    outcome: &ApproveOutcome,
+    address: Option<String>,
+    context: Arc<Context>,
+) -> Result<Option<String>, WorkflowError> {
+    let Some(to_check) = &outcome.to_check else { return Ok(None) };
+    let next = if to_check.request.merged_onto.is_none() {
+        match rerun_check(to_check, address, context)? {
+            Rerun::Started => "The check is running again.".to_owned(),
+            Rerun::NoHost => "Run the check again, so that it sees your decision.".to_owned(),
+        }
+    } else if outcome.signed.iter().all(|signed| signed.purpose == Purpose::Review) {
+        "The job of the next merge records your signature.".to_owned()
+    } else {
+        format!("To apply the change, run the job `merged` of {} again.", to_check.request.head)
+    };
+    Ok(Some(next))
 }

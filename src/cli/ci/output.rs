@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use countersign_commands::Context;
+use countersign_commands::approve::{Demand, ListedDecision, RequestVerdict};
 use countersign_commands::check::PullRequestCheck;
 use countersign_commands::review::view::PageData;
 use countersign_commands::session::masker;
 use countersign_commands::standing::manage;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::statement::Approval;
-use countersign_gate::request::{ExaminedPlan, Mergeable, Objection, RequestCheck, UncoveredFile};
+use countersign_gate::request::{ExaminedPlan, Mergeable, RequestCheck, UncoveredFile};
 use countersign_manifest::document::basis::{Basis, Emergency};
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::files::{self, Mode};
@@ -111,53 +111,7 @@ fn render_comment(
     masker: &Masker,
     context: &Context,
 ) -> Masked {
-    let coverage = checked.found.judgement.coverage();
-    let mut notices: String = notices(&checked.found).map(|text| format!("> {text}\n\n")).collect();
-    if let Some(notice) = &checked.found.new_entry_points {
-        notices.push_str(&format!("> {}\n\n", prose(notice, masker)));
-    }
-    let (emergencies, verdict) = (emergency_notices(checked, masker), checked.verdict());
-    let call_to_sign = signers::call_to_sign(checked, event, trusted);
-    let heading = if call_to_sign.is_some() && signers::lacks_only_signatures(checked) {
-        "**Waiting for approval.** ".to_owned()
-    } else {
-        heading(verdict.as_ref(), masker)
-    };
-    let mut text = format!("{COMMENT_MARK}\n{emergencies}{notices}{heading}");
-    text.extend(call_to_sign.as_deref());
-    text.push_str(&uncovered_table(&coverage.uncovered, masker));
-    let mut reasons = checked.found.not_standing.clone();
-    reasons.extend(coverage.unplanned.iter().map(|name| unplanned_message(name)));
-    if let Err(refusal) = &verdict {
-        reasons.extend(ways_on(checked, refusal, call_to_sign.is_some()));
-    }
-    for reason in reasons.iter().take(MAX_REASONS) {
-        text.push_str(&format!("- {}\n", prose(reason, masker)));
-    }
-    text.push('\n');
-    text.push_str(&standing_notices(&checked.found, masker));
-    if let Err(Objection::Rejected(rejections)) = checked.found.judgement.mergeable() {
-        for Approval { principal, reason, .. } in rejections.iter().take(MAX_LISTED) {
-            text.push_str(&format!("Rejected by {principal}: “{}”\n\n", prose(reason, masker)));
-        }
-    }
-    for sentence in checked.lapsed_decisions.iter().take(MAX_LISTED) {
-        text.push_str(&format!("{}\n\n", prose(sentence, masker)));
-    }
-    text.extend(event.warnings.iter().map(|warning| format!("> {}\n\n", prose(warning, masker))));
-    let outside = coverage.outside();
-    if !outside.is_empty() {
-        let mut paths: Vec<String> = outside
-            .iter()
-            .take(MAX_LISTED)
-            .map(|path| code_span(&sanitize_line(path, masker)))
-            .collect();
-        paths.extend(
-            (outside.len() > MAX_LISTED)
-                .then(|| format!("and {} more", outside.len() - MAX_LISTED)),
-        );
-        text.push_str(&format!("Outside all targets, and not checked: {}\n\n", paths.join(", ")));
-    }
+    let verdict = render_verdict(checked, event, trusted, masker);
     let examined = checked.found.plans.iter().filter_map(|one| {
         Some((format!("plans/{}", one.name()), PageData::for_review(one.checks()?, context)))
     });
@@ -173,10 +127,98 @@ fn render_comment(
             ..view.page(standing.as_ref(), Some(place))
         })
         .collect();
+    // Nobody may read past an emergency, so it stands even above the effect.
+    let start = format!("{COMMENT_MARK}\n{}", emergency_notices(checked, masker));
+    let is_mergeable = checked.verdict().is_ok();
     Masked::concat([
-        &masker.mask_rendered(&text),
-        &countersign_review::markdown_of_check(&pages, verdict.is_ok(), masker),
+        &masker.mask_rendered(&start),
+        &countersign_review::markdown_of_check(&pages, &verdict, is_mergeable, masker),
     ])
+}
+
+/// What follows the effect: whether to merge, who signs and why, and what people have decided.
+fn render_verdict(
+    checked: &PullRequestCheck,
+    event: &CiEvent,
+    trusted: &Trusted,
+    masker: &Masker,
+) -> String {
+    let coverage = checked.found.judgement.coverage();
+    let mut text: String = notices(&checked.found).map(|text| format!("> {text}\n\n")).collect();
+    if let Some(notice) = &checked.found.new_entry_points {
+        text.push_str(&format!("> {}\n\n", prose(notice, masker)));
+    }
+    let result = checked.verdict();
+    let verdict = checked.briefing.verdict.as_ref().filter(|_| result.is_err());
+    let demand = match verdict {
+        Some(RequestVerdict::NeedsSignatures(demand)) => Some(demand),
+        Some(RequestVerdict::Rejected(_)) | None => None,
+    };
+    let is_up_to_people = verdict.is_some() && signers::is_up_to_people(checked);
+    if !is_up_to_people {
+        text.push_str(&heading(result.as_ref(), masker));
+        text.push_str(&uncovered_table(&coverage.uncovered, masker));
+        let mut reasons =
+            Vec::from_iter(coverage.unplanned.iter().map(|name| unplanned_message(name)));
+        if let Err(refusal) = &result {
+            reasons.extend(ways_on(checked, refusal, verdict.is_some()));
+        }
+        text.push_str(&list(&reasons, masker));
+    }
+    if let Some(verdict) = verdict {
+        let call = demand.filter(|_| !event.is_queue);
+        let call = call.map(|demand| signers::call_to_sign(demand, event, trusted));
+        let verdict =
+            sanitize(masker.mask_message(&verdict.to_string()).as_str(), TextKind::Prose, 1_000);
+        text.push_str(&format!("**{}**{}\n\n", sentence(&verdict), call.unwrap_or_default()));
+    }
+    text.push_str(&decision_list(&checked.briefing.decisions, masker));
+    let exemptions = list(&checked.found.not_standing, masker);
+    if exemptions.is_empty() || !demand.is_some_and(Demand::names_change) {
+        text.push_str(&exemptions);
+    } else {
+        text.push_str(&format!(
+            "<details><summary>Why it does not pass unsigned</summary>\n\n{exemptions}</details>\n\n"
+        ));
+    }
+    text.push_str(&standing_notices(&checked.found, masker));
+    text.extend(event.warnings.iter().map(|warning| format!("> {}\n\n", prose(warning, masker))));
+    text + &outside_targets(&coverage.outside(), masker)
+}
+
+/// A list of sentences, with the empty line that ends it.
+fn list(sentences: &[String], masker: &Masker) -> String {
+    let items =
+        sentences.iter().take(MAX_REASONS).map(|text| format!("- {}\n", prose(text, masker)));
+    let items: String = items.collect();
+    if items.is_empty() { items } else { items + "\n" }
+}
+
+fn decision_list(decisions: &[ListedDecision], masker: &Masker) -> String {
+    let mut text = String::new();
+    for decision in decisions.iter().take(MAX_LISTED) {
+        let summary = prose(&decision.summary(), masker);
+        text.push_str(&match decision.reason.as_str() {
+            "" => format!("- {summary}.\n"),
+            reason => format!("- {summary}: “{}”\n", prose(reason, masker)),
+        });
+    }
+    if let more @ 1.. = decisions.len().saturating_sub(MAX_LISTED) {
+        text.push_str(&format!("- and {more} more, which signing shows\n"));
+    }
+    if text.is_empty() { text } else { text + "\n" }
+}
+
+fn outside_targets(outside: &[&str], masker: &Masker) -> String {
+    if outside.is_empty() {
+        return String::new();
+    }
+    let listed = outside.iter().take(MAX_LISTED);
+    let mut paths = Vec::from_iter(listed.map(|path| code_span(&sanitize_line(path, masker))));
+    if let more @ 1.. = outside.len().saturating_sub(MAX_LISTED) {
+        paths.push(format!("and {more} more"));
+    }
+    format!("Outside all targets, and not checked: {}\n\n", paths.join(", "))
 }
 
 /// The files that no plan of the request has. The others only wait for their plan.
@@ -202,7 +244,7 @@ fn ways_on(checked: &PullRequestCheck, refusal: &WorkflowError, is_waiting: bool
     for plan in &checked.found.plans {
         let mut errors = checked.errors_of(plan);
         // The lack of a quorum is told by asking for it.
-        if signers::lacks_quorum(plan) {
+        if is_waiting && signers::lacks_quorum(plan) {
             errors.retain(|error| error.code() != Code::ApprovalRequired);
         }
         lines.extend(
@@ -210,7 +252,13 @@ fn ways_on(checked: &PullRequestCheck, refusal: &WorkflowError, is_waiting: bool
         );
     }
     if !is_waiting {
-        lines.extend(refusal.hints().iter().map(|hint| format!("Hint: {hint}")));
+        // The settings that would lift a denial are folded away with its plan.
+        let verdicts = checked.found.plans.iter().filter_map(|plan| plan.checks()?.verdict());
+        let settings = Vec::from_iter(
+            verdicts.flat_map(|verdict| &verdict.allowed_by).map(ToString::to_string),
+        );
+        let hints = refusal.hints().iter().filter(|hint| !settings.contains(hint));
+        lines.extend(hints.map(|hint| format!("Hint: {hint}")));
     }
     lines
 }

@@ -1,12 +1,10 @@
 //! The part of the check's comment that asks people to sign.
 
-use std::collections::BTreeSet;
-
+use countersign_commands::approve::Demand;
 use countersign_commands::check::PullRequestCheck;
 use countersign_core::document::ids::Label;
-use countersign_core::trust::quorum::MissingApprovals;
+use countersign_gate::Refusal;
 use countersign_gate::request::{ExaminedPlan, Objection, PlanObjection};
-use countersign_gate::standing::{NotInForce, StandingError};
 use countersign_project::config::Requests;
 use countersign_project::trusted::Trusted;
 use countersign_review::escape::code_span;
@@ -18,51 +16,36 @@ use super::event::CiEvent;
 /// A large team is not notified as a whole.
 const MAX_MENTIONS: usize = 10;
 
-/// Whether more signatures are what a plan needs first.
+/// Whether too few people have approved a plan.
 pub(super) fn lacks_quorum(plan: &ExaminedPlan) -> bool {
-    plan.objections().iter().any(PlanObjection::is_below_quorum) && !missing(plan).is_empty()
+    plan.objections().iter().any(PlanObjection::is_below_quorum)
 }
 
-/// Whether every edit has its plan, and nothing but signatures keeps a plan from passing.
-pub(super) fn lacks_only_signatures(checked: &PullRequestCheck) -> bool {
+/// Whether the verdict says all: people have rejected the pull request, or every edit has its plan and
+/// nothing but their signatures is missing.
+pub(super) fn is_up_to_people(checked: &PullRequestCheck) -> bool {
     let judgement = &checked.found.judgement;
     let mut objections = checked.found.plans.iter().flat_map(ExaminedPlan::objections);
-    matches!(judgement.mergeable(), Err(Objection::Uncovered | Objection::RefusedPlan))
-        && judgement.coverage().uncovered.iter().all(|file| file.planned)
-        && objections.all(|objection| objection.is_below_quorum())
+    let awaits_people = objections.all(|objection| match objection {
+        PlanObjection::Refused(refusal) => {
+            refusal.awaits_approvals() || matches!(refusal, Refusal::Rejected(_))
+        }
+        PlanObjection::Doubt(_) => false,
+    });
+    match judgement.mergeable() {
+        Err(Objection::Rejected(_)) => true,
+        Err(Objection::Uncovered | Objection::RefusedPlan | Objection::IdleStanding { .. }) => {
+            awaits_people && judgement.coverage().uncovered.iter().all(|file| file.planned)
+        }
+        Ok(_)
+        | Err(Objection::BrokenRules(_) | Objection::RulesAndTargets | Objection::Undecided) => {
+            false
+        }
+    }
 }
 
-fn missing(plan: &ExaminedPlan) -> &[MissingApprovals] {
-    let quorum = plan.checks().and_then(|checks| checks.quorum());
-    quorum.filter(|quorum| quorum.rejected.is_empty()).map_or(&[], |quorum| &quorum.missing)
-}
-
-/// Names who can sign, each person once, and gives their command. `None` if no signature would help.
-pub(super) fn call_to_sign(
-    checked: &PullRequestCheck,
-    event: &CiEvent,
-    trusted: &Trusted,
-) -> Option<String> {
-    let objection = checked.found.judgement.mergeable().err()?;
-    let can_pass = |plan: &&ExaminedPlan| {
-        let verdict = plan.checks().and_then(|checks| checks.verdict());
-        verdict.is_some_and(|verdict| verdict.passes() || verdict.awaits_acceptance())
-    };
-    let waiting = checked.found.plans.iter().filter(|plan| !plan.passes()).filter(can_pass);
-    let places: Vec<&MissingApprovals> = waiting.flat_map(missing).collect();
-    let mut people: BTreeSet<Label> =
-        places.iter().flat_map(|place| &place.could).cloned().collect();
-    if let Objection::IdleStanding { name, error } = objection {
-        people.extend(signers_of_standing(checked, name, error, trusted));
-    }
-    if event.is_queue || people.is_empty() {
-        return None;
-    }
-    let requests = &trusted.config.requests;
-    let mut names: Vec<String> =
-        people.iter().take(MAX_MENTIONS).map(|person| mention(person, requests)).collect();
-    names.extend((people.len() > MAX_MENTIONS).then(|| "others".to_owned()));
-    let who = names.join(", ");
+/// What follows the verdict: it notifies who can sign, and gives their one command.
+pub(super) fn call_to_sign(demand: &Demand, event: &CiEvent, trusted: &Trusted) -> String {
     let address = event
         .url
         .as_deref()
@@ -76,32 +59,20 @@ pub(super) fn call_to_sign(
         }
         (None, None) => "`countersign approve --push` on its branch".to_owned(),
     };
-    Some(format!("Who can sign: {who}. To read and approve it: {command}\n\n"))
-}
-
-/// Whose signatures would put a proposed standing approval in force.
-fn signers_of_standing(
-    checked: &PullRequestCheck,
-    name: &str,
-    error: &StandingError,
-    trusted: &Trusted,
-) -> Vec<Label> {
-    if let StandingError::NotInForce(NotInForce::Requester(author)) = error {
-        return vec![author.clone()];
+    let signers = demand.signers().into_iter();
+    let mentions = signers.filter_map(|person| mention(person, &trusted.config.requests));
+    let mut call = match Vec::from_iter(mentions.take(MAX_MENTIONS)).as_slice() {
+        [] => format!("\nTo read and sign it: {command}"),
+        mentions => format!("\n{}, to read and sign it: {command}", mentions.join(", ")),
+    };
+    if demand.accepts_denials {
+        call.push_str("\nSigning accepts what is denied, for this change alone.");
     }
-    if !matches!(error, StandingError::NotInForce(NotInForce::BelowQuorum(_))) {
-        return Vec::new();
-    }
-    let proposed = &checked.found.proposed_standing;
-    let standing = proposed.iter().find(|standing| standing.terms.name.as_str() == name);
-    let quorum = standing.and_then(|standing| standing.signed.quorum(&trusted.root, &[]).ok());
-    quorum.into_iter().flat_map(|quorum| quorum.missing).flat_map(|place| place.could).collect()
+    call
 }
 
 /// A name is not taken for a login, which could be a stranger's.
-fn mention(person: &Label, requests: &Requests) -> String {
-    match requests.logins.get(person).filter(|login| is_login(login)) {
-        Some(login) => format!("@{login}"),
-        None => person.to_string(),
-    }
+fn mention(person: &Label, requests: &Requests) -> Option<String> {
+    let login = requests.logins.get(person).filter(|login| is_login(login))?;
+    Some(format!("@{login}"))
 }

@@ -4,6 +4,7 @@ mod accepted;
 mod applied;
 mod audit;
 mod authors;
+pub(crate) mod briefing;
 mod checked;
 mod coverage;
 mod edited;

@@ -95,7 +95,8 @@ fn a_request_is_planned_approved_checked_merged_and_recorded() {
     let plan = pushed(&format!("plans/{NAME}/plan.json"));
     assert!(plan.contains("\"requestedBy\":\"erin\""), "{plan}");
     let comment = std::fs::read_to_string(root.join("comment.md")).unwrap();
-    assert!(comment.starts_with("<!-- countersign -->\n**Waiting for approval.**"), "{comment}");
+    assert!(comment.starts_with("<!-- countersign -->\nChanges "), "{comment}");
+    assert!(comment.contains("\n**Needs 2 signatures ("), "{comment}");
     assert_eq!(std::fs::read_to_string(root.join("summary.md")).unwrap(), comment);
 
     // Both sign whatever waits for them, and push that.

@@ -48,11 +48,13 @@ fn a_proposed_standing_approval_is_listed_shown_signed_and_rejected() {
     office.says("propose carts --env prod --object 'apps/Deployment/shop/cart' --image-tags --class disruptive; check", 11, "approve --pr");
     let comment = office.read("../comment");
     assert!(comment.contains("apps/Deployment/shop/cart"), "{comment}");
-    assert!(comment.contains("Who can sign: bob, carol."), "{comment}");
+    let verdict = "Needs 1 signature (bob or carol), because it proposes auto-approval rule carts.";
+    assert!(comment.contains(verdict), "{comment}");
+    office.says("cs status --requests", 0, verdict);
     office.says(
         "cs status --requests",
         0,
-        "one: waiting for approvals (bob, carol). Auto-approval rule carts in prod",
+        "one: waiting for approvals. Auto-approval rule carts in prod",
     );
     let listed = &office.json("cs status --requests")[0];
     assert_eq!(listed["standing"]["missing"][0]["could"], serde_json::json!(["bob", "carol"]));

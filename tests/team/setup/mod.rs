@@ -160,6 +160,7 @@ scripts! {
         a_reused_work_tree_makes_no_open_pull_request_merged,
         an_encrypted_manifest_is_signed_by_its_digest,
         only_what_is_dangerous_or_unknown_needs_a_signature,
+        one_command_sets_up_signing_only_what_is_dangerous,
         no_decision_ends_without_a_word,
         github_must_review_what_nobody_signs,
         gitlab_must_review_what_nobody_signs,

@@ -138,7 +138,7 @@ approvers_are_enrolled_only_with_confirmed_keys() {
   exits 11 check one carol-wu
   same "$(grep -o '@[A-Za-z.-]*[a-z]' "$ROOT/comment.md" | xargs)" "@alice-smith @Bob.Jones"
   exits 0 cat "$ROOT/comment.md"
-  says '- change `ConfigMap' "**Waiting for approval.** Who can sign"
+  says '- change `ConfigMap' "**Needs 1 signature (alice or bob), because"
   git -C "$ROOT/bob/shop" pull -q
   approve bob one
   exits 0 check one carol-wu

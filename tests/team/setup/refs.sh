@@ -77,7 +77,7 @@ a_rejection_holds_until_its_signer_withdraws_it() {
   as carol && edit a 3 && push
   exits 12 check one carol
   exits 0 approve bob one
-  says "alice has rejected" "not today"
+  says "Rejected by alice" "not today"
   exits 12 check one carol
   grep -F "not today" "$ROOT/comment.md"
 
@@ -177,7 +177,7 @@ a_job_for_an_older_commit_leaves_the_comment_and_the_plans() {
   (as carol && edit a 3 && push)
   exits 11 check one carol
   newest=$(comment)
-  [[ $newest == *"Waiting for approval"* ]]
+  [[ $newest == *"Needs 1 signature"* ]]
   plans=$(remote rev-parse refs/countersign-requests/1)
 
   cd "$old" || return
@@ -462,6 +462,22 @@ only_what_is_dangerous_or_unknown_needs_a_signature() {
   squash zero
   exits 11 merged
   says "has the class outage"
+}
+
+one_command_sets_up_signing_only_what_is_dangerous() {
+  team github --sign-from outage
+  change carol one a 2
+  exits 0 check one carol
+  grep -F "This change is not signed" "$ROOT/comment.md"
+
+  as alice
+  set_up -q github
+  same "$(git status --porcelain)" ""
+  set_up -q github --sign-from disruptive
+  same "$(grep '^sign-from' countersign.toml)" 'sign-from = "disruptive"'
+  sed -i '/^sign-from/d; s/^records = "ref"/records = "branch"/' countersign.toml
+  exits 1 set_up github --sign-from outage
+  says "this project commits its plans"
 }
 
 # requires_review HOST WARNING

@@ -7,7 +7,7 @@ import sys
 import time
 
 from axe_playwright_python.sync_playwright import Axe
-from playwright.sync_api import sync_playwright
+from playwright.sync_api import Page, sync_playwright
 
 from firefox import firefox
 
@@ -34,6 +34,7 @@ def visit(browser, address):
 def mouse(page, folder):
     """The whole way by clicks, with a picture of each page."""
     picture = lambda name: page.screenshot(path=folder / f"{name}.png")
+    page.wait_for_selector("text=Looking for pull requests", state="detached")
     picture("plans")
     page.set_viewport_size({"width": 1280, "height": 900})
     page.click("text=spring-release")
@@ -62,10 +63,10 @@ def mouse(page, folder):
     picture("history")
 
 
-def reach(page, text, key="Tab"):
+def reach(page, text):
     """Tabs to what has this text, or this name."""
     for _ in range(80):
-        page.keyboard.press(key)
+        page.keyboard.press("Tab")
         found = page.evaluate(
             "() => { const at = document.activeElement; if (at === document.body) return ''; const label = at.labels && at.labels[0];"
             " return [at.textContent, at.id, at.name, label ? label.textContent : ''].join(' ') }"
@@ -84,9 +85,7 @@ def keyboard(page, _):
     was = page.evaluate("() => document.activeElement.parentElement.open")
     page.keyboard.press("Enter")
     assert page.evaluate("() => document.activeElement.parentElement.open") != was
-    # Backwards: past the end of the page, the focus goes to the browser's own controls.
-    reach(page, "Approve…", "Shift+Tab")
-    page.keyboard.press("Enter")
+    press("Approve…")
     page.wait_for_selector("#reason")
     reach(page, "Reason")
     page.keyboard.type("read it")
@@ -134,6 +133,37 @@ def everywhere(page, folder, scheme):
                 assert not told, f"{name}: {json.dumps(told, indent=1)}"
 
 
+def pull_request(page: Page, folder: pathlib.Path) -> None:
+    """From the list to the signature of a pull request, with each page on a desk and on a phone."""
+
+    def look(name: str) -> None:
+        for width in (390, 1280):
+            page.set_viewport_size({"width": width, "height": 900})
+            page.screenshot(path=folder / f"{name}-{width}.png", full_page=True)
+            assert page.evaluate("() => document.documentElement.scrollWidth") <= width, f"{name} is too wide"
+            if name == "request":
+                parts = ["text=Changed since your approval", "details.change", "#files", "text=Approve…", "text=To allow this"]
+                tops = [page.locator(part).first.bounding_box()["y"] for part in parts]
+                assert tops == sorted(tops), f"{parts} stand at {tops}"
+        found = Axe().run(page).response["violations"]
+        assert not found, f"{name}: {[(one['id'], one['nodes'][0]['html'][:200]) for one in found]}"
+
+    page.wait_for_selector(".plans h3 a")
+    look("list")
+    page.click(".plans h3 a")
+    page.wait_for_selector("article.plan")
+    look("request")
+    page.click("text=Approve…")
+    page.fill("#answer", "yes")
+    page.click("text=Sign the approval")
+    page.wait_for_selector("text=declined: nothing was signed")
+    page.fill("#answer", "data")
+    look("form")
+    page.click("text=Sign the approval")
+    page.wait_for_selector("text=Approved by alice")
+    look("signed")
+
+
 def large(page, folder):
     """A plan with thousands of changes: how long it takes until it is there, and whether it scrolls smoothly."""
     page.set_default_timeout(120_000)
@@ -176,6 +206,7 @@ def main():
         "light": functools.partial(everywhere, scheme="light"),
         "dark": functools.partial(everywhere, scheme="dark"),
         "large": large,
+        "pull-request": pull_request,
     }
     with sync_playwright() as playwright, firefox(playwright, "dark" if what == "dark" else "light") as browser:
         page = visit(browser, address)

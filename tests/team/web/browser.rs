@@ -11,7 +11,21 @@ use crate::support::trust::{python, run};
 
 /// Runs a part of `browser.py` with a browser that this server lets in. Gives what it prints.
 pub(super) fn browse(what: &str, shop: &Shop, more: &[&str], pictures: &Path) -> String {
-    let web = Web::closed(shop, more);
+    drive(what, &Web::closed(shop, more), pictures)
+}
+
+/// Those of docs/reference/reviews.md are made by these tests.
+pub(super) fn keep_for_manual(pictures: &Path, names: &[&str]) {
+    if std::env::var("COUNTERSIGN_README").is_ok_and(|value| value == "write") {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/web");
+        for name in names {
+            std::fs::copy(pictures.join(name), folder.join(name)).unwrap();
+        }
+    }
+}
+
+/// As [`browse`], for a server where nobody was let in yet.
+pub(super) fn drive(what: &str, web: &Web, pictures: &Path) -> String {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/team/web/browser.py");
     run(Command::new(python()).arg("-B").arg(script).arg(what).arg(&web.address).arg(pictures))
 }
@@ -43,14 +57,7 @@ fn the_workflow_can_be_completed_by_mouse() {
     std::fs::create_dir(&pictures).unwrap();
     browse("mouse", &shop, &["--apply"], &pictures);
     assert_eq!(shop.names("shop/plans/spring-release/receipts").len(), 1);
-    // Those of docs/reference/reviews.md are made here.
-    if std::env::var("COUNTERSIGN_README").is_ok_and(|value| value == "write") {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/web");
-        std::fs::create_dir_all(&folder).unwrap();
-        for picture in shop.names("pictures") {
-            std::fs::copy(pictures.join(&picture), folder.join(&picture)).unwrap();
-        }
-    }
+    keep_for_manual(&pictures, &["plans.png", "plan.png", "approve.png", "history.png"]);
 }
 
 #[test]

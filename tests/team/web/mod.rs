@@ -5,11 +5,12 @@ mod decide;
 mod guard;
 mod hostile;
 mod large;
+mod pull_requests;
 mod upstream;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use crate::cli::shop::Shop;
 
@@ -55,7 +56,11 @@ impl Web {
     pub(crate) fn closed(shop: &Shop, more: &[&str]) -> Self {
         let mut line = vec!["web", "--no-browser", "--trusted", "."];
         line.extend(more);
-        let mut command = shop.command(&line);
+        Self::start(shop.command(&line))
+    }
+
+    /// The same for a command that serves without opening a browser.
+    fn start(mut command: Command) -> Self {
         let mut child = command.stderr(Stdio::inherit()).spawn().unwrap();
         let mut output = BufReader::new(child.stdout.take().unwrap());
         let mut address = String::new();
@@ -67,14 +72,18 @@ impl Web {
 
     /// A server with a browser that was let in.
     pub(crate) fn of(shop: &Shop, more: &[&str]) -> Self {
-        let mut web = Self::closed(shop, more);
-        let path = web.address.split_once(&web.port).unwrap().1.to_owned();
-        let answer = web.send("GET", &path, &[("Sec-Fetch-Site", "cross-site")], "");
+        Self::closed(shop, more).entered()
+    }
+
+    /// Lets this test in as its browser.
+    fn entered(mut self) -> Self {
+        let path = self.address.split_once(&self.port).unwrap().1.to_owned();
+        let answer = self.send("GET", &path, &[("Sec-Fetch-Site", "cross-site")], "");
         let cookie = answer.head.lines().find_map(|line| line.strip_prefix("set-cookie: "));
-        web.cookie = cookie.unwrap().split(';').next().unwrap().to_owned();
+        self.cookie = cookie.unwrap().split(';').next().unwrap().to_owned();
         let (_, rest) = answer.body.split_once("url=").unwrap();
-        web.root = rest.split_once("/\"").unwrap().0.to_owned();
-        web
+        self.root = rest.split_once("/\"").unwrap().0.to_owned();
+        self
     }
 
     /// Sends a request as it stands.

@@ -38,22 +38,24 @@ pub(super) fn confirm(
     if !args.digest.is_empty() {
         return Ok(());
     }
+    question(args, plans).ask(session)
+}
+
+/// What is asked before these plans are signed.
+pub(super) fn question(args: &ApproveRequest, plans: &[&PlanUnderReview<'_>]) -> Question {
     let denials = plans.iter().flat_map(|reviewed| reviewed.denials_to_accept());
     let unnamed: Vec<Denial> =
         denials.filter(|denial| !args.accept.contains(&denial.rule)).cloned().collect();
     let plans: Vec<&Plan> = plans.iter().map(|reviewed| reviewed.examined.plan()).collect();
-    Question::new(&plans, &unnamed).ask(session)
+    Question::new(&plans, &unnamed)
 }
 
-/// Shows the rejections that no longer count, and fails unless the person confirms having seen them.
+/// Fails unless the person confirms having seen the rejections that no longer count.
 pub(super) fn confirm_lapsed_rejections(
     rejections: &[LapsedRejection],
     args: &ApproveRequest,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
-    for rejection in rejections {
-        session.warn(&Untrusted::prose(rejection.to_string()).to_string());
-    }
     if rejections.is_empty()
         || args.acknowledge.contains(&Acknowledgement::Rejection)
         || (args.digest.is_empty()

@@ -123,7 +123,7 @@ impl<'a> DecisionStore<'a> {
                 }
                 let edits = [plan_edits, rule_edits].concat();
                 if edits.is_empty() && !withdraws {
-                    pushed_to(request, None)
+                    pushed_to(&request.branch, None)
                 } else {
                     let subject = if signed.is_empty() {
                         "Withdraw a rejection".to_owned()
@@ -178,8 +178,8 @@ fn signed_names(signed: &[SignedDecision]) -> String {
     Vec::from_iter(places.map(|(place, _)| place.trim_start_matches("plans/"))).join(", ")
 }
 
-fn pushed_to(request: &PullRequest, commit: Option<String>) -> ApproveOutcome {
-    let pushed = Some(PushedBranch { branch: request.branch.clone(), commit });
+fn pushed_to(branch: &str, commit: Option<String>) -> ApproveOutcome {
+    let pushed = Some(PushedBranch { branch: branch.to_owned(), commit });
     ApproveOutcome { pushed, ..ApproveOutcome::default() }
 }
 
@@ -219,7 +219,9 @@ fn commit(
     let mut request = request.clone();
     for _ in 0..MAX_PUSHES {
         let branch = match origin.push(&request, edits.to_vec(), subject, identity) {
-            Ok(commit) => return Ok(pushed_to(&request, Some(format!("{:.12}", commit.as_str())))),
+            Ok((branch, commit)) => {
+                return Ok(pushed_to(branch.short(), Some(format!("{:.12}", commit.as_str()))));
+            }
             Err(RequestError::Moved(branch)) => branch,
             Err(error) => return Err(discarded(error)),
         };

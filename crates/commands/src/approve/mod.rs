@@ -3,15 +3,22 @@
 mod accept;
 mod beside;
 mod branch;
+pub(crate) mod briefing;
 mod change;
+mod comparison;
 mod confirm;
 mod decision_store;
+mod decisions;
+pub(crate) mod earlier;
 mod emergency;
+mod opened;
+pub mod preview;
 mod push;
 mod question;
 pub mod request;
 mod sign;
 mod signature;
+mod verdict;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -41,11 +48,15 @@ use crate::rules::{protected_rules, validity};
 use crate::session::keys::{self, Person};
 
 pub use beside::RequestToCheck;
+pub use briefing::Briefing;
 pub(crate) use confirm::show_signing_key;
+pub use decisions::{DecisionState, ListedDecision};
+pub use opened::SinceSignature;
 pub use push::{PushedBranch, branch_with_ref, signature_branch};
 pub use question::Question;
 use sign::sign;
 pub(super) use signature::signature_files;
+pub use verdict::{Demand, RequestVerdict};
 
 /// The options of an approval.
 #[derive(Clone, Debug, Default)]
@@ -72,6 +83,8 @@ pub struct ApproveRequest {
     pub prepare: bool,
     /// The plans that the person has reviewed elsewhere, with their digests. Just these are signed.
     pub shown: Vec<(PathBuf, Digest)>,
+    /// The same for a pull request: the digests of all its plans. If it has others, nothing is signed.
+    pub reviewed: Option<BTreeSet<Digest>>,
 }
 
 /// A risk that an approver must name before signing.

@@ -1,24 +1,20 @@
 //! `approve --request` and `reject --request`: signs the plans of a pull request and pushes the
 //! signatures, without a checkout of it.
 
-use std::borrow::Cow;
-
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::statement::Approval;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::Untrusted;
 
 use super::beside::ensure_not_too_late;
 use super::branch::{confirm_and_sign, has_signed};
 use super::change::Batch;
 use super::decision_store::DecisionStore;
+use super::opened::{OpenedRequest, examine};
 use super::{
     ApproveOutcome, ApproveRequest, PlanUnderReview, SignedDecision, build_approval,
-    build_rejection, confirm, ensure_approvable, examine_for_review, sign,
+    build_rejection, confirm, ensure_approvable, sign,
 };
 use crate::Session;
-use crate::ledger::selection::LedgerSelection;
-use crate::pull_requests::open_requests::{Origin, RequestPlan, RequestPlans};
+use crate::pull_requests::open_requests::{Origin, RequestPlans};
 use crate::session::keys::{self, Person};
 use crate::standing::request::StandingSigner;
 
@@ -38,22 +34,27 @@ pub fn approve(
         session.warn_of_expiry(&trusted.root);
         let store = DecisionStore::open(&origin, name)?;
         ensure_not_too_late(&origin, store.request(), trusted)?;
-        let RequestPlans { plans, unplanned, standing, rejections, lapsed_rejections, files } =
-            origin.plans(store.request(), trusted, session)?;
+        let mut read = origin.plans(store.request(), trusted, session)?;
         let person = keys::load_person(args.key.as_deref(), false, trusted, session)?;
-        for Approval { principal, reason, .. } in rejections.values() {
-            let reason = Untrusted::value(reason);
-            session.warn(&format!("{principal} has rejected this pull request: {reason}"));
-        }
+        let has_plans = !read.plans.is_empty();
+        let unplanned = read.unplanned_warning();
+        let signer = Some(&person.principal);
+        let opened =
+            OpenedRequest::new(&origin, store.request(), &mut read, signer, trusted, session);
+        opened.ensure_as_reviewed(args)?;
+        opened.tell(session);
+        let RequestPlans { standing, rejections, lapsed_rejections, files, .. } = read;
         let withdrawal = store.find_withdrawal(&person, &rejections)?;
-        if plans.is_empty() && standing.is_empty() && withdrawal.is_none() {
+        if !has_plans && standing.is_empty() && withdrawal.is_none() {
             return Err(store.no_plan_error()?);
         }
         confirm::confirm_lapsed_rejections(&lapsed_rejections, args, session)?;
-        warn_of_unplanned(&plans, &unplanned, session);
+        if let Some(warning) = unplanned {
+            session.warn(&warning);
+        }
         // On a branch, it takes an approval of a plan to withdraw the rejection of that plan.
         let needs_no_approval = withdrawal.is_some() && matches!(store, DecisionStore::Ref(_));
-        let of_plans = approve_plans(plans, args, &person, needs_no_approval, session)?;
+        let of_plans = approve_plans(opened, args, &person, needs_no_approval, session)?;
         if needs_no_approval
             && of_plans.is_empty()
             && session.can_prompt()
@@ -69,22 +70,16 @@ pub fn approve(
 
 /// Fails if this person can sign none of the plans, unless the person `withdraws` a rejection.
 fn approve_plans(
-    plans: Vec<RequestPlan>,
+    opened: OpenedRequest,
     args: &ApproveRequest,
     person: &Person,
     withdraws: bool,
     session: &mut Session<'_>,
 ) -> Result<Vec<SignedDecision>, WorkflowError> {
-    if plans.is_empty() {
+    if opened.plans.is_empty() && opened.refusals.is_empty() {
         return Ok(Vec::new());
     }
-    let (mut batch, mut refusals) = (Batch::default(), Vec::new());
-    for plan in plans {
-        let shown = plan.folder.display_path.clone();
-        if let Err(refusal) = add_to_batch(plan, &mut batch, args, person, session) {
-            refusals.push((shown, refusal));
-        }
-    }
+    let (batch, refusals) = sort_plans(opened, args, person, session);
     if batch.waiting.is_empty() {
         session.note(if refusals.is_empty() {
             "You have already signed these plans."
@@ -103,18 +98,32 @@ fn approve_plans(
     confirm_and_sign(args, batch, person, session)
 }
 
+/// What this person can sign, and the directories of the other plans with the reason.
+pub(super) fn sort_plans(
+    opened: OpenedRequest,
+    args: &ApproveRequest,
+    person: &Person,
+    session: &Session<'_>,
+) -> (Batch<'static>, Vec<(String, WorkflowError)>) {
+    let OpenedRequest { plans, mut refusals, .. } = opened;
+    let mut batch = Batch::default();
+    for desk in plans {
+        let shown = desk.folder.display_path.clone();
+        if let Err(refusal) = add_to_batch(desk, &mut batch, args, person, session) {
+            refusals.push((shown, refusal));
+        }
+    }
+    (batch, refusals)
+}
+
 /// Fails if this person's approval of the plan is not there, and would not count.
 fn add_to_batch(
-    plan: RequestPlan,
+    desk: PlanUnderReview<'static>,
     batch: &mut Batch<'static>,
     args: &ApproveRequest,
     person: &Person,
-    session: &mut Session<'_>,
+    session: &Session<'_>,
 ) -> Result<(), WorkflowError> {
-    if let Some(stale) = plan.stale {
-        return Err(stale);
-    }
-    let desk = examine(plan, session)?;
     ensure_approvable(&desk)?;
     if !args.emergency && has_signed(&desk, person) {
         batch.beside.push(desk);
@@ -122,27 +131,6 @@ fn add_to_batch(
     }
     let approval = build_approval(args, &desk, person, session)?;
     batch.add(desk, approval)
-}
-
-fn examine(
-    plan: RequestPlan,
-    session: &mut Session<'_>,
-) -> Result<PlanUnderReview<'static>, WorkflowError> {
-    let ledger = match plan.is_unmerged {
-        true => None,
-        false => LedgerSelection::for_plan(&plan.folder.bytes)
-            .open_if_available(&plan.trusted, session)?,
-    };
-    let mut desk = examine_for_review(
-        plan.folder,
-        Cow::Owned(plan.trusted),
-        &plan.submission,
-        ledger,
-        session,
-    )?;
-    // A change that comes back needs an approval, even if it was an emergency the first time.
-    desk.applied_in.take_if(|_| plan.is_relanded);
-    Ok(desk)
 }
 
 /// Rejects a request. In its ref, that is one signature. On its branch, that is one for each plan, or
@@ -163,10 +151,12 @@ pub fn reject(
             DecisionStore::Ref(in_ref) => return in_ref.reject(reason, key, trusted, session),
             DecisionStore::Branch(on_branch) => on_branch,
         };
-        let RequestPlans { plans, unplanned, standing, files, .. } =
-            origin.plans(on_branch.request, trusted, session)?;
+        let read = origin.plans(on_branch.request, trusted, session)?;
         let person = keys::load_person(key, false, trusted, session)?;
-        warn_of_unplanned(&plans, &unplanned, session);
+        if let Some(warning) = read.unplanned_warning() {
+            session.warn(&warning);
+        }
+        let RequestPlans { plans, standing, files, .. } = read;
         confirm::show_signing_key(&person, session);
         let signer = StandingSigner { request: &standing, trusted, person: &person, copy: &files };
         let mut signed = Vec::new();
@@ -181,12 +171,4 @@ pub fn reject(
         }
         on_branch.push_rejections(signed, &signer, session)
     })
-}
-
-fn warn_of_unplanned(plans: &[RequestPlan], unplanned: &[String], session: &mut Session<'_>) {
-    if let Some(path) = unplanned.first().filter(|_| !plans.is_empty()) {
-        session.warn(&format!(
-            "The pull request also changes {path}, which none of its plans covers."
-        ));
-    }
 }

@@ -1,9 +1,12 @@
 //! The job of a pull request: plans its edits, stores the plans, and checks the result of merging it.
 
-use countersign_change::request::{RemoteBranches, RequestError, TargetName, WorkTree};
+use countersign_change::request::{
+    LapsedRejection, RemoteBranches, RequestError, TargetName, WorkTree,
+};
 use countersign_core::document::exit_code::Code;
+use countersign_core::instant::Instant;
 use countersign_gate::Author;
-use countersign_gate::request::{CheckInputs, ExaminedPlan, RecordPlace, Stage};
+use countersign_gate::request::{CheckInputs, ExaminedPlan, Objection, RecordPlace, Stage};
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -12,6 +15,7 @@ use countersign_review::Untrusted;
 use super::record_store::RecordStore;
 use super::{PullRequestCheck, check, queue};
 use crate::Session;
+use crate::approve::briefing::{Briefing, RequestFacts};
 use crate::plan::{self, PullRequestOptions, PullRequestOutcome};
 use crate::session::keys;
 
@@ -69,8 +73,9 @@ impl RequestJob<'_> {
             self.ensure_fork_builds_nothing()?;
         }
         let mut store = RecordStore::open(self)?;
-        let checked = if has_key && store.takes_plans() {
-            self.plan_and_check(&mut store, is_allowed, session)?
+        let lapsed = store.lapsed_rejections(self)?;
+        let mut checked = if has_key && store.takes_plans() {
+            self.plan_and_check(&mut store, &lapsed, is_allowed, session)?
         } else {
             store.check(self, &PullRequestOutcome::default(), session)?
         };
@@ -82,7 +87,31 @@ impl RequestJob<'_> {
             let inputs = self.inputs(RecordPlace::COMMITTED);
             queue::ensure_passes_alone(ahead.unwrap_or("HEAD^"), inputs, session)?;
         }
+        let facts = self.facts(&checked, &lapsed, session.now());
+        checked.briefing = Briefing::new(&facts, &store.earlier_decisions(self));
         Ok(checked)
+    }
+
+    fn facts<'f>(
+        &'f self,
+        checked: &'f PullRequestCheck,
+        lapsed_rejections: &'f [LapsedRejection],
+        now: Instant,
+    ) -> RequestFacts<'f> {
+        let found = &checked.found;
+        let open = found.plans.iter().filter(|plan| !plan.is_applied() && !is_stale(plan, checked));
+        let mut rejections = Vec::new();
+        if let Err(Objection::Rejected(all)) = found.judgement.mergeable() {
+            rejections.extend(all);
+        }
+        RequestFacts {
+            plans: open.filter_map(ExaminedPlan::checks).collect(),
+            proposed: &found.proposed_standing,
+            rejections,
+            lapsed_rejections,
+            trusted: self.trusted,
+            now,
+        }
     }
 
     /// Whether the branch has moved on since the job's event, or is gone. Its newest commit then has a job
@@ -102,6 +131,7 @@ impl RequestJob<'_> {
     fn plan_and_check(
         &mut self,
         store: &mut RecordStore,
+        lapsed: &[LapsedRejection],
         is_allowed: bool,
         session: &mut Session<'_>,
     ) -> Result<PullRequestCheck, WorkflowError> {
@@ -110,7 +140,7 @@ impl RequestJob<'_> {
         let mut reasons = Vec::new();
         // What passes without signatures gets no plan. Errors show in the last check.
         if (!self.trusted.standing.is_empty() || config.passes_unsigned_changes())
-            && !store.has_lapsed_rejection(self)?
+            && lapsed.is_empty()
             && let Ok(unplanned) = check(self.inputs(RecordPlace::COMMITTED), session)
         {
             let has_own_plans = unplanned.found.plans.iter().any(|plan| plan.made_from().is_none());

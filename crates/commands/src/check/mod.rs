@@ -31,6 +31,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_render::Builds;
 
 use crate::Session;
+use crate::approve::Briefing;
 use crate::ledger::selection::LedgerSelection;
 use crate::plan::planner::{self, Planner};
 use crate::plan_files::{changed_files, folder, unapplied};
@@ -47,8 +48,8 @@ pub struct PullRequestCheck {
     pub found: RequestCheck,
     /// The number of the pull request, if its plans are in its ref. Hints then name no directory.
     pub number_with_ref: Option<u64>,
-    /// Says for each approval and rejection that no longer counts why not. Untrusted text.
-    pub lapsed_decisions: Vec<String>,
+    /// Who must sign, and who has. Only the job of a pull request finds that out.
+    pub briefing: Briefing,
     /// The folder of plans, as the user would type it.
     pub(super) plans_folder: PathBuf,
 }
@@ -85,7 +86,7 @@ pub fn check(
     Ok(PullRequestCheck {
         found,
         number_with_ref: None,
-        lapsed_decisions: Vec::new(),
+        briefing: Briefing::default(),
         plans_folder: plans_folder(session)?,
     })
 }

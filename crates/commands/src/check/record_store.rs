@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    ChangeSet, Destination, Identity, RecordSet, RecordedMerges, Records, RemoteBranches,
-    RequestError, RequestId, RequestRef, RequestSummary, WorkTree, fetch_beside, merge_result,
-    publish, split_plan_path, with_their_changes,
+    ChangeSet, Destination, Identity, LapsedRejection, RecordSet, RecordedMerges, Records,
+    RemoteBranches, RequestError, RequestId, RequestRef, RequestSummary, WorkTree, fetch_beside,
+    merge_result, publish, split_plan_path, with_their_changes,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::RecordPlace;
@@ -18,6 +18,7 @@ use countersign_verify::records::PLANS;
 use super::job::{JobSource, RequestJob, is_stale, target_of};
 use super::{PullRequestCheck, check};
 use crate::Session;
+use crate::approve::earlier::EarlierDecisions;
 use crate::plan::PullRequestOutcome;
 use crate::plan_files::removal;
 use crate::pull_requests::merged_records;
@@ -61,24 +62,26 @@ impl RecordStore {
         !matches!(self, Self::ReadOnly(_))
     }
 
-    /// Whether a rejection that no longer counts keeps the pull request from passing without signatures.
-    pub(super) fn has_lapsed_rejection(&self, job: &RequestJob<'_>) -> Result<bool, RequestError> {
-        let Self::Ref(beside) = self else { return Ok(false) };
-        Ok(!beside.records.lapsed_rejections(job.tree, job.trusted)?.is_empty())
+    /// The rejections that no longer count. They keep the pull request from passing without signatures.
+    pub(super) fn lapsed_rejections(
+        &self,
+        job: &RequestJob<'_>,
+    ) -> Result<Vec<LapsedRejection>, RequestError> {
+        let Self::Ref(beside) = self else { return Ok(Vec::new()) };
+        beside.records.lapsed_rejections(job.tree, job.trusted)
     }
 
-    /// A sentence for each decision that no longer counts.
-    fn describe_lapsed_decisions(&self, job: &RequestJob<'_>) -> Result<Vec<String>, RequestError> {
-        let Self::Ref(beside) = self else { return Ok(Vec::new()) };
-        let rejections = beside.records.lapsed_rejections(job.tree, job.trusted)?;
-        let mut sentences = Vec::from_iter(rejections.iter().map(ToString::to_string));
-        // Anybody can write the history of a ref, and one that cannot be read stops no check.
-        for person in beside.earlier_approvers(job.tree, job.trusted).unwrap_or_default() {
-            sentences.push(format!(
-                "The approval by {person} no longer counts, because the plans have changed since it was given."
-            ));
+    /// The decisions that this job or an earlier one has left behind.
+    pub(super) fn earlier_decisions<'t>(&self, job: &RequestJob<'t>) -> EarlierDecisions<'t> {
+        let RequestJob { tree, base, trusted, .. } = *job;
+        let pushed = job.pushed.as_ref().and_then(|commit| commit.parse().ok());
+        match (self, pushed.or_else(|| job.head_commit().ok())) {
+            (Self::Ref(beside), _) => EarlierDecisions::in_ref(tree, beside, trusted),
+            (Self::Branch, Some(head)) if !matches!(job.source, JobSource::Queue { .. }) => {
+                EarlierDecisions::on_branch(tree, base, &head, trusted)
+            }
+            (Self::Branch | Self::ReadOnly(_), _) => EarlierDecisions::none(tree),
         }
-        Ok(sentences)
     }
 
     /// What new plans are named after. The records branch keeps them all, so there they get the number.
@@ -165,7 +168,6 @@ impl RecordStore {
         merged_records::unpack_unfinished(job.tree)?;
         let mut checked = check(job.inputs(RecordPlace::Ref(records)), session)?;
         checked.number_with_ref = self.number().or(job.number);
-        checked.lapsed_decisions = self.describe_lapsed_decisions(job)?;
         if planned.changes.is_some() {
             ensure_committed_plans_fit(&checked, &planned.names, job.tree)?;
         }

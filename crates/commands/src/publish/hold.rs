@@ -76,7 +76,7 @@ impl Cause {
         let until = end_of_freeze(&check).filter(|_| is_uncovered);
         let check = PullRequestCheck {
             number_with_ref: None,
-            lapsed_decisions: Vec::new(),
+            briefing: Default::default(),
             found: check,
             plans_folder: "plans".into(),
         };

@@ -47,14 +47,14 @@ impl<'e> PageData<'e> {
         show(&self.page(standing.as_ref(), place))
     }
 
+    /// Whether it passes under `sign-from` or an auto-approval rule, so that nobody has signed it.
     fn is_unsigned(&self) -> bool {
-        matches!(self.examined.basis(), Some(Basis::Unsigned(_)))
+        matches!(self.examined.basis(), Some(Basis::Unsigned(_) | Basis::Standing(_)))
     }
 
     /// The approval status, if the quorum could be evaluated.
     pub fn approval_status(&self) -> Option<ApprovalsView<'_>> {
         // The count of an unsigned plan is only for the ledger.
-
         self.examined.quorum().filter(|_| !self.is_unsigned()).map(|standing| ApprovalsView {
             standing,
             expires: self.examined.expires_at(),

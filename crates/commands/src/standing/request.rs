@@ -24,7 +24,7 @@ pub(crate) struct RequestStanding {
     /// Those that it proposes or renews.
     pub(crate) proposed: Vec<Standing>,
     /// Its rejections, by their paths from the repository root.
-    rejections: BTreeMap<String, Approval>,
+    pub(crate) rejections: BTreeMap<String, Approval>,
 }
 
 /// A standing approval that an open request proposes.

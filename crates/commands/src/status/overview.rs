@@ -45,7 +45,7 @@ pub fn summary<'e>(plans: impl IntoIterator<Item = &'e OfflineChecks>, masker: &
 }
 
 /// ` (alice, bob)`; empty if there is nobody.
-pub fn in_parentheses(people: &BTreeSet<&Label>) -> String {
+fn in_parentheses(people: &BTreeSet<&Label>) -> String {
     let names: Vec<&str> = people.iter().map(|person| person.as_str()).collect();
     if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) }
 }

@@ -24,6 +24,8 @@ const MAX_SECTION_BYTES: usize = 6_000;
 const MAX_OPEN_DETAILS: usize = 8;
 /// The diff of a text in a harmless row folds if it has more lines.
 const MAX_OPEN_LINES: usize = 20;
+/// A longer list follows the verdict of a check, so that the verdict stays on the first screen.
+const MAX_LINES_ABOVE_VERDICT: usize = 8;
 /// The details of a gap are cut at this width.
 const MAX_GAP_COLUMNS: usize = 400;
 
@@ -36,6 +38,11 @@ struct Item {
 impl ChangeReview<'_> {
     /// The review as Markdown. Unless it is full, it fits a comment.
     pub fn markdown(&self) -> String {
+        self.markdown_with(None)
+    }
+
+    /// With the `verdict` of a check, which is Markdown, the plans and their digests are folded.
+    pub(crate) fn markdown_with(&self, verdict: Option<&str>) -> String {
         let printer = Printer { detail: self.context.detail };
         let alarm = self.headline.alarm.as_ref().map(|word| format!("⚠️ **{word}**"));
         let mut head = vec![alarm.unwrap_or_default() + &printer.line(&self.headline.line)];
@@ -62,15 +69,24 @@ impl ChangeReview<'_> {
         let mut statuses: Vec<String> =
             plans.iter().map(|(summary, lines)| printer.status(summary, lines)).collect();
         statuses.extend(common.iter().map(|line| printer.line(line)));
-        let foot = [findings, notes, closing, gaps, statuses]
-            .map(|section| printer.paragraphs(section))
-            .concat();
+        let mut statuses = printer.paragraphs(statuses);
+        if verdict.is_some() {
+            statuses = folded("Plans and digests", &statuses);
+        }
+        let verdict = verdict.unwrap_or_default();
+        let foot = [findings, notes, closing, gaps].map(|section| printer.paragraphs(section));
+        let foot = foot.concat() + &statuses;
 
-        let room = printer.detail.limit(MAX_COMMENT_BYTES.saturating_sub(head.len() + foot.len()));
+        let taken = head.len() + verdict.len() + foot.len();
+        let room = printer.detail.limit(MAX_COMMENT_BYTES.saturating_sub(taken));
         let sources =
             printer.sources(&self.sources, if self.rows.is_empty() { room } else { room / 2 });
         let list = printer.list(&self.rows, room.saturating_sub(sources.len()));
-        let text = [head, list, sources, foot].concat();
+        let text = if list.lines().count() <= MAX_LINES_ABOVE_VERDICT {
+            format!("{head}{list}{verdict}{sources}{foot}")
+        } else {
+            format!("{head}{verdict}{list}{sources}{foot}")
+        };
         match self.context.masker {
             Some(masker) => masker.mask_rendered(&text).to_string(),
             None => text,

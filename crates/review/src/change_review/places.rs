@@ -142,6 +142,10 @@ impl Places {
 }
 
 fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -> Option<Place> {
+    // Environments with the same quorum share a plan of the rules, so its own would be too few.
+    if page.plan.effect.target.is_rules() {
+        return None;
+    }
     let has_target = |page: &&Page<'_>| !page.plan.effect.target.is_edits();
     let proposal = &page.plan.proposal;
     if !has_target(&page) {

@@ -20,7 +20,6 @@ pub(crate) struct PlanStatus {
     pub(crate) facts: Vec<Line>,
     /// What only auditors ask for: the planner, the policies and the meaning of flags.
     pub(crate) background: Vec<Line>,
-    awaits_acceptance: bool,
 }
 
 impl PlanStatus {
@@ -37,21 +36,22 @@ impl PlanStatus {
         }
         let mut facts = vec![attribution(page)];
         facts.append(&mut summary.status_lines);
-        Some(Self {
-            summary,
-            target: target(page.plan),
-            facts,
-            background: background(page),
-            awaits_acceptance: page.verdict.is_some_and(|verdict| verdict.awaits_acceptance()),
-        })
+        Some(Self { summary, target: target(page.plan), facts, background: background(page) })
     }
 
     /// An approved plan does not make its pull request mergeable, and must not look as if it did.
     pub(crate) fn hide_approval_state(&mut self) {
         self.summary.states.retain(|state| !matches!(state, State::Approved | State::NotApproved));
-        if self.summary.states.is_empty() && !self.awaits_acceptance {
+        if self.summary.states.is_empty() {
             self.summary.next = None;
         }
+    }
+
+    /// The comment of the check has one command, which is for the whole pull request.
+    pub(crate) fn drop_approve_command(&mut self) {
+        let approves =
+            |span: &Span| matches!(span, Span::Command(text) if text.starts_with(APPROVE));
+        self.summary.next.take_if(|next| next.iter().any(approves));
     }
 
     /// Without a plan's name, `approve` signs all plans of a change at once.

@@ -58,6 +58,8 @@ struct ReviewTemplate<'r> {
     findings: Html,
     foot: Html,
     actions: &'r Html,
+    /// What follows the buttons, such as the settings that would lift a denial for good.
+    remarks: Html,
     changes: Html,
     files: Html,
     graph: Option<Html>,
@@ -113,7 +115,7 @@ pub fn render(
             Span::text(format!(" {}", gap.advice)),
         ]
     }));
-    foot.extend(status.into_iter().flat_map(PlanStatus::closing_lines));
+    let remarks = status.map(PlanStatus::closing_lines).unwrap_or_default();
 
     let (graph, cost) = match pages {
         [page] => {
@@ -144,6 +146,7 @@ pub fn render(
         ),
         foot: Html::join(foot.iter().map(|line| changes::paragraph(line, detail))),
         actions: options.actions,
+        remarks: Html::join(remarks.iter().map(|line| changes::paragraph(line, detail))),
         changes: changes::rows(&review.rows, detail),
         files: Html::join(review.sources.iter().map(|diff| changes::lines(diff, detail))),
         graph,
@@ -174,9 +177,9 @@ fn saved_plan<'p>(status: &'p PlanStatus, options: &HtmlOptions<'p>) -> SavedPla
     }
 }
 
-/// The line that says what a plan does.
-pub fn lead(page: &Page<'_>) -> Html {
-    headline(&ChangeReview::new(std::slice::from_ref(page), ChangeContext::default()))
+/// The line that says what the plans of a change do.
+pub fn lead(pages: &[Page<'_>]) -> Html {
+    headline(&ChangeReview::new(pages, ChangeContext::default()))
 }
 
 /// The start of a review, for the page where it is signed: the worst rows, and every denial.

@@ -109,7 +109,7 @@ fn a_hostile_plan_on_a_terminal_is_only_text() {
 fn a_hostile_plan_in_the_comment_stays_in_its_items() {
     let masker = countersign_project::custody::masked::Masker::with_secrets([]);
     let text = with(|page| {
-        countersign_review::markdown_of_check(std::slice::from_ref(page), false, &masker)
+        countersign_review::markdown_of_check(std::slice::from_ref(page), "", false, &masker)
             .to_string()
     });
     assert_stays_in_items(&text);

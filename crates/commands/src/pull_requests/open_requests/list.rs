@@ -12,12 +12,13 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
 use countersign_review::shell_quote;
 
-use super::{Origin, PullRequest, RequestPlan, RequestPlans};
+use super::{Origin, PullRequest, RequestPlan};
 use crate::Session;
+use crate::approve::RequestVerdict;
 use crate::ledger::selection::LedgerSelection;
 use crate::session::keys;
 use crate::standing::request::ProposedStanding;
-use crate::status::overview::{in_parentheses, summary};
+use crate::status::overview::summary;
 use crate::status::{PlanState, derive_state};
 
 /// A plan or a standing approval of an open request.
@@ -34,6 +35,8 @@ pub struct RequestStatus {
     pub state: PlanState,
     /// What is to be signed.
     pub subject: RequestSubject,
+    /// The verdict on its whole pull request.
+    pub verdict: Option<RequestVerdict>,
 }
 
 /// What a request asks people to sign.
@@ -48,6 +51,11 @@ impl RequestStatus {
     /// Whether both are of one pull request, and in one state.
     pub fn is_listed_with(&self, other: &Self) -> bool {
         (self.number, &self.branch, self.state) == (other.number, &other.branch, other.state)
+    }
+
+    /// Its pull request, as in `#12 more-web`. Untrusted text.
+    pub fn title(&self) -> String {
+        title(self.number, &self.branch)
     }
 
     /// The command that approves its pull request.
@@ -82,10 +90,8 @@ impl RequestStatus {
 
 /// One line about the parts of a pull request that are listed together.
 pub fn describe(parts: &[RequestStatus], masker: &Masker) -> Option<String> {
-    let first @ RequestStatus { number, branch, state, .. } = parts.first()?;
-    let number = number.map(|number| format!("#{number} ")).unwrap_or_default();
-    let people = in_parentheses(&parts.iter().flat_map(RequestStatus::waits_for).collect());
-    let mut sentences = vec![format!("{number}{branch}: {}{people}.", state.label())];
+    let first = parts.first()?;
+    let mut sentences = vec![format!("{}: {}.", first.title(), first.state.label())];
     if first.is_merged {
         sentences.push("It is merged, and not applied.".to_owned());
     }
@@ -105,7 +111,18 @@ pub fn describe(parts: &[RequestStatus], masker: &Masker) -> Option<String> {
     if !plans.is_empty() {
         sentences.push(summary(plans, masker));
     }
+    if matches!(first.state, PlanState::Waiting | PlanState::Frozen | PlanState::Refused) {
+        sentences.extend(first.verdict.as_ref().map(ToString::to_string));
+    }
     Some(sanitize_prose(&sentences.join(" ")))
+}
+
+/// `#12 more-web`, as far as the number and the branch of a pull request are known.
+pub fn title(number: Option<u64>, branch: &str) -> String {
+    match number.map(|number| format!("#{number}")) {
+        Some(number) if number != branch => format!("{number} {branch}"),
+        Some(_) | None => branch.to_owned(),
+    }
 }
 
 /// What all open requests bring, and who this user is. A request that cannot be read is skipped
@@ -139,18 +156,9 @@ fn examine(
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Vec<RequestStatus>, WorkflowError> {
-    let RequestPlans { plans, standing, rejections, files: _files, .. } =
-        origin.plans(request, trusted, session)?;
-    let status = |folder, state, subject| RequestStatus {
-        number: request.number,
-        branch: request.branch.clone(),
-        is_merged: request.merged_onto.is_some(),
-        folder,
-        state: if rejections.is_empty() { state } else { PlanState::Refused },
-        subject,
-    };
-    let mut found = Vec::new();
-    for RequestPlan { folder, trusted, submission, stale, is_relanded, .. } in &plans {
+    let read = origin.plans(request, trusted, session)?;
+    let mut plans = Vec::new();
+    for RequestPlan { folder, trusted, submission, stale, is_relanded, .. } in &read.plans {
         let ledger =
             LedgerSelection::for_plan(&folder.bytes).open_if_available(trusted, session)?;
         // A branch outlives a squash merge.
@@ -169,9 +177,26 @@ fn examine(
             .map_err(|refusal| refusal.to_error(&folder.display_path))?;
         let state =
             if stale.is_some() { PlanState::Stale } else { derive_state(&examined, false, None) };
-        found.push(status(folder.raw_path.clone(), state, RequestSubject::Plan(examined.into())));
+        plans.push((folder.raw_path.clone(), state, examined));
     }
-    for proposed in standing.into_status(trusted, session.now()) {
+    let current = plans.iter().filter(|(_, state, _)| *state != PlanState::Stale);
+    let current = current.map(|(.., examined)| examined).collect();
+    let verdict = RequestVerdict::new(&read.facts(current, trusted, session.now()));
+    let is_rejected = !read.rejections.is_empty();
+    let status = |folder, state, subject| RequestStatus {
+        number: request.number,
+        branch: request.branch.clone(),
+        is_merged: request.merged_onto.is_some(),
+        folder,
+        state: if is_rejected { PlanState::Refused } else { state },
+        subject,
+        verdict: verdict.clone(),
+    };
+    let mut found = Vec::new();
+    for (folder, state, examined) in plans {
+        found.push(status(folder, state, RequestSubject::Plan(examined.into())));
+    }
+    for proposed in read.standing.into_status(trusted, session.now()) {
         let folder = format!("{FOLDER}/{}", proposed.standing.terms.name);
         found.push(status(folder, proposed.state, RequestSubject::Standing(proposed.into())));
     }

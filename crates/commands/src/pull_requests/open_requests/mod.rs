@@ -32,7 +32,7 @@ use crate::session::checkout;
 use crate::standing::request::RequestStanding;
 
 pub use find::PullRequest;
-pub use list::{RequestStatus, RequestSubject, describe, list};
+pub use list::{RequestStatus, RequestSubject, describe, list, title};
 
 const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -204,14 +204,14 @@ impl Origin {
         RejectionCopies::fetch(&self.tree, &id)
     }
 
-    /// Pushes a commit on top of a request.
+    /// Pushes a commit on top of a request. Returns its branch, and the commit.
     pub(crate) fn push(
         &self,
         request: &PullRequest,
         edits: Vec<Edit>,
         subject: &str,
         identity: Identity,
-    ) -> Result<ObjectId, RequestError> {
+    ) -> Result<(RefName, ObjectId), RequestError> {
         let remote = self.tree.repository().default_remote()?;
         // The name in a ref's summary is unsigned.
         let branch = match request.number.filter(|_| request.beside.is_some()) {
@@ -219,7 +219,8 @@ impl Origin {
             None => RefName::branch(&request.branch)?,
         };
         let to = Destination { remote, branch, parent: request.head.clone() };
-        Ok(push_commit(self.tree.repository(), &to, edits, (subject, identity))?.commit)
+        let pushed = push_commit(self.tree.repository(), &to, edits, (subject, identity))?;
+        Ok((to.branch, pushed.commit))
     }
 }
 

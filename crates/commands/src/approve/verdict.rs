@@ -1,0 +1,304 @@
+//! The one sentence that says who must sign a pull request, and because of which change. It only words
+//! what the gate has counted.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use countersign_core::document::denial::Denial;
+use countersign_core::document::ids::Label;
+use countersign_core::trust::quorum::{MissingApprovals, QuorumStatus};
+use countersign_gate::standing::{NotInForce, Standing, StandingError};
+use countersign_gate::{OfflineChecks, Refusal, obstacle_to_sign_from};
+use countersign_manifest::document::effect::{Class, Flag};
+use countersign_manifest::object::display_id;
+use countersign_plan::Plan;
+use countersign_project::config::is_production;
+use countersign_review::approvals::who_must_sign;
+
+use super::briefing::RequestFacts;
+
+/// What people have to do about a pull request. It is displayed as a sentence with untrusted names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RequestVerdict {
+    /// These people have to withdraw their rejections.
+    Rejected(BTreeSet<Label>),
+    /// Enough people are left to give the signatures that it lacks.
+    NeedsSignatures(Demand),
+}
+
+/// The signatures that a pull request lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Demand {
+    /// No entry follows from another.
+    missing: Vec<MissingApprovals>,
+    /// Whether somebody's approval counts already.
+    has_approvals: bool,
+    reason: Reason,
+    /// Whether a signature also accepts the denial of a policy.
+    pub accepts_denials: bool,
+}
+
+/// The cause that a verdict names. The greatest is the most telling.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Reason {
+    kind: ReasonKind,
+    is_in_production: bool,
+    /// Follows "because".
+    text: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum ReasonKind {
+    /// Only the builds of the check tell.
+    NotShownHarmless,
+    NoExemption,
+    WasRejected,
+    UnexplainedFile,
+    NotBelowSignFrom,
+    Policy,
+    Outage,
+    Denial,
+    UnknownEffect,
+    DataLoss,
+    Configuration,
+}
+
+/// A plan or an auto-approval rule that lacks signatures.
+struct WaitingPart {
+    quorum: QuorumStatus,
+    reason: Reason,
+}
+
+impl RequestVerdict {
+    pub(crate) fn new(facts: &RequestFacts<'_>) -> Option<Self> {
+        let quorums = facts.plans.iter().filter_map(|checks| checks.quorum());
+        let mut rejecters: BTreeSet<Label> =
+            quorums.flat_map(|quorum| &quorum.rejected).cloned().collect();
+        rejecters.extend(facts.rejections.iter().map(|rejection| rejection.principal.clone()));
+        if !rejecters.is_empty() {
+            return Some(Self::Rejected(rejecters));
+        }
+
+        let plans = facts.plans.iter().filter_map(|checks| waiting_plan(checks, facts));
+        let rules = facts.proposed.iter().filter_map(|rule| waiting_rule(rule, facts));
+        let parts: Vec<WaitingPart> = plans.chain(rules).collect();
+        let missing = without_implied(parts.iter().flat_map(|part| &part.quorum.missing));
+        if missing.iter().any(|role| role.could.len() < role.count as usize) {
+            return None;
+        }
+        // The reason is that of the part which needs the most people.
+        let decisive = parts.iter().max_by_key(|part| {
+            (part.quorum.required.iter().map(|role| role.count).sum::<u32>(), &part.reason)
+        })?;
+        Some(Self::NeedsSignatures(Demand {
+            missing,
+            has_approvals: parts.iter().any(|part| !part.quorum.counted.is_empty()),
+            reason: decisive.reason.clone(),
+            accepts_denials: facts.plans.iter().any(|plan| !plan.acceptable_denials().is_empty()),
+        }))
+    }
+}
+
+impl Demand {
+    /// The people whose signature would help.
+    pub fn signers(&self) -> BTreeSet<&Label> {
+        self.missing.iter().flat_map(|role| &role.could).collect()
+    }
+
+    /// Whether the sentence names a change. If not, the check has the details.
+    pub fn names_change(&self) -> bool {
+        !matches!(self.reason.kind, ReasonKind::NotShownHarmless | ReasonKind::NoExemption)
+    }
+}
+
+impl fmt::Display for RequestVerdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Demand { missing, has_approvals, reason, .. } = match self {
+            Self::NeedsSignatures(demand) => demand,
+            Self::Rejected(people) => {
+                let people = Vec::from_iter(people.iter().map(Label::as_str)).join(" and ");
+                return write!(f, "Not to be merged, because {people} rejected it.");
+            }
+        };
+        let more = if *has_approvals { "more " } else { "" };
+        let describe = |role: &MissingApprovals| {
+            let plural = if role.count == 1 { "" } else { "s" };
+            let as_role =
+                if missing.len() == 1 { String::new() } else { format!(" as {}", role.role) };
+            format!("{} {more}signature{plural}{as_role} ({})", role.count, who_must_sign(role))
+        };
+        let signatures = Vec::from_iter(missing.iter().map(describe)).join(" and ");
+        write!(f, "Needs {signatures}, because {}.", reason.text)
+    }
+}
+
+/// One signature counts for all parts, so a demand is left out if meeting another meets it too.
+fn without_implied<'m>(all: impl Iterator<Item = &'m MissingApprovals>) -> Vec<MissingApprovals> {
+    let mut kept: Vec<MissingApprovals> = Vec::new();
+    for role in all {
+        if !kept.iter().any(|other| implies(other, role)) {
+            kept.retain(|other| !implies(role, other));
+            kept.push(role.clone());
+        }
+    }
+    kept
+}
+
+fn implies(first: &MissingApprovals, second: &MissingApprovals) -> bool {
+    let outsiders = first.could.iter().filter(|person| !second.could.contains(person)).count();
+    first.role == second.role && first.count as usize >= second.count as usize + outsiders
+}
+
+fn waiting_plan(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Option<WaitingPart> {
+    let quorum = checks.quorum().filter(|quorum| !quorum.missing.is_empty())?;
+    // People may sign during a freeze.
+    let can_be_signed = |refusal: &Refusal| refusal.awaits_approvals() || refusal.is_freeze();
+    if !checks.refusals().iter().all(can_be_signed) {
+        return None;
+    }
+    let environments = checks.plan().environments().into_iter();
+    let reasons = environments.map(|environment| {
+        let (kind, text) = danger(checks, environment, facts)
+            .unwrap_or_else(|| lack_of_exemption(checks.plan(), environment, facts));
+        Reason { kind, is_in_production: is_production(environment), text }
+    });
+    Some(WaitingPart { quorum: quorum.clone(), reason: reasons.max()? })
+}
+
+fn waiting_rule(rule: &Standing, facts: &RequestFacts<'_>) -> Option<WaitingPart> {
+    let mut quorum = rule.signed.quorum(&facts.trusted.root, &[]).ok()?;
+    match rule.check(facts.trusted, &[], facts.now) {
+        Err(StandingError::NotInForce(NotInForce::BelowQuorum(_))) => {}
+        Err(StandingError::NotInForce(NotInForce::Requester(author))) => {
+            let role = "author".parse().ok()?;
+            quorum.missing.push(MissingApprovals { role, count: 1, could: vec![author] });
+        }
+        Ok(_) | Err(_) => return None,
+    }
+    let reason = Reason {
+        kind: ReasonKind::Configuration,
+        is_in_production: is_production(&rule.terms.environment),
+        text: format!("it proposes auto-approval rule {}", rule.terms.name),
+    };
+    Some(WaitingPart { quorum, reason })
+}
+
+/// What in a plan needs people in any project, and may raise their number.
+fn danger(
+    checks: &OfflineChecks,
+    environment: &Label,
+    facts: &RequestFacts<'_>,
+) -> Option<(ReasonKind, String)> {
+    let plan = checks.plan();
+    let (proposal, effect) = (&plan.document().proposal, &plan.document().effect);
+    if effect.target.is_rules() {
+        let text = "it changes who approves, or what is checked".to_owned();
+        return Some((ReasonKind::Configuration, text));
+    }
+    if effect.has_flag(Flag::EffectUnknown) {
+        let text = format!("its effect on {} in {environment} is unknown", proposal.target);
+        return Some((ReasonKind::UnknownEffect, text));
+    }
+    let mut lost = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
+    lost.retain(|(change, _)| change.class == Class::DataLoss);
+    // A loss that a rule knows of is named first.
+    if let Some((change, assessment)) =
+        lost.iter().min_by_key(|(_, assessment)| assessment.is_unexamined_deletion())
+    {
+        let name = display_id(&change.id);
+        let text = if assessment.is_unexamined_deletion() {
+            format!("it deletes {name} in {environment}, and no rule knows what is lost")
+        } else {
+            format!("{name} may lose data in {environment}")
+        };
+        return Some((ReasonKind::DataLoss, text));
+    }
+    if let Some(rule) = Denial::rules(checks.acceptable_denials()).into_iter().next() {
+        return Some((ReasonKind::Denial, format!("policy {rule} denies it in {environment}")));
+    }
+    let lets_outages_pass = facts.trusted.config.sign_from(environment) > Some(Class::Outage);
+    if !lets_outages_pass
+        && let Some(change) = effect.changes.iter().find(|change| change.class == Class::Outage)
+    {
+        let name = display_id(&change.id);
+        let text = format!("the change of {name} may cause an outage in {environment}");
+        return Some((ReasonKind::Outage, text));
+    }
+    let raise = checks.verdict()?.require_approval.first()?;
+    let text = format!("policy {} asks for that in {environment}", raise.finding.rule);
+    Some((ReasonKind::Policy, text))
+}
+
+/// Why neither `sign-from` nor an auto-approval rule lets a plan pass that has no such danger.
+fn lack_of_exemption(
+    plan: &Plan,
+    environment: &Label,
+    facts: &RequestFacts<'_>,
+) -> (ReasonKind, String) {
+    let config = &facts.trusted.config;
+    let has_sign_from = config.sign_from(environment).is_some();
+    let has_rules = !facts.trusted.standing.is_empty();
+    if has_sign_from && !plan.document().effect.target.is_edits() {
+        if let Some(obstacle) = obstacle_to_sign_from(plan, config) {
+            return (ReasonKind::NotBelowSignFrom, format!("in {environment}, {obstacle}"));
+        }
+    } else if has_sign_from && let Some(path) = unexplained_file(plan, facts) {
+        return (ReasonKind::UnexplainedFile, format!("the effect of editing {path} is unknown"));
+    }
+    if (has_sign_from || has_rules) && !facts.lapsed_rejections.is_empty() {
+        let text = "it was rejected with a key that no longer counts";
+        return (ReasonKind::WasRejected, text.to_owned());
+    }
+    if has_sign_from {
+        let text = "the check has not found each of its edits to be harmless";
+        return (ReasonKind::NotShownHarmless, text.to_owned());
+    }
+    let text = if has_rules {
+        format!("no auto-approval rule covers its change of {environment}")
+    } else {
+        format!("it changes {environment}, where every change is signed")
+    };
+    (ReasonKind::NoExemption, text)
+}
+
+/// A file of a plan of other files that no target of the pull request reads.
+fn unexplained_file<'p>(plan: &'p Plan, facts: &RequestFacts<'_>) -> Option<&'p String> {
+    let documents = facts.plans.iter().map(|checks| checks.plan().document());
+    let of_targets = documents.filter(|document| !document.effect.target.is_edits());
+    let read: BTreeSet<&String> =
+        of_targets.flat_map(|document| &document.proposal.sources).map(|edit| &edit.path).collect();
+    let mut paths = plan.document().proposal.sources.iter().map(|edit| &edit.path);
+    paths.find(|path| !read.contains(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn missing(role: &str, count: u32, could: &str) -> MissingApprovals {
+        let could = could.split(' ').map(|person| person.parse().unwrap()).collect();
+        MissingApprovals { role: role.parse().unwrap(), count, could }
+    }
+
+    #[test]
+    fn the_signatures_of_all_parts_are_asked_for_once() {
+        let approver = |count, could| missing("approver", count, could);
+        for (parts, wanted) in [
+            (vec![approver(1, "a b"), approver(1, "a b")], "1 signature (a or b)"),
+            (vec![approver(1, "a b"), approver(2, "a b")], "2 signatures (a and b)"),
+            (vec![approver(2, "a b c"), approver(1, "a b")], "2 signatures (any 2 of a, b and c)"),
+            (vec![approver(1, "a b"), approver(1, "b")], "1 signature (b)"),
+            (
+                vec![approver(1, "a b"), missing("dba", 1, "c")],
+                "1 signature as approver (a or b) and 1 signature as dba (c)",
+            ),
+        ] {
+            let reason =
+                Reason { kind: ReasonKind::Policy, is_in_production: true, text: "x".to_owned() };
+            let missing = without_implied(parts.iter());
+            let demand = Demand { missing, has_approvals: false, reason, accepts_denials: false };
+            let sentence = RequestVerdict::NeedsSignatures(demand).to_string();
+            assert_eq!(sentence, format!("Needs {wanted}, because x."));
+        }
+    }
+}
