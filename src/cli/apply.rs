@@ -55,6 +55,11 @@ fn report_outcome(
     let left = count(Fate::NotWritten) + count(Fate::Failed);
     let code = exit_code(applied);
     let message = match receipt.outcome {
+        Outcome::Applied if args.is_source_text => {
+            session.print_line(&format!("Recorded {plan}: this job deploys none of its edits."));
+            session.print_line(&format!("Receipt: {shown}"));
+            return Ok(code);
+        }
         Outcome::Applied => {
             let plural = if written == 1 { "" } else { "s" };
             let items = applied.item_noun;

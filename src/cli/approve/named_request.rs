@@ -7,7 +7,7 @@ use countersign_commands::pull_requests::own_clone::{self, RequestUrl};
 use countersign_commands::{ApproveOutcome, Context};
 use countersign_core::document::statement::Purpose;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_setup::host::{Rerun, rerun_check};
+use countersign_setup::host::{Rerun, rerun_check, start_merged_job};
 use countersign_terminal::session::Session;
 
 pub(super) struct NamedRequest {
@@ -45,8 +45,8 @@ impl NamedRequest {
         session: &mut Session<'_, '_>,
     ) -> Result<(), WorkflowError> {
         let Some(to_check) = &outcome.to_check else { return Ok(()) };
+        let address = self.url.as_ref().map(|url| url.repository.to_string());
         let next = if to_check.request.merged_onto.is_none() {
-            let address = self.url.as_ref().map(|url| url.repository.to_string());
             match rerun_check(to_check, address, session.context())? {
                 Rerun::Started => "The check is running again.".to_owned(),
                 Rerun::NoHost => "Run the check again, so that it sees your decision.".to_owned(),
@@ -54,7 +54,7 @@ impl NamedRequest {
         } else if outcome.signed.iter().all(|signed| signed.purpose == Purpose::Review) {
             "The job of the next merge records your signature.".to_owned()
         } else {
-            format!("To apply the change, run the job `merged` of {} again.", to_check.request.head)
+            start_merged_job(to_check, address, session.context())?
         };
         if !session.json() {
             session.print_line(&format!("Pushed. {next}"));

@@ -1,12 +1,13 @@
 //! `ci merged`: checks the merged changes again and applies their plans.
 
 use countersign_commands::ApplyRequest;
-use countersign_commands::apply::merged::{MergeApplier, MergeJob};
+use countersign_commands::apply::merged::{JobResult, MergeApplier, MergeJob};
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::output;
 use countersign_terminal::session::Session;
 
+use super::outcome::OutcomeComment;
 use super::{CiContext, MergedArgs};
 
 /// Checks and applies what the checkout has since `base`, or else since the base in the job's event.
@@ -26,17 +27,23 @@ pub(super) fn run(
         branch: args.branch.as_deref(),
     };
     let records = job.record(&mut session.workflow())?;
-    let checked = job.check(records.as_ref(), &mut session.workflow());
-    let result = checked.and_then(|merge| {
-        merge.skipped.iter().for_each(|line| session.print(&format!("{line}\n")));
-        if merge.is_empty {
-            session.print("The push contains no plan to apply.\n");
+    let JobResult { targets, error } = match job.check(records.as_ref(), &mut session.workflow()) {
+        Ok(merge) => {
+            merge.skipped.iter().for_each(|line| session.print(&format!("{line}\n")));
+            if merge.is_empty {
+                session.print("The push contains no plan to apply.\n");
+            }
+            merge.apply(&job, &mut Terminal(session))
         }
-        merge.apply(&mut Terminal(session))
-    });
+        Err(error) => JobResult { targets: Vec::new(), error: Some(error) },
+    };
+    let outcome = job.outcome(targets, &mut session.workflow())?;
+    let requests = &step.trusted.config.requests;
+    OutcomeComment { outcome: &outcome, error: error.as_ref(), requests }
+        .post(job.request_numbers()?, session);
     job.settle(&mut session.workflow())?;
     crate::cli::log::report_emergencies(session);
-    result.map(|()| Code::Ok)
+    error.map_or(Ok(Code::Ok), Err)
 }
 
 struct Terminal<'t, 's, 'w>(&'t mut Session<'s, 'w>);
@@ -51,7 +58,7 @@ impl MergeApplier for Terminal<'_, '_, '_> {
         output::write_error(error, format, self.0.process());
     }
 
-    fn warn(&mut self, text: &str) {
-        self.0.warn(text);
+    fn session(&mut self) -> countersign_commands::Session<'_> {
+        self.0.workflow()
     }
 }

@@ -3,8 +3,11 @@
 pub(super) mod comment;
 mod event;
 mod expire;
+mod follow_up;
 mod merged;
 mod merges;
+mod modules_job;
+mod outcome;
 mod output;
 mod pushes;
 mod request;
@@ -44,6 +47,13 @@ pub(super) enum CiCommand {
     Setup(ci::SetupArgs),
     Request(RequestArgs),
     Merged(MergedArgs),
+    /// Plan the root modules and stacks again that `ci merged` has found stale
+    ///
+    /// Meant for a job after that one, with credentials that only read. It pushes each follow-up plan to
+    /// the ref of its pull request, and asks for signatures there.
+    ///
+    /// Example: countersign ci follow-up
+    FollowUp,
     /// Make the check of a pull request run again if its approvals have expired
     ///
     /// Meant for a scheduled job. Where plans are kept on the branch, it pushes an empty commit.
@@ -97,7 +107,8 @@ pub(super) struct RequestArgs {
 /// Check merged changes and apply their plans, using each approval once and signing receipts
 ///
 /// Running it again resumes an apply that failed or was killed. An approved correction supersedes one.
-/// In a job that `ci setup` wrote, it first applies earlier merges that no job has tried.
+/// In a job that `ci setup` wrote, it first applies earlier merges that no job has tried, offers a
+/// follow-up plan for one that is stale, and comments the outcome.
 ///
 /// Example: countersign ci merged --base HEAD^
 #[derive(Clone, Debug, Args)]
@@ -128,6 +139,7 @@ pub(super) fn run(
         CiCommand::Expire => expire::run(session),
         CiCommand::Request(args) => request::run(args, session),
         CiCommand::Merged(args) => waiting::run(args, session),
+        CiCommand::FollowUp => follow_up::run(session),
         CiCommand::Comment => comment::run(session),
         CiCommand::Watch => watch::run(session),
     }

@@ -1,5 +1,6 @@
 //! `ci request`: plans a pull request's edits and checks the result of merging it.
 
+use countersign_commands::apply::forecast;
 use countersign_commands::check::PullRequestCheck;
 use countersign_commands::check::job::{JobSource, RequestJob};
 use countersign_core::document::exit_code::Code;
@@ -7,7 +8,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
 
 use super::event::CiEvent;
-use super::{CiContext, RequestArgs, output, pushes};
+use super::{CiContext, RequestArgs, modules_job, output, pushes};
 use crate::cli::request::report_check;
 
 pub(super) fn run(
@@ -18,6 +19,10 @@ pub(super) fn run(
     let (fault, event) = match load(args, session) {
         Ok(mut step) => match plan_and_check(args, &mut step, session) {
             Ok(checked) => {
+                let workflow = &mut session.workflow();
+                let mut notices = forecast::notices(&checked, &step.tree, &step.trusted, workflow);
+                notices.extend(modules_job::call_to_start(&checked, &step));
+                step.event.warnings.extend(notices);
                 output::write(&checked, &step, comment, session)?;
                 return report_check(&checked, args.report_only, session);
             }
@@ -49,6 +54,8 @@ fn plan_and_check(
     step: &mut CiContext,
     session: &mut Session<'_, '_>,
 ) -> Result<PullRequestCheck, WorkflowError> {
+    let allowed = args.allow.as_ref().map(|_| modules_job::check_out_merge(step));
+    let allowed = allowed.transpose()?.flatten();
     let event = &step.event;
     let source = if event.is_queue {
         JobSource::Queue { ahead: event.base.as_deref() }
@@ -65,7 +72,7 @@ fn plan_and_check(
         source,
         number: event.number,
         branch: args.branch.as_deref().or(event.branch.as_deref()),
-        head: event.head.as_deref().filter(|_| event.branch.is_some()),
+        head: event.head.as_deref().filter(|_| event.branch.is_some()).or(allowed.as_deref()),
         allow: args.allow.as_deref(),
         pushed: None,
     };

@@ -99,7 +99,7 @@ fn signers_of_standing(
 }
 
 /// A name is not taken for a login, which could be a stranger's.
-fn mention(person: &Label, requests: &Requests) -> String {
+pub(super) fn mention(person: &Label, requests: &Requests) -> String {
     match requests.logins.get(person).filter(|login| is_login(login)) {
         Some(login) => format!("@{login}"),
         None => person.to_string(),

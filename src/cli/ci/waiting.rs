@@ -12,7 +12,7 @@ use countersign_project::git::{ObjectId, RefName, RefPushStatus, RefUpdate, Repo
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_setup::host::Api;
-use countersign_setup::pipeline::{Applier, find_applier, mark_commit};
+use countersign_setup::pipeline::{Applier, RETRY_REFS, find_applier, mark_commit};
 use countersign_terminal::session::Session;
 
 use super::event::CiEvent;
@@ -36,6 +36,9 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
     let tip = tree.repository().head()?.ok_or(RequestError::Unborn)?;
     let finder = MergeFinder::new(&tree, Api::of_job(session.context()));
     if let Some(name) = &args.retry {
+        if let Err(error) = remove_retry_refs(name, tree.repository()) {
+            session.warn(&format!("This merge may be tried once more: {}", error.message()));
+        }
         return try_merge(&finder.named(name, &tip)?, &tree, args, session);
     }
     let settings = config_at(&tree, &tip)?.map(|config| config.pipeline).unwrap_or_default();
@@ -43,6 +46,18 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
         Some(applier) => Job { tree: &tree, tip, event, applier, finder, args }.run(session),
         None => merged::run(None, args, session),
     }
+}
+
+/// Deletes the refs that have asked for this retry. That comes first, so that a job which fails is not
+/// started again and again.
+fn remove_retry_refs(commit: &str, repository: &Repository) -> Result<(), WorkflowError> {
+    let remote = repository.default_remote()?;
+    for (name, value) in repository.remote_refs(&remote, &[&format!("{RETRY_REFS}/*")])?.refs {
+        if name.starts_with(RETRY_REFS) && value.as_str() == commit {
+            repository.delete_remote_ref(&remote, &name.parse()?, &value)?;
+        }
+    }
+    Ok(())
 }
 
 fn try_merge(

@@ -31,6 +31,7 @@ impl World {
     fn applier(&self, event: Value) -> Computer {
         self.runner(event)
             .with("COUNTERSIGN_APPLIER_KEY", secret_file(self.root.path(), "keys/shop/ci-applier"))
+            .with("COUNTERSIGN_PLANNER_KEY", secret_file(self.root.path(), "keys/shop/ci-planner"))
             .with("COUNTERSIGN_API_TOKEN", "token-of-the-job")
             .with("GITHUB_API_URL", self.host.api_url())
             .with("GITHUB_SERVER_URL", self.host.api_url())

@@ -4,10 +4,11 @@
 use std::sync::LazyLock;
 
 use regex::Regex;
+use serde_json::Value;
 
 use super::reviews::digests_in;
 use super::{Stop, World};
-use crate::account::Signer;
+use crate::account::{Signer, quorum};
 use crate::adopt::key_file;
 use crate::computer::Computer;
 use crate::host::branch;
@@ -34,8 +35,16 @@ static NEW_APPROVAL: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"(plans/\S+) is merged, and not applied: merge a new approval").unwrap()
 });
 
+/// The call to sign a follow-up plan.
+static FOLLOW_UP: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"what is left \(sha256 (\w+)\): an approver runs `countersign approve --pr (\d+)`")
+        .unwrap()
+});
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Advice {
+    /// Sign this plan in the merged pull request, which runs its job again.
+    SignFollowUp { number: Number, digest: String },
     /// Run the job of this landing again, with new approvals if it asks for them.
     RepeatJob(usize),
     /// Run this on a new branch, and have the result approved and merged.
@@ -84,6 +93,10 @@ impl World {
             for warning in NEW_APPROVAL.captures_iter(&text) {
                 advice.push(Advice::ApproveAgain(warning[1].to_owned()));
             }
+            for call in FOLLOW_UP.captures_iter(&text) {
+                let (number, digest) = (call[2].parse().unwrap(), call[1].to_owned());
+                advice.push(Advice::SignFollowUp { number, digest });
+            }
             if job.code != 0 {
                 if ["job again", "apply again", "applied again"]
                     .iter()
@@ -107,6 +120,10 @@ impl World {
     /// Returns what was done, and the error if that has failed.
     fn follow(&mut self, advice: &Advice) -> Result<String, Violation> {
         match advice {
+            Advice::SignFollowUp { number, .. } => Ok(format!(
+                "> the follow-up of #{number} is signed\n{}",
+                self.sign_follow_up(*number)?
+            )),
             Advice::RepeatJob(index) => {
                 if let Some(number) = self.landings[*index].change.request {
                     self.collect_approvals(number);
@@ -121,6 +138,27 @@ impl World {
             }
             Advice::Run(command) => Ok(format!("> {command}\n{}", self.run_and_merge(command)?)),
         }
+    }
+
+    /// Returns the errors of the signers and of the job.
+    fn sign_follow_up(&mut self, number: Number) -> Result<String, Violation> {
+        let mut errors = String::new();
+        for &person in quorum(&self.main_values()) {
+            let laptop = self.computer(&person.to_string());
+            laptop.check_out("main");
+            let waiting = laptop.countersign("status --requests -o json").stdout;
+            let waiting: Vec<Value> = serde_json::from_str(&waiting).unwrap();
+            let own = waiting.iter().filter(|plan| plan["branch"] == branch(number));
+            let digests = Vec::from_iter(own.filter_map(|plan| plan["digest"].as_str())).join(",");
+            let key = key_file(&laptop, Signer::under(&self.main_values(), person));
+            let command = format!("approve --digest={digests} --pr {number} --key {key}");
+            errors += &laptop.countersign(&command).stderr;
+        }
+        let index = self.landing_of(number).unwrap();
+        // These are new approvals, so they may write again what the first ones have written.
+        self.landings[index].written.clear();
+        self.run_job(index)?;
+        Ok(errors + &self.landings[index].job.as_ref().unwrap().stderr)
     }
 
     /// Returns the messages of the last step that was reached.

@@ -22,7 +22,7 @@ fn an_unknown_effect_needs_an_acknowledgement_and_the_highest_quorum() {
     team.says("cs review plans/two-overlay", 0, "is not an allowed source");
     team.says("approve bob data-loss,outage", 1, "--acknowledge effect-unknown");
     team.says("approve bob; check", 11, "1 of 2");
-    team.says("approve alice; check; land", 0, "Applied plans/two-overlay");
+    team.says("approve alice; check; land", 0, "Recorded plans/two-overlay");
     team.write("policies/unknown.json", r#"{"settings": {"unknown_effect_denied": ["prod"]}}"#);
     team.says("cs policy check plans/two-overlay", 10, "its effect is unknown");
     let advice = r#"set `"unknown_effect_denied": []` under "settings" in policies/unknown.json"#;
@@ -46,7 +46,7 @@ fn the_printed_setting_lifts_the_denial_of_an_unknown_effect() {
     team.write("policies/unknown.json", r#"{"settings": {"unknown_effect_denied": []}}"#);
     team.ok("cs plan; approve bob; check; land");
     team.ok("git clean -qfd; git switch -q one; git merge -q -m Merge main; cs plan --base main");
-    team.says("approve bob; check; land", 0, "Applied plans/one");
+    team.says("approve bob; check; land", 0, "Recorded plans/one");
 }
 
 #[test]

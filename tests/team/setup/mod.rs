@@ -103,6 +103,13 @@ scripts! {
         an_old_git_is_named_as_the_cause,
         the_doctor_names_each_fix,
     ]
+    follow_ups: [
+        a_stale_module_gets_a_follow_up_that_people_sign,
+        a_follow_up_counts_only_if_it_is_what_the_applier_has_left,
+        the_authors_of_all_that_a_follow_up_carries_cannot_sign_it,
+        a_template_is_applied_only_as_the_source_of_a_stack,
+        init_finds_the_backend_that_terragrunt_generates,
+    ]
     forges: [
         a_team_works_on_a_real_gitea,
         gitea_plans_a_root_module_with_a_key_that_only_reads,

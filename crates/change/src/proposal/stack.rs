@@ -92,7 +92,7 @@ pub(super) fn from_template(
 }
 
 /// Whether the text unambiguously looks like a template.
-pub(super) fn is_template(text: &str) -> bool {
+pub fn is_template(text: &str) -> bool {
     let begins =
         |names: &[&str]| text.lines().any(|line| names.iter().any(|name| line.starts_with(name)));
     let own = ["AWSTemplateFormatVersion", "Resources:"];

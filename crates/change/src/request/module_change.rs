@@ -6,6 +6,8 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::SourceScope;
+use countersign_manifest::document::operation::Action;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::root_module::{self, RootModule};
 use countersign_manifest::kustomization::{resolve, split};
 use countersign_plan::check::source::file_digest;
@@ -15,9 +17,9 @@ use countersign_project::git::{Difference, ObjectId};
 use countersign_render::modules::{self, ChangedInputs, LOCK_FILE, is_code};
 use regex::bytes::Regex;
 
-use super::{ChangeSet, RequestError, TextChange, WorkTree};
+use super::{ChangeSet, RequestError, TextChange, WorkTree, stack_change};
 
-/// The changed inputs of a root module.
+/// The changed inputs of a root module, or of a stack with a `source`.
 #[derive(Clone, Debug)]
 pub struct ModuleChange {
     /// The same change as source text, for a module that cannot be planned.
@@ -26,9 +28,25 @@ pub struct ModuleChange {
     pub obstacle: Option<String>,
     /// The changed paths whose digests every plan of the module has.
     bound: BTreeSet<String>,
+    /// For a stack, what its files ask for afterwards.
+    stack: Option<Action>,
 }
 
 impl ModuleChange {
+    /// Whether a plan is of this target, and for a stack also deploys exactly its files.
+    pub fn is_planned_by(&self, plan: &PlanDocument) -> bool {
+        let proposal = &plan.proposal;
+        let has_operation = match &self.stack {
+            Some(asked) => {
+                matches!(proposal.operations.as_slice(), [only] if only.action == *asked)
+            }
+            None => plan.effect.module().is_some(),
+        };
+        has_operation
+            && proposal.environment == self.text.environment
+            && proposal.target == self.text.target
+    }
+
     /// Whether a plan of the module was made from the changed inputs as they are afterwards.
     pub fn is_bound_by(&self, planned: &RootModule) -> bool {
         let digests: BTreeMap<String, Option<Digest>> = (self.text.changes.iter())
@@ -49,7 +67,7 @@ impl ChangeSet {
     ) -> Result<(), RequestError> {
         let sources: Vec<Difference> = self.source_differences(tree, config).cloned().collect();
         for (environment, name, target) in config.all_targets() {
-            let ChangedInputs { mut read, bound, obstacle } =
+            let ChangedInputs { mut read, bound, mut obstacle } =
                 inputs_among(&sources, target, tree, &self.before, &self.after, config)?;
             let exempt = read.extract_if(.., |input| tree.is_exempt(&input.path, config));
             self.exempt.extend(exempt.map(|input| input.path));
@@ -58,8 +76,15 @@ impl ChangeSet {
             }
             let name = (environment.clone(), name.clone());
             let mut text = TextChange::new(tree, name, SourceScope::Unbuilt, &read, config)?;
-            add_resources_as_deleted(&mut text, target, tree, &self.before, config)?;
-            self.modules.push(ModuleChange { text, obstacle, bound });
+            let mut stack = None;
+            match target.stack_source() {
+                Some(files) => match stack_change::operation_at(&self.after, files, tree, config) {
+                    Ok(operation) => stack = Some(operation.action),
+                    Err(why) => obstacle = Some(why),
+                },
+                None => add_resources_as_deleted(&mut text, target, tree, &self.before, config)?,
+            }
+            self.modules.push(ModuleChange { text, obstacle, bound, stack });
         }
         Ok(())
     }
@@ -112,6 +137,9 @@ fn inputs_among(
 ) -> Result<ChangedInputs, RequestError> {
     if changed.is_empty() {
         return Ok(ChangedInputs::default());
+    }
+    if let Some(stack) = target.stack_source() {
+        return Ok(stack_change::inputs_among(changed, stack, tree));
     }
     let (repository, prefix, limits) = (tree.repository(), tree.prefix(), &config.limits);
     Ok(modules::changed_inputs(repository, prefix, target, limits, before, after, changed)?)

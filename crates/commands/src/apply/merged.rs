@@ -1,39 +1,27 @@
 //! The job of a merge: checks the merged changes again, and decides which of their plans are applied.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
-use countersign_change::request::{Records, RequestError, WorkTree, protected_config};
+use countersign_change::request::{RecordedMerges, Records, RequestError, WorkTree};
 use countersign_core::document::exit_code::Code;
-use countersign_directory::preview::drifted_files;
-use countersign_gate::request::{
-    CheckInputs, ExaminedPlan, PathState, RecordPlace, RequestCheck, Stage,
-};
-use countersign_gate::{Author, OfflineChecks, Refusal, Submission, freeze};
-use countersign_manifest::document::effect::FileChange;
+use countersign_gate::request::{CheckInputs, ExaminedPlan, PathState, RecordPlace, Stage};
+use countersign_gate::{Author, Refusal};
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_manifest::document::receipt::Outcome;
-use countersign_plan::{Plan, rebase};
-use countersign_project::config::Config;
-use countersign_project::files::{self, Scratch};
+use countersign_project::files::Scratch;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
+use super::decide::{SignedPlan, hint_if_ended};
 pub use super::queue::MergeApplier;
 use super::queue::{ApplyQueue, Retry};
-use super::{ApplyRequest, PlanOrigin};
 use crate::Session;
 use crate::check::{PullRequestCheck, check, examine_signed_again};
-use crate::ledger::selection::LedgerSelection;
-use crate::outstanding::{
-    Merge, ProtectedBranch, State, Supersession, is_written_after_merge, new_plan_hint,
-};
-use crate::plan_files::unapplied::{self, Progress};
+use crate::outstanding::{MergeOutcome, ProtectedBranch, State, TargetOutcome, TargetState};
 use crate::pull_requests::{authors, merged_records};
 use crate::rules::rule_history;
-use crate::session::checkout;
+use crate::session::{checkout, masker};
 use crate::targets::order::{ApplyOrder, target_name};
 
 /// The job of the merge that is checked out.
@@ -61,21 +49,52 @@ pub struct CheckedMerge {
     pub skipped: Vec<String>,
     /// Whether no plan passes, and nothing is refused either.
     pub is_empty: bool,
-    queue: ApplyQueue,
+    pub(super) queue: ApplyQueue,
     order: ApplyOrder,
-    refusal: Option<WorkflowError>,
+    pub(super) refusal: Option<WorkflowError>,
     /// The directories of the plans that the check has made.
-    copies: Scratch,
+    pub(super) copies: Scratch,
+}
+
+/// What the job of a merge has done.
+pub struct JobResult {
+    /// What has become of each plan.
+    pub targets: Vec<TargetOutcome>,
+    /// The refusal of the check, or else the first failure.
+    pub error: Option<WorkflowError>,
 }
 
 impl CheckedMerge {
     /// Applies the plans that are ready, each after those that it depends on.
-    ///
-    /// # Errors
-    /// The refusal of the check, or else the first failure.
-    pub fn apply(mut self, applier: &mut dyn MergeApplier) -> Result<(), WorkflowError> {
-        self.queue.run(&self.order, &mut self.refusal, applier);
-        self.refusal.map_or(Ok(()), Err)
+    pub fn apply(mut self, job: &MergeJob<'_>, applier: &mut dyn MergeApplier) -> JobResult {
+        let targets = self.queue.run(job, &self.order, &mut self.refusal, applier);
+        JobResult { targets, error: self.refusal }
+    }
+
+    /// Notes a plan that needs no apply. `line` says why.
+    pub(super) fn skip(
+        &mut self,
+        name: &str,
+        plan: &PlanDocument,
+        state: TargetState,
+        line: String,
+    ) {
+        self.queue.report(TargetOutcome::new(target_name(&plan.proposal), name, state));
+        self.skipped.push(line);
+    }
+
+    /// Notes a plan that has passed the check, and must not be applied all the same.
+    pub(super) fn refuse(
+        &mut self,
+        name: &str,
+        plan: &PlanDocument,
+        error: WorkflowError,
+        retry: Retry,
+    ) {
+        let outcome = TargetOutcome::new(target_name(&plan.proposal), name, TargetState::Failed);
+        self.queue.report(outcome.because_of(&error));
+        self.queue.block(plan, retry);
+        self.refusal.get_or_insert(error);
     }
 
     fn add_hint(&mut self, hint: impl Into<String>) {
@@ -141,14 +160,19 @@ impl MergeJob<'_> {
             }
         }
         let plans = || checked.found.plans.iter().chain(&approved_again);
-        for refused in plans().filter(|plan| !plan.passes()).filter_map(ExaminedPlan::plan) {
-            match self.hint_if_ended(refused, session) {
-                Some(hint) => {
-                    merge.queue.block(refused.document(), Retry::IsUseless);
-                    merge.add_hint(hint);
-                }
-                None => merge.queue.block(refused.document(), Retry::MayHelp),
+        let mut signed = Vec::new();
+        for examined in plans() {
+            match self.signed_plan(examined, session)? {
+                Some(plan) => signed.push(plan),
+                None => self.add_refused(examined, &checked, &mut merge, session),
             }
+        }
+        // If the check only misses the approvals of plans that have follow-ups, those decide.
+        if signed.len() == plans().count()
+            && signed.iter().any(|plan| !plan.examined.passes())
+            && coverage.uncovered.iter().all(|file| file.planned)
+        {
+            merge.refusal = None;
         }
         if merge.refusal.is_some() {
             // A plan that the check makes for an auto-approval rule or `sign-from` is gone if it fails.
@@ -164,14 +188,49 @@ impl MergeJob<'_> {
             }
         }
         let branch = ProtectedBranch::of_job(self.tree, &self.head()?)?;
-        for passed in plans().filter(|plan| plan.passes()) {
-            self.decide(passed, &checked.found, &branch, &mut merge, session)?;
+        for plan in &signed {
+            self.decide(plan, &checked.found, &branch, &mut merge, session)?;
         }
-        merge.is_empty = merge.refusal.is_none() && !plans().any(ExaminedPlan::passes);
+        merge.is_empty = merge.refusal.is_none() && signed.is_empty();
         if !merge.queue.is_empty() {
             merge.order = ApplyOrder::load(self.trusted, session)?;
         }
         Ok(merge)
+    }
+
+    /// Masks what the job has done, and notes it in the refs of the merge while something is left to do.
+    ///
+    /// # Errors
+    /// Git fails. A push that fails is only a warning.
+    pub fn outcome(
+        &self,
+        mut targets: Vec<TargetOutcome>,
+        session: &mut Session<'_>,
+    ) -> Result<MergeOutcome, WorkflowError> {
+        let masker = masker::for_context(session);
+        for target in &mut targets {
+            for text in target.causes.iter_mut().chain(&mut target.next) {
+                *text = masker.mask_message(text).to_string();
+            }
+        }
+        let outcome = MergeOutcome { commit: self.head()?.to_string(), targets };
+        for mut request in self.refs()? {
+            if let Err(error) = outcome.store(&mut request, self.tree) {
+                session.warn(&format!("The ref of the pull request lacks this outcome: {error}"));
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// The numbers of the pull requests of the merge, as far as its entry has them.
+    ///
+    /// # Errors
+    /// Git fails.
+    pub fn request_numbers(&self) -> Result<BTreeSet<u64>, WorkflowError> {
+        let recorded = RecordedMerges::read(self.tree)?;
+        let merge = recorded.ending_at(&self.head()?);
+        let ids = merge.into_iter().flat_map(|merge| &merge.entry.requests);
+        Ok(ids.filter_map(|id| id.parse().ok()).collect())
     }
 
     /// Deletes the refs that are finished, and warns of the merged plans that are not applied.
@@ -197,7 +256,7 @@ impl MergeJob<'_> {
         Ok(())
     }
 
-    fn head(&self) -> Result<ObjectId, RequestError> {
+    pub(super) fn head(&self) -> Result<ObjectId, RequestError> {
         self.tree.repository().head()?.ok_or(RequestError::Unborn)
     }
 
@@ -237,121 +296,50 @@ impl MergeJob<'_> {
         Ok(checked)
     }
 
-    /// Queues a plan that has passed the check, or says why this job does not apply it.
-    fn decide(
+    /// The plan with its follow-ups; `None` if the check has refused it. The approvals of a plan may have
+    /// expired or been used by the time its follow-up is signed.
+    fn signed_plan<'c>(
         &self,
-        passed: &ExaminedPlan,
-        found: &RequestCheck,
-        branch: &ProtectedBranch,
+        examined: &'c ExaminedPlan,
+        session: &mut Session<'_>,
+    ) -> Result<Option<SignedPlan<'c>>, WorkflowError> {
+        let Some(merged) = examined.checks() else { return Ok(None) };
+        if !examined.passes() && !lacks_only_approvals(examined) {
+            return Ok(None);
+        }
+        let successors = self.successors(merged.plan(), session)?;
+        let signed = SignedPlan { examined, merged, successors };
+        Ok((examined.passes() || signed.is_followed()).then_some(signed))
+    }
+
+    /// Notes a plan that the check has refused.
+    fn add_refused(
+        &self,
+        refused: &ExaminedPlan,
+        checked: &PullRequestCheck,
         merge: &mut CheckedMerge,
         session: &mut Session<'_>,
-    ) -> Result<(), WorkflowError> {
-        let Some(checks) = passed.checks() else { return Ok(()) };
-        let (name, document) = (passed.name(), checks.plan().document());
-        let Trusted { config, root, .. } = self.trusted;
-        let coverage = found.judgement.coverage();
-        let shown = format!("plans/{}", shell_quote(name));
-        let is_text = document.effect.target.source_scope().is_some();
-        let has_unplanned = coverage.uncovered.iter().any(|file| !file.planned);
-        if passed.is_applied() {
-            merge.skipped.push(format!("{shown} is done: it was applied already."));
-        } else if document.proposal.is_saved_plan() {
-            merge.skipped.push(format!(
-                "{shown} is approved, and left to your own runner: `countersign apply --saved-plan`."
-            ));
-        } else if let Some(frozen) = self.later_freeze(checks, session)? {
-            merge.queue.block(document, Retry::MayHelp);
-            merge.refusal.get_or_insert(frozen.to_error(&shown));
-        } else if !passed.has_ledger() || root.is_expired(session.now()) {
+    ) {
+        let (name, Some(plan)) = (refused.name(), refused.plan()) else { return };
+        let target = target_name(&plan.document().proposal);
+        let mut outcome = TargetOutcome::new(target, name, TargetState::Failed);
+        if let Some(error) = checked.errors_of(refused).first() {
+            outcome = outcome.because_of(error);
+        }
+        let mut retry = Retry::MayHelp;
+        if let Some(ended) = self.outcome_of(plan, session).and_then(|end| hint_if_ended(name, end))
+        {
+            retry = Retry::IsUseless;
             merge
-                .skipped
-                .push(format!("{shown} is approved. The previous rules allow no receipt for it."));
-        } else if has_unplanned && is_built_folder(document, config) {
-            // The audit takes such a receipt for the statement that all builds were as planned.
-            merge.queue.block(document, Retry::MayHelp);
-            merge.skipped.push(format!(
-                "{shown} gets no receipt, because the push has changes that no plan covers."
-            ));
-        } else if let Some(error) =
-            unmerged_files_error(checks, config, session).filter(|_| !self.commit && !is_text)
-        {
-            merge.refusal.get_or_insert(error);
-        } else if !is_text
-            || coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name))
-            || !found.changes.plans.contains(name)
-        {
-            self.enqueue_unless_superseded(passed, found, branch, merge, session)?;
+                .add_hint(format!("{ended}: see `countersign status plans/{}`", shell_quote(name)));
+            outcome.causes = vec![ended];
+            outcome.next = vec!["correct it in a new pull request".to_owned()];
+        } else if lacks_only_approvals(refused) {
+            outcome.state = TargetState::Waiting;
+            outcome.next = vec!["an approver approves the pull request again".to_owned()];
         }
-        Ok(())
-    }
-
-    /// A job can run late or again. It must not write what later merges have changed or reverted.
-    fn enqueue_unless_superseded(
-        &self,
-        passed: &ExaminedPlan,
-        found: &RequestCheck,
-        branch: &ProtectedBranch,
-        merge: &mut CheckedMerge,
-        session: &mut Session<'_>,
-    ) -> Result<(), WorkflowError> {
-        let Some(checks) = passed.checks() else { return Ok(()) };
-        let (name, plan) = (passed.name(), checks.plan());
-        let document = plan.document();
-        let is_signed_again =
-            found.changes.signed.contains(name) && !found.changes.plans.contains(name);
-        let earlier = if is_signed_again { branch.merge_of(plan)? } else { None };
-        let own =
-            Merge { base: Some(self.base.clone()), last: self.head()?, requests: BTreeSet::new() };
-        let origin = earlier.unwrap_or(own);
-
-        let mut request = self.apply_request(passed, checks, &merge.copies, session)?;
-        let supersession = branch.supersession(document, &origin, self.trusted, session);
-        if let Ok(Supersession::Whole { is_applied }) = supersession {
-            if !is_applied {
-                merge.queue.block(document, Retry::IsUseless);
-            }
-            merge.skipped.push(format!(
-                "plans/{} is not applied: later merges have changed or reverted all of it.",
-                shell_quote(name)
-            ));
-            if unapplied::progress(plan.bytes(), self.trusted, session) != Progress::Begun {
-                return Ok(());
-            }
-            // Its lock would keep the plans of those merges out.
-            request.abandon = true;
-            request.reason = Some("superseded by a later merge".to_owned());
-        } else if let Err(error) = supersession.and_then(|part| part.refuse(document, &origin)) {
-            merge.queue.block(document, Retry::IsUseless);
-            merge.refusal.get_or_insert(error);
-            return Ok(());
-        }
-        let mut covered = found.judgement.coverage().covered.iter();
-        let is_made_of_edits = covered.any(|file| file.plan.as_deref() == Some(name))
-            && is_written_after_merge(document, &self.trusted.config);
-        let hint = is_made_of_edits.then(|| new_plan_hint(document, &origin));
-        merge.queue.add(name, checks, request, hint);
-        Ok(())
-    }
-
-    fn apply_request(
-        &self,
-        passed: &ExaminedPlan,
-        checks: &OfflineChecks,
-        copies: &Scratch,
-        session: &Session<'_>,
-    ) -> Result<ApplyRequest, WorkflowError> {
-        let name = passed.name();
-        if let Some(submission) = checks.basis().and_then(Submission::of_basis) {
-            copies.write(&format!("{name}/plan.json"), checks.plan().bytes())?;
-            let (plan, origin) = (copies.path().join(name), PlanOrigin::Merge(submission));
-            return Ok(ApplyRequest { plan, origin, ..ApplyRequest::default() });
-        }
-        let plan = session.project()?.join("plans").join(name);
-        let plan = plan.strip_prefix(&session.directory).map(Path::to_owned).unwrap_or(plan);
-        let commit = self.commit && checks.plan().document().effect.target.source_scope().is_none();
-        let branch = self.branch.filter(|_| commit).map(str::to_owned);
-        let origin = PlanOrigin::Request(passed.editors().clone());
-        Ok(ApplyRequest { plan, commit, branch, origin, ..ApplyRequest::default() })
+        merge.queue.block(plan.document(), retry);
+        merge.queue.report(outcome);
     }
 
     /// Checks a plan of an earlier push that has new approvals. The authors of that push still do not
@@ -372,73 +360,9 @@ impl MergeJob<'_> {
             None => Ok(Some(plan).filter(ExaminedPlan::passes)),
         }
     }
-
-    /// A job that runs again has the rules of its own merge. A freeze that was merged since holds it too.
-    fn later_freeze(
-        &self,
-        examined: &OfflineChecks,
-        session: &mut Session<'_>,
-    ) -> Result<Option<Refusal>, WorkflowError> {
-        let plan = examined.plan();
-        let Some(newest) = protected_config(self.tree)? else { return Ok(None) };
-        let now = session.now();
-        let last_attempt = || {
-            let ledger =
-                LedgerSelection::for_plan(plan.bytes()).open(self.trusted, session).ok()?;
-            ledger.attempts(plan.digest()).ok()?.pop()
-        };
-        Ok(freeze::refusal(plan, examined.basis(), &newest, now, last_attempt))
-    }
-
-    /// What to do about a plan whose apply is over, so that running its job again can do nothing.
-    fn hint_if_ended(&self, plan: &Plan, session: &mut Session<'_>) -> Option<String> {
-        let ledger = LedgerSelection::for_plan(plan.bytes()).open(self.trusted, session).ok()?;
-        let what = match ledger.outcome(plan.digest())? {
-            Outcome::NotReady => "was written, and did not become ready",
-            Outcome::RolledBack => "failed, and was rolled back",
-            Outcome::Abandoned => "was given up or superseded",
-            Outcome::Applied | Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => {
-                return None;
-            }
-        };
-        let name = shell_quote(plan.document().proposal.name.as_str());
-        Some(format!(
-            "plans/{name} {what}, so there is nothing to resume: see `countersign status plans/{name}`"
-        ))
-    }
 }
 
-/// Whether a controller deploys what the plan's target builds, so that an apply only records it.
-fn is_built_folder(plan: &PlanDocument, config: &Config) -> bool {
-    let target = config.target(&plan.proposal.environment, &plan.proposal.target);
-    target.is_ok_and(|one| one.as_directory().is_some_and(|folder| folder.render.is_some()))
-}
-
-/// Returns an error if the plan's files are not merged. Writes to this checkout would be lost.
-fn unmerged_files_error(
-    examined: &OfflineChecks,
-    config: &Config,
-    session: &Session<'_>,
-) -> Option<WorkflowError> {
-    let document = examined.plan().document();
-    let proposal = &document.proposal;
-    let target = config.target(&proposal.environment, &proposal.target).ok()?;
-    let target = target.as_directory().filter(|folder| folder.render.is_none())?;
-    let project = session.project().ok()?;
-    let missing = document.effect.files().iter().find(|file| {
-        let written = FileChange { before: file.after.clone(), ..FileChange::clone(file) };
-        let found = drifted_files(&project, target, (&[written], false));
-        // The base may have changed other fields in the same file.
-        let has_edit = || {
-            let path = project.join(target.path.as_str()).join(&file.path);
-            let bytes = files::read_path(&path, config.limits.max_read_bytes()).ok()?;
-            rebase::edit_leading_to(file, &String::from_utf8(bytes).ok()?)
-        };
-        found.is_ok_and(|found| !found.is_empty())
-            && !(rebase::may_be_carried_over(document) && has_edit().is_some())
-    })?;
-    let message = format!("plans/{} has {}, which is not merged", proposal.name, missing.path);
-    Some(WorkflowError::new(Code::NotApplyable, message).hint(
-        "let this job commit what it writes: `countersign ci merged --commit`; the approvals are not used yet",
-    ))
+fn lacks_only_approvals(plan: &ExaminedPlan) -> bool {
+    let refusals = plan.checks().map(|checks| checks.refusals()).unwrap_or_default();
+    !refusals.is_empty() && refusals.iter().all(Refusal::awaits_approvals)
 }

@@ -1,5 +1,9 @@
 //! Applies a plan, or resumes or abandons a partial apply.
 
+mod decide;
+mod follow_up;
+pub mod follow_up_job;
+pub mod forecast;
 mod recovery;
 mod git_commit;
 pub mod merged;
@@ -77,6 +81,9 @@ pub struct ApplyRequest {
     /// What the check of a merge knows about the plan.
     #[arg(skip)]
     pub origin: PlanOrigin,
+    /// Whether that check has found a plan of source text, which changes no target.
+    #[arg(skip)]
+    pub is_source_text: bool,
     /// Commit the changed files and the receipt, and push the commit atomically with the ledger
     /// record. Partial changes are never committed
     #[arg(long, conflicts_with = "abandon")]

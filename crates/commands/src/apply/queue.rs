@@ -7,31 +7,47 @@ use countersign_core::document::ids::Digest;
 use countersign_gate::OfflineChecks;
 use countersign_manifest::document::basis::Basis;
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_manifest::document::root_module::OUTPUT;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
+use super::follow_up::{CallToSign, Offer, Remainder};
+use super::forecast::changes_outputs;
+use super::merged::MergeJob;
 use super::{ApplyRequest, PlanOrigin};
+use crate::Session;
+use crate::outstanding::{TargetOutcome, TargetState};
 use crate::targets::order::{ApplyOrder, target_name};
 
-/// A plan that passed the check.
-struct ReadyPlan {
+/// A plan that passed the check, or the follow-up that has taken its place.
+pub(super) struct ReadyPlan {
+    /// That of the merged plan.
     name: String,
     digest: Digest,
     target: String,
     changes_outputs: bool,
     request: ApplyRequest,
+    /// What its target is once the request is done.
+    result: TargetState,
     /// Whether it is held back if a plan before it is not applied.
     waits: bool,
-    /// How to plan it again, if it was made from the edits of a merge.
-    new_plan_hint: Option<String>,
+    /// Why it cannot be applied, if that is known without trying.
+    pub(super) stale: Option<WorkflowError>,
+    /// What a follow-up would be made of, if it can have one.
+    pub(super) remainder: Option<Remainder>,
+    /// How a person plans it again, if it was made from the edits of a merge.
+    pub(super) new_plan_hint: Option<String>,
+    /// Whether it is a follow-up.
+    pub(super) is_follow_up: bool,
 }
 
-/// Whether running the job again can get a plan applied.
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// What can get a plan applied that this job has not.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Retry {
+    /// The signatures of its follow-up, which start the job again.
+    AfterFollowUp,
+    /// Running the job again.
     MayHelp,
-    /// The plan is over, stale or superseded.
+    /// Only another pull request: the plan is over, stale or superseded.
     IsUseless,
 }
 
@@ -41,6 +57,7 @@ pub(super) struct ApplyQueue {
     ready: Vec<ReadyPlan>,
     /// The targets with a plan that is not applied.
     blocked: BTreeMap<String, Retry>,
+    outcomes: Vec<TargetOutcome>,
 }
 
 /// What an interface does for the applies of a merge.
@@ -54,33 +71,25 @@ pub trait MergeApplier {
     /// Shows a failure after the first, which is the result.
     fn show_error(&mut self, error: &WorkflowError);
 
-    /// Tells the user something that may need action.
-    fn warn(&mut self, text: &str);
+    /// A session for the same user.
+    fn session(&mut self) -> Session<'_>;
+}
+
+/// Why a plan is not applied.
+struct Setback {
+    error: WorkflowError,
+    outcome: TargetOutcome,
+    retry: Retry,
 }
 
 impl ApplyQueue {
-    pub(super) fn add(
-        &mut self,
-        name: &str,
-        checks: &OfflineChecks,
-        request: ApplyRequest,
-        new_plan_hint: Option<String>,
-    ) {
-        let PlanDocument { proposal, effect, .. } = checks.plan().document();
-        // A directory is changed by the merge itself, unless this job commits it.
-        let only_records = effect.target.source_scope().is_some()
-            || (effect.target.folder().is_some() && !request.commit);
-        let is_emergency = matches!(checks.basis(), Some(Basis::Emergency(_)));
-        self.ready.push(ReadyPlan {
-            name: name.to_owned(),
-            digest: checks.plan().digest(),
-            target: target_name(proposal),
-            changes_outputs: !request.abandon
-                && effect.changes.iter().any(|change| change.id.kind == OUTPUT),
-            waits: !(only_records || is_emergency || request.abandon),
-            request,
-            new_plan_hint,
-        });
+    pub(super) fn add(&mut self, plan: ReadyPlan) {
+        self.ready.push(plan);
+    }
+
+    /// Notes what has become of a plan that is not queued.
+    pub(super) fn report(&mut self, outcome: TargetOutcome) {
+        self.outcomes.push(outcome);
     }
 
     /// Holds back the dependents of a plan that is not applied.
@@ -100,69 +109,170 @@ impl ApplyQueue {
     /// Applies the plans. A failure stops only its dependents. The first one goes to `refusal`.
     pub(super) fn run(
         self,
+        job: &MergeJob<'_>,
         order: &ApplyOrder,
         refusal: &mut Option<WorkflowError>,
         applier: &mut dyn MergeApplier,
-    ) {
-        let Self { mut ready, mut blocked } = self;
+    ) -> Vec<TargetOutcome> {
+        let Self { mut ready, mut blocked, mut outcomes } = self;
         ready.sort_by_key(|plan| order.rank(&plan.target));
         let mut outdated = BTreeSet::new();
         for plan in &ready {
             let has_new_inputs = outdated.remove(plan.target.as_str());
             let obstacles =
                 blocked.iter().filter(|(other, _)| order.depends_on(&plan.target, other));
-            let obstacle = obstacles.max_by_key(|(_, retry)| **retry == Retry::IsUseless);
-            let result = match obstacle.filter(|_| plan.waits) {
-                Some((other, retry)) => Err(plan.waiting_error(other, *retry)),
-                None => plan.apply(applier),
+            let setback = match obstacles.max_by_key(|(_, retry)| **retry).filter(|_| plan.waits) {
+                Some((other, retry)) => Some(plan.wait_for(other, *retry)),
+                None => plan
+                    .apply(applier)
+                    .err()
+                    .map(|error| plan.explain(error, has_new_inputs, job, &mut applier.session())),
             };
-            let Err(mut error) = result else {
+            let Some(Setback { error, outcome, retry }) = setback else {
                 if plan.changes_outputs {
                     outdated.extend(order.readers(&plan.target));
                 }
+                outcomes.push(plan.outcome(plan.result));
                 continue;
             };
-            if has_new_inputs && error.code() == Code::PlanStale {
-                error = error.without_hints().hint(new_inputs_hint(&plan.target));
-            }
-            let is_over =
-                matches!(error.code(), Code::PlanStale | Code::AppliedNotReady | Code::RolledBack);
-            let retry = if is_over { Retry::IsUseless } else { Retry::MayHelp };
+            outcomes.push(outcome.because_of(&error));
             blocked.insert(plan.target.clone(), retry);
             if refusal.is_some() {
                 applier.show_error(&error);
             }
             refusal.get_or_insert(error);
         }
-        outdated.into_iter().for_each(|target| applier.warn(&new_inputs_hint(target)));
+        for target in outdated {
+            let hint = new_inputs_hint(target);
+            applier.session().warn(&hint);
+            let outcome = TargetOutcome::new(target.to_owned(), "", TargetState::Waiting);
+            outcomes.push(TargetOutcome { next: vec![hint], ..outcome });
+        }
+        outcomes.sort_by_key(|outcome| order.rank(&outcome.target));
+        outcomes
+    }
+}
+
+/// What a complete apply of a plan means for its target. A directory is changed by the merge itself,
+/// unless the job `commits` it.
+pub(super) fn state_when_done(plan: &PlanDocument, commits: bool) -> TargetState {
+    let target = &plan.effect.target;
+    if target.source_scope().is_some() || (target.folder().is_some() && !commits) {
+        TargetState::Recorded
+    } else {
+        TargetState::Applied
     }
 }
 
 impl ReadyPlan {
-    fn apply(&self, applier: &mut dyn MergeApplier) -> Result<(), WorkflowError> {
-        applier.apply(&self.request).map_err(|error| match (&self.new_plan_hint, &self.request.origin) {
-            (Some(hint), _) if error.code() == Code::PlanStale => error.without_hints().hint(hint),
-            (_, PlanOrigin::Merge(_)) => error.hint(format!("no branch has this plan: run this job again to go on, or get its directory with `countersign ledger restore {}`", self.digest)),
-            (_, PlanOrigin::Folder | PlanOrigin::Request(_)) => error,
-        })
+    pub(super) fn new(name: &str, checks: &OfflineChecks, request: ApplyRequest) -> Self {
+        let document = checks.plan().document();
+        let result = match request.abandon {
+            true => TargetState::Superseded,
+            false => state_when_done(document, request.commit),
+        };
+        let is_emergency = matches!(checks.basis(), Some(Basis::Emergency(_)));
+        Self {
+            name: name.to_owned(),
+            digest: checks.plan().digest(),
+            target: target_name(&document.proposal),
+            changes_outputs: !request.abandon && changes_outputs(document),
+            request,
+            result,
+            waits: result == TargetState::Applied && !is_emergency,
+            stale: None,
+            remainder: None,
+            new_plan_hint: None,
+            is_follow_up: false,
+        }
     }
 
-    fn waiting_error(&self, earlier: &str, retry: Retry) -> WorkflowError {
-        let name = shell_quote(&self.name);
-        let hint = match &self.new_plan_hint {
-            Some(hint) if retry == Retry::IsUseless => {
-                format!(
-                    "that needs another plan; once {earlier} is right, plan this one again: {hint}"
-                )
+    fn outcome(&self, state: TargetState) -> TargetOutcome {
+        let is_made_by_job = matches!(self.request.origin, PlanOrigin::Merge(_));
+        TargetOutcome {
+            is_made_by_job,
+            ..TargetOutcome::new(self.target.clone(), &self.name, state)
+        }
+    }
+
+    fn apply(&self, applier: &mut dyn MergeApplier) -> Result<(), WorkflowError> {
+        self.stale.clone().map_or_else(|| applier.apply(&self.request), Err)
+    }
+
+    /// Gives a failure its way on. For a stale plan that is a follow-up, if the job can offer one.
+    fn explain(
+        &self,
+        mut error: WorkflowError,
+        has_new_inputs: bool,
+        job: &MergeJob<'_>,
+        session: &mut Session<'_>,
+    ) -> Setback {
+        let is_stale = error.code() == Code::PlanStale;
+        if let Some(remainder) = self.remainder.as_ref().filter(|_| is_stale) {
+            match job.offer_follow_up(remainder, session) {
+                Ok(Some(offer)) => return self.wait_for_follow_up(error, offer),
+                Ok(None) => {}
+                Err(why) => {
+                    error = error
+                        .because(format!("it gets no follow-up plan: {}", why.message()))
+                        .because_all(why.causes());
+                }
             }
-            Some(_) | None => {
-                format!(
-                    "apply a plan of {earlier}, then run this job again; the approvals are not used yet"
-                )
+        }
+        let lacks_approvals =
+            matches!(error.code(), Code::ApprovalRequired | Code::ApprovalInvalid);
+        let error = match &self.new_plan_hint {
+            _ if is_stale && has_new_inputs => {
+                error.without_hints().hint(new_inputs_hint(&self.target))
+            }
+            Some(hint) if is_stale => error.without_hints().hint(hint),
+            _ if self.is_follow_up && lacks_approvals => {
+                error.without_hints().hint("an approver approves the pull request again")
+            }
+            _ if matches!(self.request.origin, PlanOrigin::Merge(_)) => error.hint(format!(
+                "no branch has this plan: run this job again to go on, or get its directory with `countersign ledger restore {}`",
+                self.digest
+            )),
+            Some(_) | None => error,
+        };
+        let is_over = is_stale || matches!(error.code(), Code::AppliedNotReady | Code::RolledBack);
+        let retry = if is_over { Retry::IsUseless } else { Retry::MayHelp };
+        Setback { error, outcome: self.outcome(TargetState::Failed), retry }
+    }
+
+    fn wait_for_follow_up(&self, stale: WorkflowError, offer: Offer) -> Setback {
+        let mut outcome = self.outcome(TargetState::Waiting);
+        let hint = match offer {
+            Offer::Planned(CallToSign { hint, signers }) => {
+                outcome.signers = signers;
+                hint
+            }
+            Offer::LeftToOtherJob => {
+                "the job `follow-up` plans what is left, and asks for signatures".to_owned()
             }
         };
+        Setback { error: stale.without_hints().hint(hint), outcome, retry: Retry::AfterFollowUp }
+    }
+
+    fn wait_for(&self, earlier: &str, retry: Retry) -> Setback {
+        let name = shell_quote(&self.name);
+        let hint = match (retry, &self.new_plan_hint) {
+            (Retry::AfterFollowUp, _) => format!(
+                "it is applied after the follow-up plan of {earlier}; the approvals are not used yet"
+            ),
+            (Retry::IsUseless, Some(hint)) => format!(
+                "that needs another plan; once {earlier} is right, plan this one again: {hint}"
+            ),
+            (Retry::IsUseless | Retry::MayHelp, _) => format!(
+                "apply a plan of {earlier}, then run this job again; the approvals are not used yet"
+            ),
+        };
         let message = format!("plans/{name} is not applied, because it comes after {earlier}");
-        WorkflowError::new(Code::NotApplyable, message).hint(hint)
+        Setback {
+            error: WorkflowError::new(Code::NotApplyable, message).hint(hint),
+            outcome: self.outcome(TargetState::Waiting),
+            retry: retry.min(Retry::MayHelp),
+        }
     }
 }
 

@@ -18,6 +18,7 @@ use countersign_review::{Untrusted, shell_quote};
 use super::recovery::unlock_command;
 use super::{ApplyRequest, PlanOrigin, apply_once, refusal_error};
 use crate::Session;
+use crate::outstanding::FollowUps;
 use crate::plan_files::folder::PlanFolder;
 use crate::plan_files::index::{PlanIndex, git_for_history};
 use crate::session::checkout;
@@ -153,6 +154,12 @@ fn find_unfinished(
         let is_merged = repository.contains(&merge)? && repository.is_ancestor(&merge, &head)?;
         let plan = open(stored.file_bytes().remove("plan.json")).filter(|_| is_merged);
         return Ok(plan.map(|plan| Unfinished { plan, is_standing: true, is_withdrawn: false }));
+    }
+    if let Some(follow_up) = FollowUps::recorded(&tree)?.find_verified(digest, trusted) {
+        let merge: ObjectId = follow_up.entry.commit.parse()?;
+        let is_merged = repository.contains(&merge)? && repository.is_ancestor(&merge, &head)?;
+        let plan = open(follow_up.plan_bytes().map(<[u8]>::to_vec)).filter(|_| is_merged);
+        return Ok(plan.map(|plan| Unfinished { plan, is_standing: false, is_withdrawn: false }));
     }
     let plan = open(committed_plan(digest, &tree, &head, trusted)?);
     Ok(plan.map(|plan| Unfinished { plan, is_standing: false, is_withdrawn: true }))

@@ -14,6 +14,7 @@ use super::plans::{self, Examined, Examiner, Files};
 use super::receipts::Entry;
 use super::row::{Kind, Review, Row};
 use crate::Session;
+use crate::outstanding::FollowUps;
 
 impl Auditor<'_> {
     /// Returns all rows, with one for each apply that no change of the branch accounts for.
@@ -110,6 +111,10 @@ impl Auditor<'_> {
         let stored =
             self.stored.get(&plan).map(|one| (one.name.to_string(), None, one.file_bytes()));
         folders.extend(stored.filter(|(_, _, files)| files.len() > 1));
+        if folders.is_empty() {
+            let follow_up = FollowUps::recorded(self.tree)?.find(plan);
+            folders.extend(follow_up.map(|(name, files)| (name, None, files)));
+        }
         let mut refused: Option<(Examined, Option<usize>)> = None;
         'search: for (name, step, files) in &folders {
             for rules in &all_rules {

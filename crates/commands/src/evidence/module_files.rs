@@ -50,6 +50,9 @@ pub(crate) fn ensure_committed(
 
 /// Whether a module's folder in the work tree is gone, or has no code any more.
 pub fn is_deleted(target: &Target, project: &Path) -> bool {
+    if let Some(stack) = target.stack_source() {
+        return !project.join(stack.template.as_str()).exists();
+    }
     match std::fs::read_dir(project.join(target.source_folder().map_or(".", TargetPath::as_str))) {
         Ok(mut entries) => entries
             .all(|entry| entry.is_ok_and(|entry| !is_code(&entry.file_name().to_string_lossy()))),

@@ -33,7 +33,7 @@ pub struct Merge {
 }
 
 impl Merge {
-    pub(super) fn of_entry(entry: &MergeEntry) -> Result<Self, RequestError> {
+    pub(crate) fn of_entry(entry: &MergeEntry) -> Result<Self, RequestError> {
         Ok(Self {
             base: Some(entry.base.parse()?),
             last: entry.last.parse()?,

@@ -2,13 +2,18 @@
 //! protected branch, its records and the ledgers, and needs no credentials of a target.
 
 mod branch;
+mod follow_up;
+mod follow_up_store;
 mod later_plans;
+mod outcome;
 mod superseded;
+mod unrecorded;
 
 use std::fmt;
 
-use countersign_change::request::RecordedMerge;
+use countersign_change::request::Records;
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Digest;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::Plan;
 use countersign_project::git::ObjectId;
@@ -19,12 +24,20 @@ use countersign_verify::change::Change;
 
 pub use self::branch::Merge;
 pub(crate) use self::branch::ProtectedBranch;
-pub(crate) use self::superseded::{Supersession, is_written_after_merge};
+pub(crate) use self::follow_up::{FollowUp, FollowUpEntry, FollowUpFormat, STATEMENT_FILE};
+pub(crate) use self::follow_up_store::{FollowUps, Succession};
+pub(crate) use self::outcome::clear_ref;
+pub use self::outcome::{MergeOutcome, TargetOutcome, TargetState};
+pub(crate) use self::superseded::{
+    Supersession, is_applied, is_indivisible, is_written_after_merge,
+};
 use crate::Session;
 use crate::plan_files::folder;
 use crate::plan_files::unapplied::{self, Progress};
 use crate::pull_requests::merged_records::remaining_refs;
-use crate::status::BEGUN_IN_PIPELINE;
+
+/// The way on for a merged plan that stopped half-way.
+pub const BEGUN_IN_PIPELINE: &str = "In a pipeline, run the CI job of its merge commit again to resume it, or merge an approved correction, which supersedes it.";
 
 /// A merged plan that has no complete receipt.
 #[derive(Debug)]
@@ -46,7 +59,7 @@ pub enum State {
     Begun,
     /// Later merges have changed or reverted all of it, so nothing is left.
     Superseded,
-    /// They have changed a part of it. The text says how to plan the rest.
+    /// It is stale, or they have changed a part of it. The text says how the rest gets applied.
     NeedsNewPlan(String),
 }
 
@@ -61,18 +74,27 @@ impl ProtectedBranch {
         trusted: &Trusted,
         session: &mut Session<'_>,
     ) -> Result<Vec<OutstandingPlan>, WorkflowError> {
+        let follow_ups = FollowUps::recorded(&self.tree)?;
+        let mut merges = Vec::new();
         let mut found = Vec::new();
-        for (_, recorded) in remaining_refs(&self.tree, &self.recorded, head)? {
+        let remaining = remaining_refs(&self.tree, &self.recorded, head)?;
+        for (request, recorded) in &remaining {
             let merge = Merge::of_entry(&recorded.entry)?;
-            for (name, bytes) in self.documents_to_apply(recorded)? {
-                let progress = unapplied::progress(&bytes, trusted, session);
-                if progress != Progress::Over {
-                    let state = self.state_of(bytes, &merge, progress, trusted, session);
-                    found.push(OutstandingPlan { name, merge: merge.clone(), state });
-                }
+            for name in self.unapplied_plans_of_job(request, &merge)? {
+                found.push(OutstandingPlan { name, merge: merge.clone(), state: State::Unapplied });
+            }
+            merges.push((merge, recorded.records.clone(), follow_ups.with_ref(request)));
+        }
+        for (merge, records) in self.unrecorded_merges(head, trusted)? {
+            merges.push((merge, records, follow_ups.clone()));
+        }
+        for (merge, records, follow_ups) in &merges {
+            for (name, bytes) in self.documents_to_apply(records)? {
+                found.extend(self.examine(name, bytes, merge, follow_ups, trusted, session));
             }
         }
-        for unapplied::Unapplied { path, progress } in unapplied::plans(trusted, session)? {
+
+        for path in unapplied::plans(trusted, session)? {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             if found.iter().any(|recorded| recorded.name == name) {
                 continue;
@@ -80,8 +102,7 @@ impl ProtectedBranch {
             let Some(merge) = self.merge_that_commits(&name, head)? else { continue };
             let folder = folder::open(&path, trusted.config.limits.max_plan_bytes, session);
             let bytes = folder.map(|folder| folder.bytes).unwrap_or_default();
-            let state = self.state_of(bytes, &merge, progress, trusted, session);
-            found.push(OutstandingPlan { name, merge, state });
+            found.extend(self.examine(name, bytes, &merge, &follow_ups, trusted, session));
         }
         Ok(found)
     }
@@ -89,10 +110,9 @@ impl ProtectedBranch {
     /// The plans of a merge, and its change if that signs paths outside them. Each has its name.
     fn documents_to_apply(
         &self,
-        merge: &RecordedMerge,
+        records: &Records,
     ) -> Result<Vec<(String, Vec<u8>)>, WorkflowError> {
-        let (names, blobs): (Vec<&str>, Vec<&ObjectId>) =
-            merge.records.documents().into_iter().unzip();
+        let (names, blobs): (Vec<&str>, Vec<&ObjectId>) = records.documents().into_iter().unzip();
         let blobs = Vec::from_iter(blobs.into_iter().cloned());
         let mut documents = Vec::new();
         for (name, bytes) in names.into_iter().zip(self.tree.repository().blobs(&blobs, u64::MAX)?)
@@ -105,24 +125,50 @@ impl ProtectedBranch {
         Ok(documents)
     }
 
+    /// `None` if the plan is over, or the follow-up that has taken its place.
+    fn examine(
+        &self,
+        name: String,
+        plan: Vec<u8>,
+        merge: &Merge,
+        follow_ups: &FollowUps,
+        trusted: &Trusted,
+        session: &mut Session<'_>,
+    ) -> Option<OutstandingPlan> {
+        let succession = (name.parse().ok())
+            .map(|name| follow_ups.succession(&name, Digest::of(&plan), trusted))
+            .unwrap_or_default();
+        let progress = unapplied::progress(succession.current(&plan), trusted, session);
+        if progress == Progress::Over {
+            return None;
+        }
+        let waiting = succession.open.filter(|open| open.plan_bytes().is_some());
+        let state = match (self.state_of(plan, merge, trusted, session), waiting) {
+            (State::Unapplied | State::NeedsNewPlan(_), Some(_)) => State::NeedsNewPlan(
+                "approve its pull request again, which has a follow-up plan".to_owned(),
+            ),
+            // Its lock stays until a job ends it.
+            _ if progress == Progress::Begun => State::Begun,
+            (state, _) => state,
+        };
+        Some(OutstandingPlan { name, merge: merge.clone(), state })
+    }
+
     fn state_of(
         &self,
         plan: Vec<u8>,
         merge: &Merge,
-        progress: Progress,
         trusted: &Trusted,
         session: &mut Session<'_>,
     ) -> State {
-        // Its lock stays until a job ends it.
-        if progress == Progress::Begun {
-            return State::Begun;
-        }
         // The job reports what cannot be opened or compared.
         let Ok(plan) = Plan::open(plan) else { return State::Unapplied };
         match self.supersession(plan.document(), merge, trusted, session) {
             Ok(Supersession::Whole { .. }) => State::Superseded,
-            Ok(Supersession::Part(_)) => State::NeedsNewPlan(new_plan_hint(plan.document(), merge)),
-            Ok(Supersession::None) | Err(_) => State::Unapplied,
+            Ok(Supersession::Part { .. }) => {
+                State::NeedsNewPlan(new_plan_hint(plan.document(), merge))
+            }
+            Ok(Supersession::None | Supersession::OtherFields) | Err(_) => State::Unapplied,
         }
     }
 
@@ -153,7 +199,7 @@ impl Supersession {
     pub(crate) fn refuse(&self, plan: &PlanDocument, merge: &Merge) -> Result<(), WorkflowError> {
         let name = &plan.proposal.name;
         match self {
-            Self::None => Ok(()),
+            Self::None | Self::OtherFields => Ok(()),
             Self::Whole { .. } => Err(WorkflowError::new(
                 Code::PlanStale,
                 format!(
@@ -161,11 +207,11 @@ impl Supersession {
                 ),
             )
             .hint("nothing is left to apply; to bring the change back, open a new pull request")),
-            Self::Part(objects) => Err(WorkflowError::new(
+            Self::Part { changed, .. } => Err(WorkflowError::new(
                 Code::PlanStale,
                 format!("plans/{name} needs a new plan: later merges have changed a part of it"),
             )
-            .because_all(objects.iter().map(|object| format!("{object} has changed since")))
+            .because_all(changed.iter().map(|object| format!("{object} has changed since")))
             .hint(new_plan_hint(plan, merge))),
         }
     }
@@ -176,8 +222,10 @@ pub(crate) fn new_plan_hint(plan: &PlanDocument, merge: &Merge) -> String {
     let selection =
         format!("--env {} --target {}", plan.proposal.environment, plan.proposal.target);
     let command = match &merge.base {
-        // A module is always planned as a whole.
-        _ if plan.effect.module().is_some() => format!("`countersign plan {selection}`"),
+        // A module or a stack is always planned as a whole.
+        _ if plan.effect.module().is_some() || plan.effect.stack().is_some() => {
+            format!("`countersign plan {selection}`")
+        }
         Some(base) => format!("`countersign plan --base {base} {selection}`"),
         None => format!(
             "`countersign plan --base COMMIT {selection}` with the commit before the pull request of {}",
@@ -195,7 +243,7 @@ impl fmt::Display for OutstandingPlan {
             State::Begun => write!(f, "{plan} is begun, and not finished. {BEGUN_IN_PIPELINE}"),
             State::Superseded => write!(f, "{plan} is superseded by later merges."),
             State::NeedsNewPlan(hint) => {
-                write!(f, "{plan} is merged, and later merges have changed a part of it: {hint}.")
+                write!(f, "{plan} is merged, and needs a new plan: {hint}.")
             }
             State::Unapplied if self.merge.requests.is_empty() => write!(
                 f,

@@ -4,9 +4,11 @@
 //! a later plan takes over what an earlier one has left undone there. A later edit without such a plan,
 //! as under an auto-approval rule, replaces only the fields that it changes.
 
+use std::collections::BTreeSet;
+
 use countersign_change::request::{ChangeSet, TargetName, is_planned_as, is_same_object};
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
 use countersign_manifest::document::effect::{Change, FileChange};
 use countersign_manifest::document::operation::{Action, ResourceRef};
 use countersign_manifest::document::plan::PlanDocument;
@@ -19,7 +21,7 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
-use super::{Merge, ProtectedBranch};
+use super::{FollowUps, Merge, ProtectedBranch};
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::session::builds;
@@ -29,10 +31,29 @@ use crate::session::builds;
 pub(crate) enum Supersession {
     /// Nothing.
     None,
-    /// A part of it. These are the objects that have changed, or the target as a whole.
-    Part(Vec<String>),
+    /// Nothing either, but they have edited other fields of its objects.
+    OtherFields,
+    /// A part of it.
+    Part {
+        /// The objects that have changed, or the target as a whole.
+        changed: Vec<String>,
+        /// The operations of those objects, if no later merge has edited any of the others.
+        operations: Option<BTreeSet<Label>>,
+    },
     /// All of it. `is_applied` says that the plans which have taken it over are applied.
     Whole { is_applied: bool },
+}
+
+impl Supersession {
+    /// The operations without which the plan still says what the protected branch says. `None` if the rest
+    /// can be planned only from the newest files.
+    pub(crate) fn replaced_operations(&self) -> Option<BTreeSet<Label>> {
+        match self {
+            Self::None => Some(BTreeSet::new()),
+            Self::Part { operations, .. } => operations.clone(),
+            Self::OtherFields | Self::Whole { .. } => None,
+        }
+    }
 }
 
 impl ProtectedBranch {
@@ -59,17 +80,22 @@ impl ProtectedBranch {
         let mut later = ChangeSet::between(&self.tree, &merge.last, &self.tip, trusted)?;
         let successors = self.later_plans(&plan.proposal, merge, &later, trusted)?;
         let target = trusted.config.target(&name.0, &name.1).map_err(WorkflowError::general)?;
-        let is_indivisible = target.as_module().is_some() || target.is_release();
+        let is_indivisible = is_indivisible(target);
         let mut open = Vec::from_iter(&plan.effect.changes);
         open.retain(|change| !successors.iter().any(|next| has_whole_object(next, &change.id)));
         if !successors.is_empty() && (is_indivisible || open.is_empty()) {
-            let is_applied = successors.iter().all(|next| is_applied(next, trusted, session));
+            let follow_ups = FollowUps::recorded(&self.tree)?;
+            let is_applied =
+                successors.iter().all(|next| is_applied(next, &follow_ups, trusted, session));
             return Ok(Supersession::Whole { is_applied });
         }
 
         let edits = if let Some(planned) = plan.effect.module() {
             let mut modules = later.modules.iter().filter(|module| module.text.name() == name);
             modules.any(|module| !module.is_bound_by(planned)).then(Vec::new)
+        } else if target.stack_source().is_some() {
+            let mut stacks = later.modules.iter().filter(|stack| stack.text.name() == name);
+            stacks.any(|stack| !stack.is_planned_by(plan)).then(Vec::new)
         } else {
             let is_own = |other: &TargetName| *other == name;
             if target.render_settings().is_some() {
@@ -86,7 +112,8 @@ impl ProtectedBranch {
                 Ok(Supersession::Whole { is_applied: false })
             }
             Some(_) if is_indivisible => {
-                Ok(Supersession::Part(vec![format!("{}/{}", name.0, name.1)]))
+                let changed = vec![format!("{}/{}", name.0, name.1)];
+                Ok(Supersession::Part { changed, operations: None })
             }
             edits => of_objects(plan, &open, target, &edits.unwrap_or_default()),
         }
@@ -105,9 +132,22 @@ impl ProtectedBranch {
     }
 }
 
-fn is_applied(plan: &Plan, trusted: &Trusted, session: &mut Session<'_>) -> bool {
+/// Whether each plan of a target has all of it.
+pub(crate) fn is_indivisible(target: &Target) -> bool {
+    target.as_module().is_some() || target.is_release() || target.stack_source().is_some()
+}
+
+/// Whether a merged plan is applied, or the follow-up that has taken its place.
+pub(crate) fn is_applied(
+    plan: &Plan,
+    follow_ups: &FollowUps,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> bool {
+    let succession = follow_ups.succession(&plan.document().proposal.name, plan.digest(), trusted);
+    let current = Digest::of(succession.current(plan.bytes()));
     let ledger = LedgerSelection::for_plan(plan.bytes()).open_if_available(trusted, session);
-    ledger.ok().flatten().and_then(|ledger| ledger.outcome(plan.digest())) == Some(Outcome::Applied)
+    ledger.ok().flatten().and_then(|ledger| ledger.outcome(current)) == Some(Outcome::Applied)
 }
 
 /// Whether a plan applies all of an object, or deletes it.
@@ -121,7 +161,9 @@ fn has_whole_object(plan: &Plan, id: &ResourceId) -> bool {
 /// source text writes nothing.
 pub(crate) fn is_written_after_merge(plan: &PlanDocument, config: &Config) -> bool {
     let target = config.target(&plan.proposal.environment, &plan.proposal.target);
-    target.is_ok_and(|target| target.as_directory().is_none() && target.source_folder().is_some())
+    let has_sources =
+        |target: &Target| target.source_folder().is_some() || target.stack_source().is_some();
+    target.is_ok_and(|target| target.as_directory().is_none() && has_sources(target))
         && plan.effect.target.source_scope().is_none()
 }
 
@@ -138,7 +180,9 @@ fn of_objects(
     };
     let edited = edited_objects(later, &place).map_err(|why| unknown_error(plan, &why))?;
     let mut replaced = Vec::new();
+    let mut operations = BTreeSet::new();
     let mut is_anything_left = false;
+    let mut is_rest_edited = false;
     for change in &plan.effect.changes {
         let edit = edited.iter().find(|object| is_same_object(&object.resource, &change.id));
         // Somebody may commit a plan first, and its edits afterwards.
@@ -150,13 +194,20 @@ fn of_objects(
         };
         if gone > 0 {
             replaced.push(display_id(&change.id));
+            operations.insert(change.operation.clone());
         }
         is_anything_left |= left > 0;
+        is_rest_edited |= left > 0 && edit.is_some();
     }
-    Ok(if replaced.is_empty() {
+    Ok(if replaced.is_empty() && is_rest_edited {
+        Supersession::OtherFields
+    } else if replaced.is_empty() {
         Supersession::None
     } else if is_anything_left {
-        Supersession::Part(replaced)
+        Supersession::Part {
+            changed: replaced,
+            operations: (!is_rest_edited).then_some(operations),
+        }
     } else {
         Supersession::Whole { is_applied: false }
     })

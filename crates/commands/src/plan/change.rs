@@ -143,7 +143,7 @@ impl PlanningContext<'_> {
         kept.retain(|(name, plan)| {
             let mut diffs = plan.document().proposal.sources.iter().map(SourceEdit::diff);
             let has_diffs = !diffs.any(|diff| matches!(diff, SourceContent::InChange(_)));
-            has_diffs && (planned.contains(name) || plan.document().effect.module().is_some())
+            has_diffs && (planned.contains(name) || super::stacks::binds_code(plan.document()))
         });
         plans.extend(kept.iter().map(|(_, plan)| plan));
 

@@ -3,6 +3,7 @@
 mod change;
 mod cluster;
 mod deployment;
+mod follow_up;
 mod messages;
 mod names;
 pub mod planner;
@@ -21,6 +22,7 @@ mod request;
 mod schema;
 pub mod secret_input;
 mod source_text;
+mod stacks;
 mod statement;
 mod target;
 pub mod template;
@@ -32,6 +34,7 @@ pub mod write;
 use std::path::{Path, PathBuf};
 
 use self::edits::EditsToPlan;
+pub(crate) use self::follow_up::plan_follow_up;
 use self::input::ReadProposal;
 pub(crate) use self::messages::freeze_notice;
 pub use self::messages::{no_edits_message, stray_files_message, unchanged_message};
@@ -267,7 +270,7 @@ impl<'a> PlanningContext<'a> {
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let config = &self.trusted.config;
-        let mut whole = modules::targets(self.args, config);
+        let mut whole = stacks::with_modules(self.args, config);
         let needs_history = whole.is_empty()
             || config.file_backed_targets().next().is_some()
             || self.args.source_only.is_some();
@@ -337,7 +340,7 @@ impl<'a> PlanningContext<'a> {
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         // In a request, the plan of a module also binds its code, even if no resource changes.
-        let binds_code = self.args.base.is_some() && plan.document().effect.module().is_some();
+        let binds_code = self.args.base.is_some() && stacks::binds_code(plan.document());
         if !plan.is_empty() || binds_code || self.changes_record(&plan, session) {
             return self.write_and_evaluate(plan, notes, input, done, session);
         }

@@ -18,7 +18,7 @@ use countersign_verify::records::PLAN_FILE;
 
 use super::edits::{self, EditsToPlan};
 use super::planner::{Part, Planned, Recipient};
-use super::{PlanOutcome, PlanRequest, PlanningContext, existing, modules, stray_files_message};
+use super::{PlanOutcome, PlanRequest, PlanningContext, existing, stacks, stray_files_message};
 use crate::Session;
 use crate::session::keys;
 use crate::targets::connect::{self, ConnectOptions};
@@ -84,7 +84,7 @@ pub fn plan_pull_request(
     let proposals = valid.iter().map(|(_, plan)| &plan.document().proposal);
     planning.earlier =
         proposals.filter(|one| planning.cluster_of(one).is_some()).cloned().collect();
-    let mut modules = modules::targets(args, &planning.trusted.config);
+    let mut modules = stacks::with_modules(args, &planning.trusted.config);
     let mut texts = found.unbuilt.clone();
     texts.extend(planning.module_texts(&mut modules, &found, session)?);
     let mut updater = Updater {

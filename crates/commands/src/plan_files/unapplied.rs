@@ -15,13 +15,6 @@ use super::{folder, receipts};
 use crate::ledger::selection::LedgerSelection;
 use crate::{Session, status};
 
-/// A plan that is not applied.
-pub(crate) struct Unapplied {
-    /// Its folder.
-    pub(crate) path: PathBuf,
-    pub(crate) progress: Progress,
-}
-
 /// How far the applies of a plan have come.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Progress {
@@ -33,14 +26,14 @@ pub(crate) enum Progress {
     Over,
 }
 
-/// The plans of the checkout for which neither a receipt nor a ledger shows a completed apply.
+/// The directories of the checkout's plans for which neither a receipt nor a ledger shows a completed apply.
 ///
 /// # Errors
 /// The folder of plans cannot be listed.
 pub(crate) fn plans(
     trusted: &Trusted,
     session: &mut Session<'_>,
-) -> Result<Vec<Unapplied>, WorkflowError> {
+) -> Result<Vec<PathBuf>, WorkflowError> {
     let open = status::applied::split(trusted, session)?.open;
     Ok(open.into_iter().filter_map(|path| examine(path, trusted, session)).collect())
 }
@@ -60,7 +53,7 @@ pub(crate) fn carried_along(
         Ok(unapplied) => unapplied,
         Err(error) => return Some(Refusal::WaitingUnknown(error.message().to_owned())),
     };
-    unapplied.into_iter().find_map(|Unapplied { path, .. }| {
+    unapplied.into_iter().find_map(|path| {
         // A plan that cannot be read cannot be applied after the freeze either, so it does not wait.
         let folder = folder::open(&path, trusted.config.limits.max_plan_bytes, session).ok()?;
         let waiting = folder.plan().ok()?;
@@ -72,16 +65,15 @@ pub(crate) fn carried_along(
     })
 }
 
-fn examine(path: PathBuf, trusted: &Trusted, session: &mut Session<'_>) -> Option<Unapplied> {
+fn examine(path: PathBuf, trusted: &Trusted, session: &mut Session<'_>) -> Option<PathBuf> {
     let Ok(folder) = folder::open(&path, trusted.config.limits.max_plan_bytes, session) else {
-        return Some(Unapplied { path, progress: Progress::None });
+        return Some(path);
     };
     let newest = receipts::read_receipts(&folder, Digest::of(&folder.bytes), &trusted.root).newest;
     if newest.is_some_and(|receipt| is_over(receipt.outcome)) {
         return None;
     }
-    let progress = progress(&folder.bytes, trusted, session);
-    (progress != Progress::Over).then_some(Unapplied { path, progress })
+    (progress(&folder.bytes, trusted, session) != Progress::Over).then_some(path)
 }
 
 /// What the ledger says about a plan, or about a change that signs paths outside its plans.

@@ -23,7 +23,7 @@ use super::authors::fetch_push_records;
 use crate::Session;
 use crate::history::add_late_decisions;
 use crate::ledger::selection::LedgerSelection;
-use crate::outstanding::{OutstandingPlan, State};
+use crate::outstanding::{OutstandingPlan, State, clear_ref};
 use crate::session::keys;
 use crate::status::emergencies;
 
@@ -251,15 +251,21 @@ pub fn settle(
 ) -> Result<(), WorkflowError> {
     let recorded = RecordedMerges::read(tree)?;
     let head = tree.repository().head()?.ok_or(RequestError::Unborn)?;
-    for (request, _) in remaining_refs(tree, &recorded, &head)? {
+    for (mut request, merge) in remaining_refs(tree, &recorded, &head)? {
         record_reviews(&request, tree, trusted)?;
         let mut waiting = outstanding.iter().filter(|plan| plan.state != State::Superseded);
-        let is_applied =
-            waiting.all(|plan| request.records.directory_signing(tree, &plan.name).is_none());
+        // No records have the plan that a job makes for an auto-approval rule.
+        let is_own = |plan: &OutstandingPlan| {
+            request.records.directory_signing(tree, &plan.name).is_some()
+                || (plan.merge.requests.contains(request.id.as_str())
+                    && merge.records.directory_signing(tree, &plan.name).is_none())
+        };
+        let is_applied = !waiting.any(is_own);
         let awaits_review = !signed_for(Purpose::Emergency, &request.records, tree, trusted)?
             .is_empty()
             && !emergencies::unreviewed(trusted, session)?.is_empty();
         if is_applied && !awaits_review {
+            clear_ref(&mut request, tree)?;
             request.delete(tree)?;
         }
     }

@@ -1,5 +1,6 @@
 //! Loads plans for review, with the verdict and approvals that are available locally.
 
+mod order;
 pub(crate) mod unrendered;
 pub mod view;
 

@@ -38,6 +38,7 @@ impl<'e> PageData<'e> {
     pub fn for_review(examined: &'e OfflineChecks, context: &Context) -> Self {
         let mut data = Self::new(examined);
         data.notes.extend(render_note(examined.plan().document(), context));
+        data.notes.extend(super::order::order_note(examined.plan().document(), context));
         data
     }
 

@@ -24,7 +24,7 @@ use serde::Serialize;
 
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
-use crate::outstanding::ProtectedBranch;
+use crate::outstanding::{BEGUN_IN_PIPELINE, ProtectedBranch};
 use crate::plan_files::receipts::{self, Receipts};
 use crate::plan_files::restore::open_even_if_recorded;
 use crate::plan_files::{changed_files, folder};
@@ -32,9 +32,6 @@ use crate::rules::rule_history::rules_before;
 
 /// The message for a project without plans.
 pub const NO_PLAN: &str = "No plan yet: edit a file of a target, then run `countersign plan`.\n";
-
-/// The way on for a merged plan that stopped half-way.
-pub const BEGUN_IN_PIPELINE: &str = "In a pipeline, run the CI job of its merge commit again to resume it, or merge an approved correction, which supersedes it.";
 
 /// The state of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]

@@ -179,9 +179,9 @@ impl Coverage {
         of_objects: &[OfferedPlan<'_>],
         of_text: &[OfferedPlan<'_>],
     ) {
-        for ModuleChange { text, obstacle, .. } in &changes.modules {
-            let of_module =
-                of_objects.iter().filter(|one| one.target() == text.name() && obstacle.is_none());
+        for module @ ModuleChange { text, obstacle, .. } in &changes.modules {
+            let of_module = (of_objects.iter())
+                .filter(|one| module.is_planned_by(one.plan.document()) && obstacle.is_none());
             let fitting =
                 of_module.chain(of_text.iter().filter(|one| text.matches(one.plan.document())));
             let name = format!("{}/{}", text.environment, text.target);

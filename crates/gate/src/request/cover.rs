@@ -147,8 +147,8 @@ pub(super) fn is_made_of_edits(
     if document.effect.target.source_scope().is_some() {
         return true;
     }
-    if document.effect.module().is_some() {
-        return changes.modules.iter().any(|module| module.text.name() == name);
+    if document.effect.module().is_some() || document.effect.stack().is_some() {
+        return changes.modules.iter().any(|module| module.is_planned_by(document));
     }
     if document.effect.target.folder().is_some() {
         return document.proposal.edit().is_some();

@@ -6,7 +6,7 @@ use countersign_core::document::ids::ResourceId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Ledger;
+use super::{Ledger, Target, TargetPath};
 
 /// Stacks of one account and region.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -20,6 +20,15 @@ pub struct CloudformationTarget {
     pub region: String,
     /// Stack names in scope; a trailing `*` matches any suffix.
     pub stacks: Vec<String>,
+    /// The template of the target's one stack. Pull requests that edit it get a plan of that stack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<TargetPath>,
+    /// The file with the parameters and tags of `source`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parameters: Option<TargetPath>,
+    /// The capabilities that plans of `source` acknowledge.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub capabilities: Vec<String>,
     /// Custom endpoint URL. Endpoints in the environment or a profile are ignored.
     pub endpoint: Option<String>,
     /// Versioned bucket in the same account and region, for templates too large to send inline.
@@ -46,7 +55,53 @@ pub struct CloudformationTarget {
     pub ledger: Option<Ledger>,
 }
 
+/// A stack that is deployed from files in Git.
+#[derive(Clone, Copy, Debug)]
+pub struct StackSource<'t> {
+    /// The name of the stack.
+    pub name: &'t str,
+    /// Its template.
+    pub template: &'t TargetPath,
+    /// The file with its parameters and tags.
+    pub parameters: Option<&'t TargetPath>,
+    /// The capabilities that are acknowledged.
+    pub capabilities: &'t [String],
+}
+
+impl Target {
+    /// `None` unless this is a stack with a `source`.
+    pub fn stack_source(&self) -> Option<StackSource<'_>> {
+        let Self::Cloudformation(target) = self else { return None };
+        Some(StackSource {
+            name: target.stacks.first()?,
+            template: target.source.as_ref()?,
+            parameters: target.parameters.as_ref(),
+            capabilities: &target.capabilities,
+        })
+    }
+}
+
 impl CloudformationTarget {
+    /// Checks `source`, and the settings that go with it.
+    pub(super) fn validate_source(&self) -> Result<(), String> {
+        let Some(source) = &self.source else {
+            if self.parameters.is_some() || !self.capabilities.is_empty() {
+                return Err("`parameters` and `capabilities` need a `source`".to_owned());
+            }
+            return Ok(());
+        };
+        if !matches!(self.stacks.as_slice(), [only] if !only.contains('*')) {
+            let message = "with `source`, `stacks` is the whole name of one stack: give each stack a target of its own";
+            return Err(message.to_owned());
+        }
+        for path in [source].into_iter().chain(&self.parameters) {
+            if path.is_project() || path.reserved().is_some() {
+                return Err(format!("{path} cannot be a file of a stack: move it elsewhere"));
+            }
+        }
+        Ok(())
+    }
+
     /// Whether a plan may change the stack of this name.
     pub fn covers_stack(&self, name: &str) -> bool {
         self.stacks.iter().any(|known| match known.strip_suffix('*') {

@@ -36,7 +36,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-pub use cloudformation::{CloudformationTarget, DeploymentMode, OnFailure, RollbackOn};
+pub use cloudformation::{
+    CloudformationTarget, DeploymentMode, OnFailure, RollbackOn, StackSource,
+};
 pub use command::RenderCommand;
 pub use directory::DirectoryTarget;
 pub use edition::Edition;

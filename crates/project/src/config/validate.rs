@@ -167,6 +167,7 @@ fn check_target(target: &Target) -> Result<(), String> {
             if let Some(endpoint) = &target.endpoint {
                 check_endpoint(endpoint)?;
             }
+            target.validate_source()?;
             let inner = |stack: &&String| stack.strip_suffix('*').unwrap_or(stack).contains('*');
             match target.stacks.iter().find(inner) {
                 Some(stack) => Err(format!("stack {stack:?} has `*` before its end")),

@@ -451,6 +451,6 @@ fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Line {
             vec![Span::text("Only version labels, checksums, defaults or empty fields change.")]
         }
         (false, true) => vec![Span::text("No object changes in "), subject, Span::text(".")],
-        (false, false) => vec![Span::text("The edits change no object that was built.")],
+        (false, false) => vec![Span::text("No built object shows what the edits do.")],
     }
 }

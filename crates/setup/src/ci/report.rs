@@ -84,7 +84,7 @@ impl Report {
     /// Where each credential goes, and what it may do.
     fn credentials(&self) -> Vec<String> {
         let Pipeline { forge, needs, has_drift_job, .. } = &self.pipeline;
-        let reads = *has_drift_job || needs.has_modules_job();
+        let reads = *has_drift_job || needs.has_modules_job() || needs.has_follow_up_job();
         let used =
             needs.credentials.iter().filter(|credential| credential.job != Job::Read || reads);
         let published = needs.settings.apply_in.as_deref();

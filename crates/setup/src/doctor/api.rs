@@ -26,7 +26,8 @@ pub(super) struct Expected<'a> {
 impl Expected<'_> {
     /// The credentials that the workflows use.
     pub(super) fn credentials(&self) -> impl Iterator<Item = &Credential> {
-        let reads = self.needs.has_modules_job() || self.workflows.contains(" drift --trusted");
+        let reads = self.needs.has_modules_job()
+            || [" drift --trusted", " ci follow-up"].iter().any(|job| self.workflows.contains(job));
         self.needs.credentials.iter().filter(move |credential| credential.job != Job::Read || reads)
     }
 

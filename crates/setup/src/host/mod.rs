@@ -4,6 +4,7 @@ mod connect;
 mod curl;
 mod http;
 mod login;
+mod merged_job;
 mod pull_requests;
 mod rerun;
 
@@ -15,6 +16,7 @@ use thiserror::Error;
 use url::Url;
 
 pub use connect::JOB_TOKEN;
+pub use merged_job::{OUTCOME_MARK, start_merged_job};
 pub use pull_requests::COMMENT_MARK;
 pub use rerun::{Rerun, rerun_check};
 

@@ -25,17 +25,23 @@ impl Api {
     /// # Errors
     /// [`ApiError`].
     pub fn post_comment(&self, number: u64, text: &str) -> Result<(), ApiError> {
-        let (list, body) = match self.forge {
-            Forge::Github | Forge::Gitea => {
-                (format!("/issues/{number}/comments"), json!({"body": text}))
-            }
+        self.write_comment(number, text, self.find_own_comment(number, COMMENT_MARK)?)
+    }
+
+    /// Replaces the comment `earlier`, or adds one.
+    pub(super) fn write_comment(
+        &self,
+        number: u64,
+        text: &str,
+        earlier: Option<u64>,
+    ) -> Result<(), ApiError> {
+        let list = self.comments_of(number);
+        let body = match self.forge {
+            Forge::Github | Forge::Gitea => json!({"body": text}),
             // GitLab would run a line that begins with a slash as a quick action.
-            Forge::Gitlab => (
-                format!("/merge_requests/{number}/notes"),
-                json!({"body": text.replace("\n/", "\n /")}),
-            ),
+            Forge::Gitlab => json!({"body": text.replace("\n/", "\n /")}),
         };
-        match (self.find_own_comment(&list)?, self.forge) {
+        match (earlier, self.forge) {
             (None, _) => self.write(Method::Post(&body), &list),
             (Some(id), Forge::Gitlab) => self.write(Method::Put(&body), &format!("{list}/{id}")),
             (Some(id), Forge::Github | Forge::Gitea) => {
@@ -54,18 +60,31 @@ impl Api {
         at(&request, pointer).as_str().map(str::to_owned)
     }
 
+    fn comments_of(&self, number: u64) -> String {
+        match self.forge {
+            Forge::Github | Forge::Gitea => format!("/issues/{number}/comments"),
+            Forge::Gitlab => format!("/merge_requests/{number}/notes"),
+        }
+    }
+
     /// Anybody can write the mark, and could edit the review later if it went into their comment.
-    fn find_own_comment(&self, list: &str) -> Result<Option<u64>, ApiError> {
+    pub(super) fn find_own_comment(
+        &self,
+        number: u64,
+        mark: &str,
+    ) -> Result<Option<u64>, ApiError> {
         let (pointer, own_author) = match self.forge {
             Forge::Github => ("/user/type", json!("Bot")),
-            Forge::Gitea => ("/user/id", json!(GITEA_ACTIONS_USER)),
+            Forge::Gitea if mark == COMMENT_MARK => ("/user/id", json!(GITEA_ACTIONS_USER)),
+            // The applier's repository has the token of an account.
+            Forge::Gitea => ("/user/id", at(&self.read_pages("user", 1)?, "/id").clone()),
             Forge::Gitlab => ("/author/id", at(&self.read_pages("user", 1)?, "/id").clone()),
         };
         let is_own = |comment: &&Value| {
             comment.pointer(pointer) == Some(&own_author)
-                && at(comment, "/body").as_str().is_some_and(|body| body.starts_with(COMMENT_MARK))
+                && at(comment, "/body").as_str().is_some_and(|body| body.starts_with(mark))
         };
-        let comments = self.get_existing(&format!("{list}?per_page=100"))?;
+        let comments = self.get_existing(&format!("{}?per_page=100", self.comments_of(number)))?;
         Ok(items(&comments).filter(is_own).filter_map(|comment| at(comment, "/id").as_u64()).max())
     }
 

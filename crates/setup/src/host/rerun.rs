@@ -87,7 +87,7 @@ pub fn rerun_check(
 
 /// A link in a comment can name any host, and a token in a variable names none. So such a token goes only to a
 /// host that the user has named, or for which Git has a login or SSH a known key.
-fn is_known_host(address: &str, repository: &Repository, context: &Context) -> bool {
+pub(super) fn is_known_host(address: &str, repository: &Repository, context: &Context) -> bool {
     let origin = |text: &str| Url::parse(text).ok().map(|url| url.origin());
     let remote = repository.default_remote_url().ok().flatten().unwrap_or_default();
     context.variable("COUNTERSIGN_FORGE_URL").is_some_and(|named| origin(&named) == origin(address))

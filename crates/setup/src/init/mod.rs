@@ -274,6 +274,10 @@ pub(super) fn propose_not_deployed(config: &Config, files: &RepositoryFiles) -> 
         let values = built.iter().flat_map(|settings| &settings.helm.values);
         let paths = folder.map(TargetPath::as_str).into_iter().chain(values.map(String::as_str));
         used.extend(paths.filter_map(|path| resolve(files.prefix(), path)));
+        if let Some(stack) = target.stack_source() {
+            let paths = [stack.template].into_iter().chain(stack.parameters);
+            used.extend(paths.map(|path| format!("{}{path}", files.prefix())));
+        }
     }
     used.extend(config.policy.folders().map(|folder| format!("{}{folder}", files.prefix())));
     NotDeployed::propose(files, &used)
@@ -329,16 +333,14 @@ fn discover_target(
     if !has_target_option(args) {
         return Ok(None);
     }
+    let files = list_files(project, &session.workflow())?;
     if args.gitops {
-        let files = list_files(project, &session.workflow())?;
         let (found, notes) =
             crate::targets::directory::init_gitops::find(project, &files, &mut session.workflow())?;
         notes.iter().for_each(|note| session.note(note));
         return Ok(Some(Box::new(found)));
     }
-    let files =
-        args.stacks.is_empty().then(|| list_files(project, &session.workflow())).transpose()?;
-    with_host(session, |host| inspect_target(project, args, files.as_ref(), host)).map(Some)
+    with_host(session, |host| inspect_target(project, args, &files, host)).map(Some)
 }
 
 /// Calls `look` with what it needs to run programs and to tell the user about it.
@@ -358,37 +360,42 @@ fn with_host<T>(
     })
 }
 
-/// Asks a cluster, root modules or an AWS account who they are. `files` are given for the first two.
+/// Asks a cluster, root modules or an AWS account who they are.
 fn inspect_target(
     project: &Path,
     args: &InitArgs,
-    files: Option<&RepositoryFiles>,
+    files: &RepositoryFiles,
     host: &mut Host<'_>,
 ) -> Result<Box<dyn DiscoveredTarget>, WorkflowError> {
-    let found: Box<dyn DiscoveredTarget> = match (&args.context, files) {
+    let found: Box<dyn DiscoveredTarget> = match (&args.context, args.stacks.as_slice()) {
         #[cfg(feature = "kubernetes")]
         (Some(context), _) => {
             use crate::targets::kubernetes::init::{find, find_chart};
-            let chart = files.and_then(|files| find_chart(files, &args.env, host));
+            let chart = find_chart(files, &args.env, host);
             Box::new(find(context, &args.namespaces, args.cluster_scoped, chart, host)?)
         }
         #[cfg(not(feature = "kubernetes"))]
         (Some(_), _) => Err(WorkflowError::missing_feature("kubernetes"))?,
         #[cfg(feature = "opentofu")]
-        (None, Some(files)) => {
+        (None, []) => {
             Box::new(crate::targets::opentofu::init::find(project, &args.opentofu, files, host)?)
         }
         #[cfg(not(feature = "opentofu"))]
-        (None, Some(_)) => Err(WorkflowError::missing_feature("opentofu"))?,
+        (None, []) => Err(WorkflowError::missing_feature("opentofu"))?,
         #[cfg(feature = "cloudformation")]
-        (None, None) => {
+        (None, stacks) => {
             use crate::targets::cloudformation::init::{AccountOptions, find};
-            let (stacks, region) = (args.stacks.clone(), args.region.clone());
-            let (profile, endpoint) = (args.profile.clone(), args.endpoint.clone());
-            Box::new(find(AccountOptions { stacks, region, profile, endpoint }, host)?)
+            let options = AccountOptions {
+                environment: args.env.clone(),
+                stacks: stacks.to_vec(),
+                region: args.region.clone(),
+                profile: args.profile.clone(),
+                endpoint: args.endpoint.clone(),
+            };
+            Box::new(find(options, files, host)?)
         }
         #[cfg(not(feature = "cloudformation"))]
-        (None, None) => Err(WorkflowError::missing_feature("cloudformation"))?,
+        (None, _) => Err(WorkflowError::missing_feature("cloudformation"))?,
     };
     Ok(found)
 }

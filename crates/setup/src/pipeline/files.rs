@@ -193,6 +193,7 @@ impl Pipeline {
             values.flags.extend(["sandbox", "installs"]);
         }
         values.flags.extend(needs.has_modules_job().then_some("modules"));
+        values.flags.extend(needs.has_follow_up_job().then_some("follow-up"));
         if needs.has_records_in_refs {
             values.flags.insert("refs");
         }
@@ -209,6 +210,7 @@ impl Pipeline {
         values.set("CHECKOUT", CHECKOUT);
         values.set("APP_TOKEN", APP_TOKEN);
         values.set("MERGED", MERGED_BRANCH);
+        values.set("RETRY_REFS", super::RETRY_REFS);
         values.set("MARK", mark_ref(*forge));
         values.set("MARK_SUBJECT", super::mark_subject("$tip"));
         values.set("READ_ENVIRONMENT", READ_ENVIRONMENT);

@@ -5,6 +5,7 @@ mod files;
 mod forge;
 pub(crate) mod gitlab;
 mod mark;
+mod modules_job;
 mod needs;
 mod neighbours;
 mod program;
@@ -24,6 +25,7 @@ pub(crate) use forge::Forge;
 pub use forge::is_login;
 pub(crate) use mark::mark_subject;
 pub use mark::{is_mark_behind, mark_commit};
+pub use modules_job::how_to_start_modules_job;
 pub(crate) use needs::{Credential, Needs, Tool, ledgers};
 pub(crate) use neighbours::{RENOVATE_SETTING, code_owners, read_text, renovate_config};
 pub(crate) use program::{PROGRAM_REFS, Program};
@@ -33,3 +35,7 @@ pub(crate) use sign_in::{GITLAB_READ_AUDIENCE, chart_secret, has_roles, words_of
 /// The names of the pipeline's machines in trust.json, which are also those of their key files.
 pub(crate) const PLANNER_NAME: &str = "ci-planner";
 pub(crate) const APPLIER_NAME: &str = "ci-applier";
+
+/// On Gitea, a ref below this asks the applier's repository to try its merge again. Approvers cannot
+/// start workflows there.
+pub const RETRY_REFS: &str = "refs/countersign-retry";

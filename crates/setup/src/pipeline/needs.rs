@@ -115,6 +115,7 @@ pub(crate) struct Needs {
     pub(crate) credentials: BTreeSet<Credential>,
     /// The clouds of each environment that have stored keys, because they have no roles.
     pub(crate) clouds_with_keys: BTreeSet<(Label, &'static str)>,
+    /// Whether it has root modules, or stacks with a `source`, which are planned like those.
     pub(crate) has_modules: bool,
     /// Whether builds may download charts and bases.
     pub(crate) downloads_charts: bool,
@@ -196,6 +197,12 @@ impl Needs {
         self.has_modules && !self.settings.plan_modules
     }
 
+    /// Whether a job with `READ_` credentials makes the follow-up plans of root modules and stacks. A
+    /// published repository has no such credentials.
+    pub(crate) fn has_follow_up_job(&self) -> bool {
+        self.has_modules && self.has_records_in_refs && self.settings.apply_in.is_none()
+    }
+
     /// Whether the check of a request plans root modules itself.
     pub(super) fn checks_modules(&self) -> bool {
         self.has_modules && self.settings.plan_modules
@@ -204,11 +211,13 @@ impl Needs {
     fn add_target(&mut self, environment: &Label, target: &Target) {
         self.tools.extend(tools_of(target));
         self.has_commands |= target.render_command().is_some();
+        let runs_code = target.as_module().is_some() || target.stack_source().is_some();
+        self.has_modules |= runs_code;
         let first = match target {
             Target::Directory(_) => return,
             // Edits of a source are planned with a dry run.
             Target::Kubernetes(cluster) if cluster.source.is_some() => Job::Request,
-            Target::Opentofu(_) if self.settings.plan_modules => Job::Request,
+            _ if runs_code && self.settings.plan_modules => Job::Request,
             Target::Kubernetes(_) | Target::Cloudformation(_) | Target::Opentofu(_) => Job::Read,
         };
         let own = self.settings.environments.get(environment);
@@ -226,7 +235,6 @@ impl Needs {
     }
 
     fn add_module(&mut self, first: Job, environment: &Label, module: &OpentofuTarget) {
-        self.has_modules = true;
         let has_azure = module.inherited_variables().any(|pattern| pattern == "ARM_*");
         for pattern in module.inherited_variables() {
             let names: &[&str] = match pattern.as_str() {

@@ -131,6 +131,14 @@ impl RecordedMerges {
         edits.extend(records.to_edits(tree)?);
         append(tree, &edits, &format!("Record the merge {last}"))
     }
+
+    /// Pushes files that belong to no entry, and stay in all later commits.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn push_files(tree: &WorkTree, edits: &[Edit], message: &str) -> Result<(), RequestError> {
+        append(tree, edits, message)
+    }
 }
 
 fn append(tree: &WorkTree, edits: &[Edit], message: &str) -> Result<(), RequestError> {

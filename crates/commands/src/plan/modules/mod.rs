@@ -126,7 +126,7 @@ impl PlanningContext<'_> {
         let (config, taken) = (&self.trusted.config, &edited.taken);
         let is_only = selected(config, None, None).len() == 1;
         let mut found: Vec<Proposal> = Vec::new();
-        for (environment, name, target) in targets(self.args, config) {
+        for (environment, name, target) in super::stacks::with_modules(self.args, config) {
             let Some(module) = edited.module(environment, name) else { continue };
             if let Some(obstacle) = &module.obstacle {
                 session.note(&format!("{environment}/{name} is not planned: {obstacle}"));
@@ -195,7 +195,7 @@ impl PlanningContext<'_> {
             planner: self.planner.principal.clone(),
             requested_by: self.args.requested_by.clone(),
             intent: self.args.intent.clone(),
-            ..base_proposal(&self.trusted.config, (environment, name, target))?
+            ..self.proposal_of_files((environment, name, target))?
         })
     }
 

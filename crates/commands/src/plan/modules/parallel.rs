@@ -10,7 +10,7 @@ use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
 
 use crate::Session;
-use crate::plan::{PlanningContext, observe_and_plan};
+use crate::plan::{PlanningContext, observe_and_plan, plan_with_replacements};
 use crate::session::{Event, User, external_access};
 use crate::targets::order::target_name;
 
@@ -31,7 +31,8 @@ impl PlanningContext<'_> {
         let plan = |proposal: Proposal, session: &mut Session<'_>| -> Planned {
             let input =
                 canonical::to_exact(&proposal.operations).map_err(WorkflowError::general)?;
-            let (plan, notes) = observe_and_plan(proposal, None, trusted, session)?;
+            let observe = |proposal| observe_and_plan(proposal, None, trusted, session);
+            let (plan, notes) = plan_with_replacements(proposal, &trusted.config, observe)?;
             Ok((plan, notes, Digest::of(&input)))
         };
         if count < 2 {

@@ -2,6 +2,7 @@
 //! branch. Nothing is checked out, and nothing of a request is run.
 
 mod find;
+mod follow_ups;
 mod list;
 
 use std::collections::BTreeMap;
@@ -173,6 +174,7 @@ impl Origin {
                 None => {}
             }
         }
+        follow_ups::replace_followed_plans(&mut plans, request, tree, &files, session)?;
         let standing = RequestStanding::read(changes, tree, &files, trusted, session.now())?;
         Ok(RequestPlans {
             plans,

@@ -7,7 +7,7 @@ use hcl_edit::expr::Expression;
 use hcl_edit::structure::Body;
 
 use super::parse::parse;
-use super::{Code, label};
+use super::{Code, attribute, label};
 
 /// A backend as far as the repository says.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +40,30 @@ impl DeclaredBackend {
     }
 }
 
+/// The types of the `backend` blocks in the source of a string, whose quotes may be escaped.
+fn backends_in(text: &str) -> Vec<String> {
+    let mut kinds = Vec::new();
+    for after in text.split("backend").skip(1) {
+        let Some(label) = after.trim_start_matches([' ', '\t', '\\']).strip_prefix('"') else {
+            continue;
+        };
+        let (kind, rest) = label.split_once('"').unwrap_or_default();
+        if rest.trim_start().starts_with('{') {
+            kinds.push(kind.trim_end_matches('\\').to_owned());
+        }
+    }
+    kinds
+}
+
 impl Code {
+    /// The types of backend that Terragrunt's `generate` blocks write.
+    pub fn generated_backends(&self) -> Vec<String> {
+        let files = self.terragrunt_files();
+        let blocks = files.flat_map(|(_, file)| file.content.body.get_blocks("generate"));
+        let contents = blocks.filter_map(|block| attribute(block, "contents"));
+        contents.flat_map(|text| backends_in(&text.to_string())).collect()
+    }
+
     /// The backend, with the target's settings on top. `files` has the paths and contents of its
     /// `backend-files`. There are several if an override file has one too, and none if it may be in
     /// code that was not understood.

@@ -1,5 +1,5 @@
 # @HEADER@
-# Plans the root modules of a request in a sandbox. That runs its code: start it once you have read the commit.
+# Plans the root modules and stacks of a request. That runs its code: start it once you have read the commit.
 name: countersign modules
 
 on:

@@ -49,8 +49,9 @@ pub struct StateSummary {
 pub fn survey(module: &ModuleTarget<'_>) -> Result<ModuleSurvey, ObserveError> {
     let sources = module.sources()?;
     let (checkout, lock) = (&sources.checkout, join_path(&sources.root, LOCK_FILE));
+    let declared = sources.code.backends().map(str::to_owned);
     Ok(ModuleSurvey {
-        backends: sources.code.backends().map(str::to_owned).collect(),
+        backends: declared.chain(sources.code.generated_backends()).collect(),
         variables: sources.code.remote_source.is_none().then(|| sources.code.variable_names()),
         environment: sources.references.environment.clone(),
         uses_workspaces: sources.mentions("terraform.workspace"),

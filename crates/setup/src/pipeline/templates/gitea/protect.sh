@@ -81,6 +81,10 @@ deploy_key countersign-read true COUNTERSIGN_READ_KEY
 printf %s "$hosts" | secret "$applier" COUNTERSIGN_KNOWN_HOSTS
 printf %s "$address" | secret "$applier" COUNTERSIGN_REPOSITORY
 [ ! -f "$keys/ci-applier" ] || line <"$keys/ci-applier" | secret "$applier" COUNTERSIGN_APPLIER_KEY
+# The token of a job cannot comment in another repository.
+[ -z "${COUNTERSIGN_API_TOKEN:-}" ] || printf %s "$COUNTERSIGN_API_TOKEN" | secret "$applier" COUNTERSIGN_API_TOKEN
+api GET "repos/$applier/actions/secrets?limit=50" | jq --exit-status 'any(.name == "COUNTERSIGN_API_TOKEN")' >/dev/null ||
+  echo "For a comment with the outcome of each merge, give $applier the secret COUNTERSIGN_API_TOKEN: a token that reads its user and writes issues."
 for repository in "$project" "$applier"; do
   [ ! -f "$keys/ci-planner" ] || line <"$keys/ci-planner" | secret "$repository" COUNTERSIGN_PLANNER_KEY
 #if masking

@@ -38,7 +38,7 @@ jobs:
     permissions:
       contents: read
 #if !published
-      pull-requests: read # sees which commits a rebase has merged together
+      pull-requests: write # comments, and sees which commits a rebase has merged together
 #end
       @APPLY_TOKENS@
     defaults: {run: {shell: bash}}
@@ -91,6 +91,12 @@ jobs:
           COUNTERSIGN_DOWNLOADS: ${{ runner.temp }}/downloads
 #end
           COUNTERSIGN_APPLIER_KEY: ${{ secrets.COUNTERSIGN_APPLIER_KEY }}
+#if refs
+          COUNTERSIGN_PLANNER_KEY: ${{ secrets.COUNTERSIGN_PLANNER_KEY }}
+#end
+#if follow-up
+          COUNTERSIGN_FOLLOW_UP_JOB: "true"
+#end
           @APPLY_SECRETS@
         run: |
           @APPLY_EXPORTS@
@@ -98,4 +104,31 @@ jobs:
 #if charts
       # Requests start from these. This job restores none, because unpacking a cache can overwrite any file.
       @SAVE_DOWNLOADS@
+#end
+#if follow-up
+
+  # Plans root modules and stacks again that the job above has found stale. It cannot apply.
+  follow-up:
+    needs: merged
+    if: failure()
+    @RUNNER@
+    environment: @READ_ENVIRONMENT@
+    permissions:
+      contents: write # pushes the follow-up plans
+      pull-requests: write # comments
+      @READ_TOKENS@
+    defaults: {run: {shell: bash}}
+    steps:
+      @CHECK_OUT@
+      @READ_STEPS@
+      - name: Install
+        run: bash @INSTALL@ "$RUNNER_TEMP/bin"@ALL_TOOLS@ bwrap
+      - name: Plan
+        env:
+          COUNTERSIGN_API_TOKEN: ${{ github.token }}
+          COUNTERSIGN_PLANNER_KEY: ${{ secrets.COUNTERSIGN_PLANNER_KEY }}
+          @READ_SECRETS@
+        run: |
+          @READ_EXPORTS@
+          @COUNTERSIGN@ ci follow-up
 #end

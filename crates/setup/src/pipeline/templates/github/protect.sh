@@ -116,6 +116,7 @@ fi
 for id in $old_keys; do api "keys/$id" --method DELETE --silent; done
 [ ! -f "$keys/ci-applier" ] || for_applier secret COUNTERSIGN_APPLIER_KEY "$keys/ci-applier" environments/countersign
 #if published
+[ ! -f "$keys/ci-planner" ] || for_applier secret COUNTERSIGN_PLANNER_KEY "$keys/ci-planner" environments/countersign
 #if masking
 [ ! -f "$keys/ci-applier" ] || for_applier secret COUNTERSIGN_MASKING_KEY @MASKING_KEY@ environments/countersign
 #end

@@ -89,6 +89,9 @@ countersign merged:
       when: never
 #end
     - if: $CI_PIPELINE_SOURCE == "push" && $CI_COMMIT_BRANCH == "@BRANCH@"
+#if follow-up
+      variables: {COUNTERSIGN_FOLLOW_UP_JOB: "true"}
+#end
     - if: $CI_PIPELINE_SOURCE == "web" && $CI_COMMIT_BRANCH == "@BRANCH@" && $COMMIT == null
       when: manual
       allow_failure: true
@@ -102,6 +105,25 @@ countersign merged:
     - |
       @APPLY_EXPORTS@
       @COUNTERSIGN@ ci merged
+#if follow-up
+
+# Plans root modules and stacks again that the job above has found stale. It cannot apply.
+countersign follow-up:
+  extends: .countersign
+  stage: @STAGE@
+  needs: [countersign merged]
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "push" && $CI_COMMIT_BRANCH == "@BRANCH@"
+      when: on_failure
+  environment: {name: countersign/read, action: access}
+  @READ_TOKENS@
+  script:
+    @READ_STEPS@
+    - bash @INSTALL@ "$bin"@ALL_TOOLS@ bwrap
+    - |
+      @READ_EXPORTS@
+      @COUNTERSIGN@ ci follow-up
+#end
 
 # A passed pipeline stays until its branch gets a commit. This ends it where an approval has expired.
 countersign expire:

@@ -1,0 +1,302 @@
+//! Decides for each plan of a merge whether its job applies it, or the follow-up that has taken its place.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use countersign_change::request::protected_config;
+use countersign_core::document::exit_code::Code;
+use countersign_directory::preview::drifted_files;
+use countersign_gate::request::{ExaminedPlan, RequestCheck};
+use countersign_gate::{OfflineChecks, Refusal, Submission, freeze};
+use countersign_manifest::document::effect::{FileChange, SourceScope};
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::receipt::Outcome;
+use countersign_plan::{Plan, rebase};
+use countersign_project::config::Config;
+use countersign_project::files::{self, Mode, Scratch};
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
+
+use super::follow_up::{Remainder, Successors};
+use super::merged::{CheckedMerge, MergeJob};
+use super::queue::{ReadyPlan, Retry, state_when_done};
+use super::{ApplyRequest, PlanOrigin};
+use crate::Session;
+use crate::ledger::selection::LedgerSelection;
+use crate::outstanding::{
+    FollowUp, Merge, ProtectedBranch, Supersession, TargetState, is_written_after_merge,
+    new_plan_hint,
+};
+use crate::plan_files::unapplied::{self, Progress};
+
+/// A plan of the merge that passes the check, or did when its first follow-up was made.
+pub(super) struct SignedPlan<'c> {
+    pub(super) examined: &'c ExaminedPlan,
+    pub(super) merged: &'c OfflineChecks,
+    pub(super) successors: Successors,
+}
+
+impl SignedPlan<'_> {
+    /// The checks of the plan whose applies count.
+    fn current(&self) -> &OfflineChecks {
+        self.successors.current.as_ref().map_or(self.merged, |(_, checks)| checks)
+    }
+
+    fn follow_up(&self) -> Option<&FollowUp> {
+        self.successors.current.as_ref().map(|(follow_up, _)| follow_up)
+    }
+
+    /// Whether it has a follow-up, signed or not.
+    pub(super) fn is_followed(&self) -> bool {
+        self.successors.current.is_some() || self.successors.has_open
+    }
+}
+
+impl MergeJob<'_> {
+    /// Queues a plan, or says why this job does not apply it.
+    pub(super) fn decide(
+        &self,
+        signed: &SignedPlan<'_>,
+        found: &RequestCheck,
+        branch: &ProtectedBranch,
+        merge: &mut CheckedMerge,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        let (passed, checks) = (signed.examined, signed.current());
+        let (name, document) = (passed.name(), checks.plan().document());
+        let Trusted { config, root, .. } = self.trusted;
+        let coverage = found.judgement.coverage();
+        let shown = format!("plans/{}", shell_quote(name));
+        let is_text = document.effect.target.source_scope().is_some();
+        let has_unplanned = coverage.uncovered.iter().any(|file| !file.planned);
+        let of_follow_up = signed.follow_up().and_then(|_| self.outcome_of(checks.plan(), session));
+        if passed.is_applied() || of_follow_up == Some(Outcome::Applied) {
+            let line = format!("{shown} is done: it was applied already.");
+            merge.skip(name, document, state_when_done(document, self.commit), line);
+        } else if let Some(hint) = of_follow_up.and_then(|outcome| hint_if_ended(name, outcome)) {
+            let error = WorkflowError::new(Code::NotApplyable, hint)
+                .hint("correct it in a new pull request");
+            merge.refuse(name, document, error, Retry::IsUseless);
+        } else if document.proposal.is_saved_plan() {
+            let line = format!(
+                "{shown} is approved, and left to your own runner: `countersign apply --saved-plan`."
+            );
+            merge.skip(name, document, TargetState::Recorded, line);
+        } else if let Some(frozen) = self.later_freeze(checks, session)? {
+            merge.refuse(name, document, frozen.to_error(&shown), Retry::MayHelp);
+        } else if !passed.has_ledger() || root.is_expired(session.now()) {
+            let line = format!("{shown} is approved. The previous rules allow no receipt for it.");
+            merge.skip(name, document, TargetState::Recorded, line);
+        } else if has_unplanned && is_built_folder(document, config) {
+            // The audit takes such a receipt for the statement that all builds were as planned.
+            merge.queue.block(document, Retry::MayHelp);
+            merge.skipped.push(format!(
+                "{shown} gets no receipt, because the push has changes that no plan covers."
+            ));
+        } else if let Some(error) =
+            unmerged_files_error(checks, config, session).filter(|_| !self.commit && !is_text)
+        {
+            merge.refusal.get_or_insert(error);
+        } else if !is_text
+            || coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name))
+            || !found.changes.plans.contains(name)
+        {
+            self.enqueue_unless_superseded(signed, found, branch, merge, session)?;
+        }
+        Ok(())
+    }
+
+    /// A job can run late or again. It must not write what later merges have changed or reverted.
+    fn enqueue_unless_superseded(
+        &self,
+        signed: &SignedPlan<'_>,
+        found: &RequestCheck,
+        branch: &ProtectedBranch,
+        merge: &mut CheckedMerge,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
+        let (name, plan, current) =
+            (signed.examined.name(), signed.merged.plan(), signed.current());
+        let document = plan.document();
+        let is_signed_again =
+            found.changes.signed.contains(name) && !found.changes.plans.contains(name);
+        let earlier = if is_signed_again { branch.merge_of(plan)? } else { None };
+        let own =
+            Merge { base: Some(self.base.clone()), last: self.head()?, requests: BTreeSet::new() };
+        let origin = earlier.unwrap_or(own);
+
+        let mut request = self.apply_request(signed, &merge.copies, session)?;
+        let supersession = match branch.supersession(document, &origin, self.trusted, session) {
+            Ok(supersession) => supersession,
+            Err(error) => {
+                merge.refuse(name, document, error, Retry::IsUseless);
+                return Ok(());
+            }
+        };
+        if let Supersession::Whole { is_applied } = supersession {
+            if !is_applied {
+                merge.queue.block(document, Retry::IsUseless);
+            }
+            let line = format!(
+                "plans/{} is not applied: later merges have changed or reverted all of it.",
+                shell_quote(name)
+            );
+            let bytes = current.plan().bytes();
+            if unapplied::progress(bytes, self.trusted, session) != Progress::Begun {
+                merge.skip(name, document, TargetState::Superseded, line);
+                return Ok(());
+            }
+            // Its lock would keep the plans of those merges out.
+            request.abandon = true;
+            request.reason = Some("superseded by a later merge".to_owned());
+            merge.skipped.push(line);
+            merge.queue.add(ReadyPlan::new(name, current, request));
+            return Ok(());
+        }
+
+        let mut covered = found.judgement.coverage().covered.iter();
+        let is_covering = covered.any(|file| file.plan.as_deref() == Some(name));
+        let is_made_of_edits = (is_covering || signed.is_followed())
+            && is_written_after_merge(document, &self.trusted.config);
+        let without = supersession.replaced_operations();
+        let mut ready = ReadyPlan::new(name, current, request);
+        ready.is_follow_up = signed.follow_up().is_some();
+        ready.new_plan_hint = is_made_of_edits.then(|| new_plan_hint(document, &origin));
+        if signed.follow_up().is_none_or(|own| Some(&own.entry.without) != without.as_ref()) {
+            ready.stale = supersession.refuse(document, &origin).err();
+        }
+        // Nobody has to renew the approvals of a plan only to learn again that it is stale.
+        if signed.successors.has_open && !current.refusals().is_empty() {
+            let message = format!("plans/{} is stale", shell_quote(name));
+            ready.stale.get_or_insert(WorkflowError::new(Code::PlanStale, message));
+        }
+        // The next job makes a new plan for an auto-approval rule by itself.
+        let is_signed_by_people = signed.examined.made_from().is_none();
+        if let Some(without) = without.filter(|_| is_made_of_edits && is_signed_by_people) {
+            ready.remainder = Some(Remainder {
+                merged: plan.clone(),
+                editors: signed.examined.editors().clone(),
+                follows: current.plan().digest(),
+                without,
+            });
+        }
+        merge.queue.add(ready);
+        Ok(())
+    }
+
+    fn apply_request(
+        &self,
+        signed: &SignedPlan<'_>,
+        copies: &Scratch,
+        session: &Session<'_>,
+    ) -> Result<ApplyRequest, WorkflowError> {
+        let (mut name, checks) = (signed.examined.name().to_owned(), signed.merged);
+        if let Some(submission) = checks.basis().and_then(Submission::of_basis) {
+            copies.write(&format!("{name}/plan.json"), checks.plan().bytes())?;
+            let (plan, origin) = (copies.path().join(name), PlanOrigin::Merge(submission));
+            return Ok(ApplyRequest { plan, origin, ..ApplyRequest::default() });
+        }
+        let project = session.project()?;
+        let mut editors = signed.examined.editors().clone();
+        if let Some(follow_up) = signed.follow_up() {
+            name = follow_up.entry.name();
+            editors = follow_up.entry.editors();
+            unpack(follow_up, &project)?;
+        }
+        let plan = project.join("plans").join(name);
+        let scope = checks.plan().document().effect.target.source_scope();
+        let commit = self.commit && scope.is_none();
+        Ok(ApplyRequest {
+            plan: plan.strip_prefix(&session.directory).map(Path::to_owned).unwrap_or(plan),
+            commit,
+            branch: self.branch.filter(|_| commit).map(str::to_owned),
+            origin: PlanOrigin::Request(editors),
+            is_source_text: scope.is_some_and(|scope| scope != SourceScope::Rules),
+            ..ApplyRequest::default()
+        })
+    }
+
+    /// A job that runs again has the rules of its own merge. A freeze that was merged since holds it too.
+    fn later_freeze(
+        &self,
+        examined: &OfflineChecks,
+        session: &mut Session<'_>,
+    ) -> Result<Option<Refusal>, WorkflowError> {
+        let plan = examined.plan();
+        let Some(newest) = protected_config(self.tree)? else { return Ok(None) };
+        let now = session.now();
+        let last_attempt = || {
+            let ledger =
+                LedgerSelection::for_plan(plan.bytes()).open(self.trusted, session).ok()?;
+            ledger.attempts(plan.digest()).ok()?.pop()
+        };
+        Ok(freeze::refusal(plan, examined.basis(), &newest, now, last_attempt))
+    }
+
+    /// How the latest apply of a plan has ended, if it has.
+    pub(super) fn outcome_of(&self, plan: &Plan, session: &mut Session<'_>) -> Option<Outcome> {
+        let ledger = LedgerSelection::for_plan(plan.bytes()).open(self.trusted, session).ok()?;
+        ledger.outcome(plan.digest())
+    }
+}
+
+/// Says that running the job again can do nothing for a plan, if its apply is over and has failed.
+pub(super) fn hint_if_ended(name: &str, outcome: Outcome) -> Option<String> {
+    let what = match outcome {
+        Outcome::NotReady => "was written, and did not become ready",
+        Outcome::RolledBack => "failed, and was rolled back",
+        Outcome::Abandoned => "was given up or superseded",
+        Outcome::Applied | Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => {
+            return None;
+        }
+    };
+    Some(format!("plans/{} {what}, so there is nothing to resume", shell_quote(name)))
+}
+
+/// Writes a follow-up into `plans/` of the job's work tree, for its apply.
+fn unpack(follow_up: &FollowUp, project: &Path) -> Result<(), WorkflowError> {
+    let project = files::open_folder(project)?;
+    for (file, bytes) in &follow_up.files {
+        let path = format!("plans/{}/{file}", follow_up.entry.name());
+        if let Some((directory, name)) = path.rsplit_once('/') {
+            project.ensure_folder(directory)?.replace(name, bytes, Mode::Open)?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether a controller deploys what the plan's target builds, so that an apply only records it.
+fn is_built_folder(plan: &PlanDocument, config: &Config) -> bool {
+    let target = config.target(&plan.proposal.environment, &plan.proposal.target);
+    target.is_ok_and(|one| one.as_directory().is_some_and(|folder| folder.render.is_some()))
+}
+
+/// Returns an error if the plan's files are not merged. Writes to this checkout would be lost.
+fn unmerged_files_error(
+    examined: &OfflineChecks,
+    config: &Config,
+    session: &Session<'_>,
+) -> Option<WorkflowError> {
+    let document = examined.plan().document();
+    let proposal = &document.proposal;
+    let target = config.target(&proposal.environment, &proposal.target).ok()?;
+    let target = target.as_directory().filter(|folder| folder.render.is_none())?;
+    let project = session.project().ok()?;
+    let missing = document.effect.files().iter().find(|file| {
+        let written = FileChange { before: file.after.clone(), ..FileChange::clone(file) };
+        let found = drifted_files(&project, target, (&[written], false));
+        // The base may have changed other fields in the same file.
+        let has_edit = || {
+            let path = project.join(target.path.as_str()).join(&file.path);
+            let bytes = files::read_path(&path, config.limits.max_read_bytes()).ok()?;
+            rebase::edit_leading_to(file, &String::from_utf8(bytes).ok()?)
+        };
+        found.is_ok_and(|found| !found.is_empty())
+            && !(rebase::may_be_carried_over(document) && has_edit().is_some())
+    })?;
+    let message = format!("plans/{} has {}, which is not merged", proposal.name, missing.path);
+    Some(WorkflowError::new(Code::NotApplyable, message).hint(
+        "let this job commit what it writes: `countersign ci merged --commit`; the approvals are not used yet",
+    ))
+}

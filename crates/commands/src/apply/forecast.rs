@@ -1,0 +1,84 @@
+//! Tells the readers of a pull request what its merge will not apply as it is shown.
+
+use countersign_change::proposal::is_template;
+use countersign_change::request::{ChangeSet, WorkTree};
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::root_module::OUTPUT;
+use countersign_project::config::{Config, Target};
+use countersign_project::trusted::Trusted;
+
+use crate::Session;
+use crate::check::PullRequestCheck;
+use crate::targets::order::{ApplyOrder, target_name};
+
+const TEMPLATE_EXTENSIONS: [&str; 4] = [".json", ".template", ".yaml", ".yml"];
+
+/// Sentences for the comment of a check. They have untrusted text.
+pub fn notices(
+    checked: &PullRequestCheck,
+    tree: &WorkTree,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Vec<String> {
+    let plans = checked.found.plans.iter().filter_map(|examined| examined.plan());
+    let plans = Vec::from_iter(plans.map(|plan| plan.document()));
+    let mut notices = planned_afterwards(&plans, trusted, session);
+    notices.extend(unapplied_templates(&checked.found.changes, tree, &trusted.config));
+    notices
+}
+
+/// Whether modules that read the state of a plan's target may see other values afterwards.
+pub(super) fn changes_outputs(plan: &PlanDocument) -> bool {
+    plan.effect.changes.iter().any(|change| change.id.kind == OUTPUT)
+}
+
+/// The modules that read outputs which the plans change.
+fn planned_afterwards(
+    plans: &[&PlanDocument],
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Vec<String> {
+    let sources = Vec::from_iter(plans.iter().filter(|plan| changes_outputs(plan)));
+    if sources.is_empty() {
+        return Vec::new();
+    }
+    // The job of the merge reports an order that cannot be read.
+    let order = ApplyOrder::load(trusted, session).unwrap_or_default();
+    let mut notices = Vec::new();
+    for source in sources.iter().map(|plan| target_name(&plan.proposal)) {
+        for reader in order.readers(&source) {
+            notices.push(if plans.iter().any(|plan| target_name(&plan.proposal) == reader) {
+                format!(
+                    "{reader} is planned after {source}, whose outputs it reads. Its plan here has the old outputs. If a changed one affects it, that plan is not applied, and a new one needs signatures after the merge."
+                )
+            } else {
+                format!(
+                    "{reader} reads outputs of {source}, which change. This pull request has no plan for it, so it keeps the old values."
+                )
+            });
+        }
+    }
+    notices
+}
+
+/// The edited templates that are the `source` of no stack, if the project applies stacks at all.
+fn unapplied_templates(changes: &ChangeSet, tree: &WorkTree, config: &Config) -> Vec<String> {
+    if !config.all_targets().any(|(.., target)| matches!(target, Target::Cloudformation(_))) {
+        return Vec::new();
+    }
+    let mut notices = Vec::new();
+    for path in changes.source_differences(tree, config).map(|difference| &difference.path) {
+        if !TEMPLATE_EXTENSIONS.iter().any(|extension| path.ends_with(extension))
+            || changes.modules.iter().any(|module| module.text.paths.contains(path))
+        {
+            continue;
+        }
+        let bytes = tree.repository().file(&changes.after, path, config.limits.max_read_bytes());
+        if bytes.ok().flatten().is_some_and(|bytes| is_template(&String::from_utf8_lossy(&bytes))) {
+            notices.push(format!(
+                "The template {path} will not be applied, because no target has it as its `source`. Set that, or run `countersign plan --stack NAME -f FILE`."
+            ));
+        }
+    }
+    notices
+}

@@ -1,0 +1,121 @@
+//! What the job of a merge has done to each target.
+
+use countersign_change::request::{RequestError, RequestRef, WorkTree};
+use countersign_core::document::ids::Label;
+use countersign_project::workflow_error::WorkflowError;
+use serde::{Deserialize, Serialize};
+
+use super::follow_up_store::{FOLLOW_UPS, FollowUps};
+
+const OUTCOME_FILE: &str = "outcome.json";
+const MAX_BYTES: u64 = 4 << 20;
+/// How many causes of an error an outcome keeps.
+const MAX_CAUSES: usize = 3;
+
+/// How far a merge has come in one target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TargetState {
+    /// Countersign has changed the target, and it is ready.
+    Applied,
+    /// The merge itself is the change, or something else deploys it.
+    Recorded,
+    /// Later merges have changed or reverted all of it.
+    Superseded,
+    /// It waits for another target, for signatures or for a plan.
+    Waiting,
+    /// It was refused, or its apply has failed.
+    Failed,
+}
+
+/// What has become of one plan of a merge.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TargetOutcome {
+    /// `ENVIRONMENT/TARGET`
+    pub target: String,
+    /// The name of the merged plan; empty if the merge has none for this target.
+    pub plan: String,
+    /// How far it has come.
+    pub state: TargetState,
+    /// Why it is not applied. Untrusted text.
+    pub causes: Vec<String>,
+    /// What to do about that. Untrusted text.
+    pub next: Vec<String>,
+    /// The people who can sign its follow-up plan, if one waits.
+    pub signers: Vec<Label>,
+    /// Whether the job has made the plan itself, for an auto-approval rule or `sign-from`.
+    pub is_made_by_job: bool,
+}
+
+impl TargetOutcome {
+    pub(crate) fn new(target: String, plan: &str, state: TargetState) -> Self {
+        Self {
+            target,
+            plan: plan.to_owned(),
+            state,
+            causes: Vec::new(),
+            next: Vec::new(),
+            signers: Vec::new(),
+            is_made_by_job: false,
+        }
+    }
+
+    /// The same with the message, the first causes and the hints of an error.
+    pub(crate) fn because_of(self, error: &WorkflowError) -> Self {
+        let mut causes = vec![error.message().to_owned()];
+        causes.extend(error.causes().iter().take(MAX_CAUSES).cloned());
+        Self { causes, next: error.hints().to_vec(), ..self }
+    }
+
+    /// Whether something is left to do.
+    pub fn is_open(&self) -> bool {
+        matches!(self.state, TargetState::Waiting | TargetState::Failed)
+    }
+}
+
+/// The result of the newest job of a merge. While something is left to do, the ref of the pull request has
+/// a copy. Nobody signs that, so it only informs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MergeOutcome {
+    /// The last commit of the merge.
+    pub commit: String,
+    /// In the order of the applies.
+    pub targets: Vec<TargetOutcome>,
+}
+
+impl MergeOutcome {
+    /// The copy in a ref.
+    pub(crate) fn read(request: &RequestRef, tree: &WorkTree) -> Option<Self> {
+        let path = format!("{}{OUTCOME_FILE}", tree.prefix());
+        let bytes = tree.repository().file(request.commit.as_ref()?, &path, MAX_BYTES).ok()??;
+        serde_json::from_slice(&bytes).ok()
+    }
+
+    /// Brings the copy in a ref up to date. Its texts must be masked.
+    pub(crate) fn store(
+        &self,
+        request: &mut RequestRef,
+        tree: &WorkTree,
+    ) -> Result<(), RequestError> {
+        let edit = if self.targets.iter().any(TargetOutcome::is_open) {
+            tree.put(OUTCOME_FILE, serde_json::json!(self).to_string().into_bytes())
+        } else if Self::read(request, tree).is_some() {
+            tree.removal(OUTCOME_FILE)
+        } else {
+            return Ok(());
+        };
+        request.push_decisions(tree, &[edit], "Note the outcome of the merge")
+    }
+}
+
+/// Removes what jobs have added to a ref after its merge, so that the ref can be deleted.
+pub(crate) fn clear_ref(request: &mut RequestRef, tree: &WorkTree) -> Result<(), RequestError> {
+    if MergeOutcome::read(request, tree).is_none()
+        && !FollowUps::recorded(tree)?.with_ref(request).has_any_in_ref()
+    {
+        return Ok(());
+    }
+    let edits = [tree.removal(OUTCOME_FILE), tree.removal(FOLLOW_UPS)];
+    request.push_decisions(tree, &edits, "Remove what is finished")
+}

@@ -1,0 +1,75 @@
+//! Finds what is merged and not applied although the records branch has no plan of it.
+
+use std::collections::BTreeSet;
+
+use countersign_change::request::{Records, RequestRef};
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
+use countersign_project::workflow_error::WorkflowError;
+
+use super::{Merge, MergeOutcome, ProtectedBranch};
+
+/// How many commits after the newest recorded merge are compared with the refs.
+const MAX_UNRECORDED_COMMITS: usize = 20;
+
+impl ProtectedBranch {
+    /// The newest merges up to `head` whose job has not run, each with the records in its refs. Without
+    /// the Git host's API, each commit counts as a merge.
+    pub(super) fn unrecorded_merges(
+        &self,
+        head: &ObjectId,
+        trusted: &Trusted,
+    ) -> Result<Vec<(Merge, Records)>, WorkflowError> {
+        if !trusted.config.keeps_records_in_refs() || self.recorded.ending_at(head).is_some() {
+            return Ok(Vec::new());
+        }
+        let (tree, repository) = (&self.tree, self.tree.repository());
+        let mut open = RequestRef::all(tree)?;
+        open.retain(|request| self.recorded.of_request(request).is_none());
+        let mut open = RequestRef::with_diffs(tree, open);
+        // A ref without diffs has only the signatures of committed plans, which are listed anyway.
+        open.retain(|(_, diffs)| !diffs.is_empty());
+
+        let mut merges = Vec::new();
+        let mut last = head.clone();
+        for _ in 0..MAX_UNRECORDED_COMMITS {
+            if open.is_empty() || self.recorded.ending_at(&last).is_some() {
+                break;
+            }
+            let Some(base) = repository.resolve_revision(&format!("{last}^"))? else { break };
+            let differences = repository.differences(&base, &last)?;
+            for request in RequestRef::matching_among(tree, &differences, open.clone(), trusted)? {
+                open.retain(|(other, _)| other.id != request.id);
+                let requests = BTreeSet::from([request.id.as_str().to_owned()]);
+                let merge = Merge { base: Some(base.clone()), last: last.clone(), requests };
+                merges.push((merge, request.records));
+            }
+            last = base;
+        }
+        merges.reverse();
+        Ok(merges)
+    }
+
+    /// The names of the plans that the job of a merge has made for an auto-approval rule or `sign-from`,
+    /// and has not applied. None are left once later merges have edited all of its files again.
+    pub(super) fn unapplied_plans_of_job(
+        &self,
+        request: &RequestRef,
+        merge: &Merge,
+    ) -> Result<Vec<String>, WorkflowError> {
+        let outcome = MergeOutcome::read(request, &self.tree);
+        let outcome = outcome.filter(|outcome| outcome.commit == merge.last.as_str());
+        let mut targets = outcome.map(|outcome| outcome.targets).unwrap_or_default();
+        targets.retain(|target| target.is_made_by_job && target.is_open());
+        let Some(base) = merge.base.as_ref().filter(|_| !targets.is_empty()) else {
+            return Ok(Vec::new());
+        };
+        let repository = self.tree.repository();
+        let later = repository.differences(&merge.last, &self.tip)?;
+        let own = repository.differences(base, &merge.last)?;
+        if own.iter().all(|file| later.iter().any(|other| other.path == file.path)) {
+            return Ok(Vec::new());
+        }
+        Ok(targets.into_iter().map(|target| target.plan).collect())
+    }
+}

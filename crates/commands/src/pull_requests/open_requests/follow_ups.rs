@@ -1,0 +1,44 @@
+//! Shows the follow-ups of a merged pull request in place of the plans that they follow.
+
+use countersign_change::request::WorkTree;
+use countersign_gate::Submission;
+use countersign_project::files::Scratch;
+use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
+
+use super::{PullRequest, RequestPlan};
+use crate::Session;
+use crate::outstanding::{FollowUps, Succession};
+use crate::plan_files::folder::{self, PlanFolder};
+
+/// Replaces each of the `plans` that has a follow-up, whose directory is copied to `copy`.
+pub(super) fn replace_followed_plans(
+    plans: &mut [RequestPlan],
+    request: &PullRequest,
+    tree: &WorkTree,
+    copy: &Scratch,
+    session: &Session<'_>,
+) -> Result<(), WorkflowError> {
+    let (Some(beside), Some(_)) = (&request.beside, &request.merged_onto) else { return Ok(()) };
+    let follow_ups = FollowUps::recorded(tree)?.with_ref(beside);
+    for plan in plans {
+        let Ok(merged) = plan.folder.plan() else { continue };
+        let name = &merged.document().proposal.name;
+        let Succession { recorded, open } =
+            follow_ups.succession(name, merged.digest(), &plan.trusted);
+        let newest = open.into_iter().chain(recorded).find(|follow_up| {
+            follow_up.entry.commit == request.head.as_str()
+                && follow_up.derived_plan(&merged).is_some()
+        });
+        let Some(follow_up) = newest else { continue };
+        let place = follow_up.directory();
+        for (file, bytes) in &follow_up.files {
+            copy.write(&format!("{place}/{file}"), bytes)?;
+        }
+        let limit = plan.trusted.config.limits.max_plan_bytes;
+        let folder = folder::open(&copy.path().join(&place), limit, session)?;
+        plan.folder = PlanFolder { display_path: shell_quote(&place), raw_path: place, ..folder };
+        plan.submission = Submission::Merged { editors: follow_up.entry.editors() };
+    }
+    Ok(())
+}

@@ -1,0 +1,259 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2329 # `exits` and `into_ref` call functions by their names.
+# Plans that are stale after their merge, and the plans that follow them.
+
+# shellcheck source=/dev/null
+. "$TESTS/refs.sh"
+
+# module NAME: a deployed root module, with the code on standard input.
+module() {
+  mkdir "$1"
+  cat >"$1/main.tf"
+  printf 'terraform {\n  backend "http" { address = "%s" }\n}\n' "$STATES/$1" >"$1/backend.tf"
+  (cd "$1" && tofu init && tofu apply -auto-approve) >/dev/null
+}
+
+# A team with the root modules `network` and `app`, which reads an output of the first.
+team_with_modules() {
+  serve states.py "$ROOT"
+  STATES=$URL
+  rm "$ROOT/address"
+  serve_github
+  git init -q --bare -b main "$ROOT/remote.git"
+  found "$ROOT/remote.git"
+  echo .terraform/ >.gitignore
+  module network <<<'output "subnet" { value = "subnet-old" }'
+  module app <<END
+data "terraform_remote_state" "network" {
+  backend = "http"
+  config  = { address = "$STATES/network" }
+}
+resource "terraform_data" "web" { input = ["small", data.terraform_remote_state.network.outputs.subnet] }
+END
+  countersign -q init --opentofu network app
+  for who in bob carol; do countersign -q trust add $who --key "$ROOT/$who/.ssh/id_ed25519.pub" --role approver; done
+  for name in network app; do countersign -q trust quorum $name --require approver=1; done
+  set_up -q github
+  push
+  git -C "$ROOT/bob/shop" pull -q
+  COUNTERSIGN_MASKING_KEY=$(cat "$ROOT/masking")
+  export COUNTERSIGN_MASKING_KEY GITHUB_API_URL=$URL/api/v3 GITHUB_SERVER_URL=$URL GITHUB_REPOSITORY=team/shop
+}
+
+# in_job COMMIT ARGUMENT...: a job that somebody has started by hand, with the planner's key.
+in_job() (
+  runner && git switch -q --detach "$1" && echo '{}' >../event.json
+  GITHUB_EVENT_PATH=../event.json COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner countersign "${@:2}"
+)
+modules() { in_job "origin/$1" ci request --base refs/remotes/origin/main --branch "$1" --allow "$(tip "$1")" --report-only; }
+follow_up() { COUNTERSIGN_API_TOKEN=none in_job origin/main ci follow-up; }
+# job COMMIT: the job `merged`, as `ci setup` writes it.
+job() {
+  COUNTERSIGN_API_TOKEN=none COUNTERSIGN_FOLLOW_UP_JOB=true COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier in_job origin/main ci merged --retry "$1"
+}
+outcome() { gh api repos/team/shop/issues/1/comments --jq '.[].body'; }
+state_of_app() { grep -o 'subnet-[a-z]*\|large\|small' "$ROOT/app.tfstate" | sort -u | xargs; }
+
+# Carol edits both modules, and bob signs. MERGE becomes the merge.
+merge_both() {
+  as carol && branch both
+  sed -i s/subnet-old/subnet-new/ network/main.tf
+  sed -i s/small/large/ app/main.tf
+  push
+  request_event both carol >/dev/null
+  "$@"
+  exits 0 modules both
+  exits 11 check both carol
+  exits 0 approve bob both 1
+  squash both
+  MERGE=$(tip main)
+}
+
+a_stale_module_gets_a_follow_up_that_people_sign() {
+  team_with_modules
+  start=$(tip main)
+  merge_both true
+  grep -F "is planned after" "$ROOT/comment.md"
+
+  # The job of an earlier release has no job after it.
+  exits 13 merged
+  says "countersign plan --env app --target main"
+  exits 0 follow_up
+  says "No follow-up waits"
+
+  # No job plans a module with the credentials that apply.
+  exits 13 job "$MERGE"
+  says "the job \`follow-up\`"
+  lacks "countersign plan"
+  COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 2 follow_up
+  same "$(remote ls-tree -r --name-only refs/countersign-requests/1 follow-ups | xargs basename -a)" entry.json
+
+  exits 0 follow_up
+  exits 0 outcome
+  says "| network | main | applied |" "| app | main | **waiting** |" "countersign approve $URL/team/shop/pull/1"
+  exits 13 job "$MERGE"
+  says "countersign approve --pr 1"
+  same "$(state_of_app)" "small subnet-old"
+  as bob && branch main
+  exits 0 countersign status
+  says "has a follow-up plan"
+
+  exits 1 approve carol both 1
+  exits 0 approve bob both 1
+  says subnet-new "$MERGE" "is running again"
+  grep -x "POST /actions/workflows/countersign-merged.yml/dispatches" "$ROOT/writes"
+  exits 0 job "$MERGE"
+  same "$(state_of_app) $(open_refs)" "large subnet-new "
+  exits 0 outcome
+  says "| app | main | applied |"
+  lacks waiting
+  exits 0 job "$MERGE"
+  lacks "Applied plans"
+  branch main
+  exits 0 countersign audit --since "$start"
+  says follow-up
+}
+
+a_follow_up_counts_only_if_it_is_what_the_applier_has_left() {
+  team_with_modules
+  # The job `modules` plans the merge of a branch that is behind.
+  move_main() (as alice && branch main && echo '# The app' >app/README.md && push)
+  merge_both move_main
+  exits 13 job "$MERGE"
+
+  # An entry that no applier has signed makes no job run code.
+  asked=$(remote rev-parse refs/countersign-requests/1)
+  reword() { for entry in follow-ups/*/entry.json; do jq '.payload |= (@base64d | fromjson | .authors = [] | tojson | @base64)' "$entry" >../new && mv ../new "$entry"; done; }
+  into_ref 1 reword
+  exits 0 follow_up
+  says "No follow-up waits"
+  remote update-ref refs/countersign-requests/1 "$asked"
+
+  # The code is that of the merge, whatever else has come to the branch.
+  (as alice && branch main && sed -i s/large/unsigned/ app/main.tf && push)
+  exits 0 follow_up
+  exits 0 remote grep -c -e subnet-new -e unsigned refs/countersign-requests/1 -- 'follow-ups/*/plan.json'
+  exits 1 remote grep -q unsigned refs/countersign-requests/1
+  remote update-ref refs/heads/main "$MERGE"
+  planned=$(remote rev-parse refs/countersign-requests/1)
+
+  # Another plan in its place is neither shown nor applied, even with a quorum.
+  as alice && branch main
+  countersign -q plan --env app --name other
+  HOME=$ROOT/bob countersign -q approve plans/other --digest "$(sha256sum <plans/other/plan.json | cut -c 1-64)"
+  replace() { cp -r "$ROOT"/alice/shop/plans/other/* follow-ups/*/; }
+  into_ref 1 replace
+  exits 0 countersign status --requests -o json
+  lacks follow-ups/
+  exits 13 job "$MERGE"
+  same "$(state_of_app)" "small subnet-old"
+
+  # Its signatures prove no merge.
+  remote update-ref refs/countersign-requests/1 "$planned"
+  approve bob both 1
+  same "$(remote archive refs/countersign-requests/1 follow-ups | tar -xO --wildcards '*/plan.json' | jq -c .proposal.sources)" null
+
+  # They count only while the approvers are those before the merge.
+  rm -r plans
+  person dave
+  rules dave countersign -q trust add dave --key "$ROOT/dave/.ssh/id_ed25519.pub" --role approver
+  ! job "$MERGE" >"$ROOT/said" 2>&1 || fail "the job has passed"
+  same "$(state_of_app)" "small subnet-old"
+}
+
+the_authors_of_all_that_a_follow_up_carries_cannot_sign_it() {
+  team_with_modules
+  as alice && branch first
+  echo 'resource "terraform_data" "db" {}' >app/db.tf
+  push
+  request_event first alice >/dev/null
+  exits 0 modules first
+  exits 0 approve bob first 1
+  squash first
+  exits 0 countersign status
+  says "pr-1-first" "is merged, and not applied"
+  # The job records this merge, and cannot reach the state.
+  mv "$ROOT/app.tfstate" "$ROOT/away"
+  ! job "$(tip main)" >/dev/null 2>&1 || fail "the job has passed"
+  mv "$ROOT/away" "$ROOT/app.tfstate"
+
+  as carol && branch both
+  sed -i s/subnet-old/subnet-new/ network/main.tf
+  sed -i s/small/large/ app/main.tf
+  push
+  request_event both carol >/dev/null
+  exits 0 modules both
+  exits 0 approve bob both 2
+  squash both
+  exits 13 job "$(tip main)"
+  exits 0 follow_up
+  exits 0 outcome
+  says "Who can sign: bob. "
+  exits 1 approve alice both 2
+}
+
+a_template_is_applied_only_as_the_source_of_a_stack() {
+  serve aws.py
+  export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test AWS_EC2_METADATA_DISABLED=true
+  git init -q --bare -b main "$ROOT/remote.git"
+  found "$ROOT/remote.git"
+  mkdir stacks
+  printf 'Parameters: {Name: {Type: String}}\nResources:\n  Events: {Type: "AWS::SNS::Topic", Properties: {TopicName: !Ref Name}}\n' >stacks/shop-data.yaml
+  echo 'Resources: {Topic: {Type: "AWS::SNS::Topic"}}' >stacks/other.yaml
+  for name in prod staging; do echo "[{\"ParameterKey\": \"Name\", \"ParameterValue\": \"$name-events\"}]" >stacks/shop-data.$name.json; done
+  exits 0 countersign init --stack 'shop-*' --region eu-west-1 --endpoint "$URL"
+  says "shop-data is deployed from stacks/shop-data.yaml with stacks/shop-data.prod.json"
+  enrol
+  set_up -q github
+  [ -e .github/workflows/countersign-modules.yml ]
+  actionlint .github/workflows/*
+  push
+  git -C "$ROOT/bob/shop" pull -q
+  COUNTERSIGN_MASKING_KEY=$(cat "$ROOT/masking")
+  export COUNTERSIGN_MASKING_KEY
+
+  as carol && branch one
+  echo '  Orders: {Type: "AWS::SQS::Queue"}' >>stacks/shop-data.yaml
+  sed -i s/Topic:/Renamed:/ stacks/other.yaml
+  push
+  exits 11 check one carol
+  exits 0 cat "$ROOT/comment.md"
+  says "has no plan" "will not be applied" stacks/other.yaml
+  exits 0 modules one
+  exits 0 approve bob one 1
+  says "AWS::SQS::Queue" prod-events
+  exits 0 check one carol
+
+  # The plan is of exactly these files.
+  signed=$(tip one)
+  echo '  Jobs: {Type: "AWS::SQS::Queue"}' >>stacks/shop-data.yaml
+  records=$(remote rev-parse refs/countersign-requests/1)
+  push
+  ! check one carol >/dev/null 2>&1 || fail "the check has passed"
+  git push -qf origin "$signed:one"
+  remote update-ref refs/countersign-requests/1 "$records"
+  land one
+  says "Applied plans/pr-1-one" "shop-data/Orders" "Recorded plans/"
+}
+
+init_finds_the_backend_that_terragrunt_generates() {
+  git init -q --bare -b main "$ROOT/remote.git"
+  found "$ROOT/remote.git"
+  mkdir -p live/app
+  echo '# Nothing yet' >live/app/main.tf
+  echo 'include "root" { path = find_in_parent_folders("root.hcl") }' >live/app/terragrunt.hcl
+  cat >live/root.hcl <<'END'
+generate "backend" {
+  path      = "backend.tf"
+  if_exists = "overwrite"
+  contents  = <<EOF
+terraform {
+  backend "s3" { key = "${path_relative_to_include()}/state" }
+}
+EOF
+}
+END
+  exits 0 countersign init --opentofu live/app
+  lacks "no backend"
+  grep -F live/app countersign.toml
+}
