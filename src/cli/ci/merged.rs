@@ -41,7 +41,7 @@ pub(super) fn run(
     let requests = &step.trusted.config.requests;
     OutcomeComment { outcome: &outcome, error: error.as_ref(), requests }
         .post(job.request_numbers()?, session);
-    job.settle(&mut session.workflow())?;
+    job.settle(error.as_ref(), &mut session.workflow())?;
     crate::cli::log::report_emergencies(session);
     error.map_or(Ok(Code::Ok), Err)
 }

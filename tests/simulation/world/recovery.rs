@@ -154,7 +154,7 @@ impl World {
             let command = format!("approve --digest={digests} --pr {number} --key {key}");
             errors += &laptop.countersign(&command).stderr;
         }
-        let index = self.landing_of(number).unwrap();
+        let index = self.landing_of(number).ok().unwrap();
         // These are new approvals, so they may write again what the first ones have written.
         self.landings[index].written.clear();
         self.run_job(index)?;

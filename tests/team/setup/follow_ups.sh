@@ -52,6 +52,8 @@ job() {
   COUNTERSIGN_API_TOKEN=none COUNTERSIGN_FOLLOW_UP_JOB=true COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier in_job origin/main ci merged --retry "$1"
 }
 outcome() { gh api repos/team/shop/issues/1/comments --jq '.[].body'; }
+# squash_of PERSON BRANCH: the commit names that person as its author, as on a Git host.
+squash_of() { GIT_AUTHOR_NAME=$1 GIT_AUTHOR_EMAIL=$1@example.com squash "$2"; }
 state_of_app() { grep -o 'subnet-[a-z]*\|large\|small' "$ROOT/app.tfstate" | sort -u | xargs; }
 
 # Carol edits both modules, and bob signs. MERGE becomes the merge.
@@ -65,7 +67,7 @@ merge_both() {
   exits 0 modules both
   exits 11 check both carol
   exits 0 approve bob both 1
-  squash both
+  squash_of carol both
   MERGE=$(tip main)
 }
 
@@ -78,6 +80,7 @@ a_stale_module_gets_a_follow_up_that_people_sign() {
   # The job of an earlier release has no job after it.
   exits 13 merged
   says "countersign plan --env app --target main"
+  lacks "its job again"
   exits 0 follow_up
   says "No follow-up waits"
 
@@ -85,7 +88,7 @@ a_stale_module_gets_a_follow_up_that_people_sign() {
   exits 13 job "$MERGE"
   says "the job \`follow-up\`"
   lacks "countersign plan"
-  COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 2 follow_up
+  COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 64 follow_up
   same "$(remote ls-tree -r --name-only refs/countersign-requests/1 follow-ups | xargs basename -a)" entry.json
 
   exits 0 follow_up
@@ -169,7 +172,7 @@ the_authors_of_all_that_a_follow_up_carries_cannot_sign_it() {
   request_event first alice >/dev/null
   exits 0 modules first
   exits 0 approve bob first 1
-  squash first
+  squash_of alice first && git fetch -q
   exits 0 countersign status
   says "pr-1-first" "is merged, and not applied"
   # The job records this merge, and cannot reach the state.
@@ -184,7 +187,7 @@ the_authors_of_all_that_a_follow_up_carries_cannot_sign_it() {
   request_event both carol >/dev/null
   exits 0 modules both
   exits 0 approve bob both 2
-  squash both
+  squash_of carol both
   exits 13 job "$(tip main)"
   exits 0 follow_up
   exits 0 outcome

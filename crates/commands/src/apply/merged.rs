@@ -233,11 +233,16 @@ impl MergeJob<'_> {
         Ok(ids.filter_map(|id| id.parse().ok()).collect())
     }
 
-    /// Deletes the refs that are finished, and warns of the merged plans that are not applied.
+    /// Deletes the refs that are finished, and warns of the merged plans that are not applied. If
+    /// this job's `error` is a stale plan, that has the only way on for its own merge.
     ///
     /// # Errors
     /// The plans cannot be listed.
-    pub fn settle(&self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
+    pub fn settle(
+        &self,
+        error: Option<&WorkflowError>,
+        session: &mut Session<'_>,
+    ) -> Result<(), WorkflowError> {
         let Self { tree, trusted, .. } = *self;
         let head = self.head()?;
         let outstanding =
@@ -250,8 +255,11 @@ impl MergeJob<'_> {
                 error.message()
             ));
         }
+        let is_stale = error.is_some_and(|error| error.code() == Code::PlanStale);
         for plan in outstanding.iter().filter(|plan| plan.state != State::Superseded) {
-            session.warn(&plan.to_string());
+            if !is_stale || plan.merge.last != head {
+                session.warn(&plan.to_string());
+            }
         }
         Ok(())
     }

@@ -10,18 +10,21 @@ use super::{PullRequest, RequestPlan};
 use crate::Session;
 use crate::outstanding::{FollowUps, Succession};
 use crate::plan_files::folder::{self, PlanFolder};
+use crate::plan_files::unapplied::{self, Progress};
 
-/// Replaces each of the `plans` that has a follow-up, whose directory is copied to `copy`.
+/// Replaces each of the `plans` that has a follow-up, whose directory is copied to `copy`. While one of
+/// those is not applied, the plans that are over are left out.
 pub(super) fn replace_followed_plans(
-    plans: &mut [RequestPlan],
+    plans: &mut Vec<RequestPlan>,
     request: &PullRequest,
     tree: &WorkTree,
     copy: &Scratch,
-    session: &Session<'_>,
+    session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
     let (Some(beside), Some(_)) = (&request.beside, &request.merged_onto) else { return Ok(()) };
     let follow_ups = FollowUps::recorded(tree)?.with_ref(beside);
-    for plan in plans {
+    let mut is_waiting = false;
+    for plan in plans.iter_mut() {
         let Ok(merged) = plan.folder.plan() else { continue };
         let name = &merged.document().proposal.name;
         let Succession { recorded, open } =
@@ -39,6 +42,14 @@ pub(super) fn replace_followed_plans(
         let folder = folder::open(&copy.path().join(&place), limit, session)?;
         plan.folder = PlanFolder { display_path: shell_quote(&place), raw_path: place, ..folder };
         plan.submission = Submission::Merged { editors: follow_up.entry.editors() };
+        is_waiting |= !is_over(plan, session);
+    }
+    if is_waiting {
+        plans.retain(|plan| !is_over(plan, session));
     }
     Ok(())
+}
+
+fn is_over(plan: &RequestPlan, session: &mut Session<'_>) -> bool {
+    unapplied::progress(&plan.folder.bytes, &plan.trusted, session) == Progress::Over
 }

@@ -97,7 +97,7 @@ impl Origin {
         &self,
         request: &PullRequest,
         trusted: &Trusted,
-        session: &Session<'_>,
+        session: &mut Session<'_>,
     ) -> Result<RequestPlans, WorkflowError> {
         let (tree, config) = (&self.tree, &trusted.config);
         let (base, stage) = match &request.merged_onto {
