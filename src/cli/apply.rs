@@ -66,6 +66,11 @@ fn report_outcome(
     let left = count(Fate::NotWritten) + count(Fate::Failed);
     let code = exit_code(applied);
     let message = match receipt.outcome {
+        Outcome::Applied if args.is_source_text => {
+            session.print_line(&format!("Recorded {plan}: this job deploys none of its edits."));
+            session.print_line(&format!("Receipt: {shown}"));
+            return Ok(code);
+        }
         Outcome::Applied => {
             let counts = describe_writes(
                 count(Fate::Written),

@@ -7,7 +7,7 @@ use countersign_commands::pull_requests::own_clone::{self, RequestUrl};
 use countersign_commands::{ApproveOutcome, Context};
 use countersign_core::document::statement::Purpose;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_setup::host::{Rerun, rerun_check};
+use countersign_setup::host::{Rerun, rerun_check, start_merged_job};
 use countersign_terminal::session::Session;
 
 pub(super) struct NamedRequest {
@@ -70,7 +70,7 @@ pub(crate) fn start_check(
     } else if outcome.signed.iter().all(|signed| signed.purpose == Purpose::Review) {
         "The job of the next merge records your signature.".to_owned()
     } else {
-        format!("To apply the change, run the job `merged` of {} again.", to_check.request.head)
+        start_merged_job(to_check, address, context)?
     };
     Ok(Some(next))
 }

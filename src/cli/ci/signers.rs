@@ -14,7 +14,7 @@ use countersign_setup::pipeline::is_login;
 use super::event::CiEvent;
 
 /// A large team is not notified as a whole.
-const MAX_MENTIONS: usize = 10;
+pub(super) const MAX_MENTIONS: usize = 10;
 
 /// Whether too few people have approved a plan.
 pub(super) fn lacks_quorum(plan: &ExaminedPlan) -> bool {
@@ -72,7 +72,7 @@ pub(super) fn call_to_sign(demand: &Demand, event: &CiEvent, trusted: &Trusted) 
 }
 
 /// A name is not taken for a login, which could be a stranger's.
-fn mention(person: &Label, requests: &Requests) -> Option<String> {
+pub(super) fn mention(person: &Label, requests: &Requests) -> Option<String> {
     let login = requests.logins.get(person).filter(|login| is_login(login))?;
     Some(format!("@{login}"))
 }
