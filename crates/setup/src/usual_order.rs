@@ -22,6 +22,11 @@ pub(crate) fn usually_before<'c>(environment: &Label, config: &'c Config) -> Vec
     earlier.map(Label::as_str).collect()
 }
 
+/// Whether a word is the name of a stage.
+pub(crate) fn is_usual_environment(word: &str) -> bool {
+    STAGES.iter().any(|names| names.contains(&word))
+}
+
 fn stage_of(environment: &Label) -> Option<usize> {
     let word = environment_in(environment.as_str())?;
     STAGES.iter().position(|names| names.contains(&word.as_str()))

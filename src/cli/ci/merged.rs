@@ -37,7 +37,7 @@ pub(super) fn run(
         }
         Err(error) => JobResult { targets: Vec::new(), error: Some(error) },
     };
-    let outcome = job.outcome(targets, &mut session.workflow())?;
+    let outcome = job.outcome(targets, error.is_some(), &mut session.workflow())?;
     let requests = &step.trusted.config.requests;
     OutcomeComment { outcome: &outcome, error: error.as_ref(), requests }
         .post(job.request_numbers()?, session);

@@ -7,9 +7,10 @@ use countersign_change::request::{
     Authors, RecordedMerges, RequestError, RequestRef, editors, protected_tip,
 };
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::ids::{Digest, Label, ResourceId};
 use countersign_core::trust::quorum::Editors;
 use countersign_gate::{OfflineChecks, Submission, VerifyInputs};
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;
@@ -84,6 +85,10 @@ impl MergeJob<'_> {
         let is_started = succession.recorded.is_some() || succession.open.is_some();
         // A key that was removed since the merge must not sign under the rules before it.
         if is_started && !self.has_newest_rules(merged, session)? {
+            if let (Some(open), Some(mut request)) = (&succession.open, self.ref_of(merged)?) {
+                let removal = tree.removal(&open.directory());
+                request.push_decisions(tree, &[removal], "Withdraw a follow-up")?;
+            }
             succession = self.succession(merged, None)?;
         }
         let current = Digest::of(succession.current(merged.bytes()));
@@ -224,26 +229,43 @@ impl MergeJob<'_> {
         let Self { tree, base, trusted, .. } = *self;
         let repository = tree.repository();
         let (recorded, follow_ups) = (RecordedMerges::read(tree)?, FollowUps::recorded(tree)?);
+        let document = merged.document();
+        let target = (&document.proposal.environment, &document.proposal.target);
+        let is_whole = trusted.config.target(target.0, target.1).is_ok_and(is_indivisible);
+        // The objects that no apply has written, as far back as the search has come.
+        let mut left = Vec::from_iter(document.effect.changes.iter().map(|change| &change.id));
+        // A late decision records a merge again. Its first entry has its place in the history.
+        let mut seen = BTreeSet::new();
+        let merges =
+            Vec::from_iter(recorded.all().iter().filter(|one| seen.insert(&one.entry.last)));
         let mut carried = Vec::new();
-        for earlier in recorded.all().iter().rev().take(MAX_EARLIER_MERGES) {
+        for earlier in merges.into_iter().rev().take(MAX_EARLIER_MERGES) {
             let (start, last) = (earlier.entry.base.parse()?, earlier.entry.last.parse()?);
             if !repository.contains(&last)? || !repository.is_ancestor(&last, base)? {
                 continue;
             }
             let documents = earlier.records.only(|path| path.ends_with(PLAN_FILE)).read(tree)?;
             for plan in documents.into_values().filter_map(|bytes| Plan::open(bytes).ok()) {
-                if !overlaps(&plan, merged, trusted) {
+                let PlanDocument { proposal, effect, .. } = plan.document();
+                let has = |id: &&ResourceId| effect.changes.iter().any(|change| change.id == **id);
+                if (&proposal.environment, &proposal.target) != target
+                    || !(is_whole || left.iter().any(has))
+                {
                     continue;
                 }
                 if is_written_after_merge(plan.document(), &trusted.config)
                     && is_applied(&plan, &follow_ups, trusted, session)
                 {
-                    return Ok(carried);
+                    left.retain(|id| !has(id));
+                    if is_whole || left.is_empty() {
+                        return Ok(carried);
+                    }
+                    continue;
                 }
                 crate::pull_requests::authors::fetch_push_records(tree, session);
                 let authors = Authors::of_merge(repository, &start, &last, trusted)?;
                 let mut found = editors(&authors, |path| tree.is_source(path, &trusted.config));
-                found.named.extend(plan.document().proposal.requested_by.clone());
+                found.named.extend(proposal.requested_by.clone());
                 carried.push(found);
             }
         }
@@ -257,15 +279,6 @@ pub(super) fn has_ended(outcome: Outcome) -> bool {
         Outcome::Applied | Outcome::NotReady | Outcome::RolledBack | Outcome::Abandoned => true,
         Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => false,
     }
-}
-
-fn overlaps(plan: &Plan, other: &Plan, trusted: &Trusted) -> bool {
-    let (plan, other) = (plan.document(), other.document());
-    let (environment, target) = (&plan.proposal.environment, &plan.proposal.target);
-    let mut objects = plan.effect.changes.iter().map(|change| &change.id);
-    (environment, target) == (&other.proposal.environment, &other.proposal.target)
-        && (trusted.config.target(environment, target).is_ok_and(is_indivisible)
-            || objects.any(|id| other.effect.changes.iter().any(|change| change.id == *id)))
 }
 
 /// Derives a follow-up again, and has the gate check it.

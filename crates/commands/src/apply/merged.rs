@@ -205,6 +205,7 @@ impl MergeJob<'_> {
     pub fn outcome(
         &self,
         mut targets: Vec<TargetOutcome>,
+        has_failed: bool,
         session: &mut Session<'_>,
     ) -> Result<MergeOutcome, WorkflowError> {
         let masker = masker::for_context(session);
@@ -214,6 +215,10 @@ impl MergeJob<'_> {
             }
         }
         let outcome = MergeOutcome { commit: self.head()?.to_string(), targets };
+        // A job that has failed before it got to the plans knows less than the earlier note.
+        if has_failed && !outcome.targets.iter().any(TargetOutcome::is_open) {
+            return Ok(outcome);
+        }
         for mut request in self.refs()? {
             if let Err(error) = outcome.store(&mut request, self.tree) {
                 session.warn(&format!("The ref of the pull request lacks this outcome: {error}"));

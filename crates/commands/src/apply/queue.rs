@@ -248,7 +248,7 @@ impl ReadyPlan {
                 hint
             }
             Offer::LeftToOtherJob => {
-                "the job `follow-up` plans what is left, and asks for signatures".to_owned()
+                "the job `follow-up` plans what is left, and asks for signatures; on GitLab, retry that job if it has run before".to_owned()
             }
         };
         Setback { error: stale.without_hints().hint(hint), outcome, retry: Retry::AfterFollowUp }

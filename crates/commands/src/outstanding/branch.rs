@@ -7,11 +7,14 @@ use countersign_core::document::ids::Digest;
 use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::beside::MergeEntry;
 use countersign_verify::records::{CHANGE_FILE, PLAN_FILE, PLANS};
 
+use super::FollowUps;
 use crate::Session;
+use crate::pull_requests::merged_records::remaining_refs;
 use crate::session::checkout;
 
 /// The protected branch and its records, as they were last fetched.
@@ -79,6 +82,27 @@ impl ProtectedBranch {
         let path = format!("{}{path}", self.tree.prefix());
         let bytes = self.tree.repository().file(&merge.last, &path, u64::MAX)?.map(crlf_to_lf);
         Ok(bytes.is_some_and(|bytes| Digest::of(&bytes) == digest).then_some(merge))
+    }
+
+    /// The merge that has this plan as a follow-up, in its records or in its ref.
+    ///
+    /// # Errors
+    /// Git fails.
+    pub(super) fn merge_followed_by(
+        &self,
+        plan: &Plan,
+        trusted: &Trusted,
+    ) -> Result<Option<Merge>, WorkflowError> {
+        let recorded = FollowUps::recorded(&self.tree)?;
+        let refs = remaining_refs(&self.tree, &self.recorded, &self.tip)?;
+        let in_refs = refs.iter().map(|(request, _)| recorded.with_ref(request));
+        let name = plan.document().proposal.name.as_str();
+        let mut places = [recorded.clone()].into_iter().chain(in_refs);
+        let Some(follow_up) = places.find_map(|place| place.read(name, trusted)) else {
+            return Ok(None);
+        };
+        let merge = self.recorded.ending_at(&follow_up.entry.commit.parse()?);
+        Ok(merge.map(|merge| Merge::of_entry(&merge.entry)).transpose()?)
     }
 
     /// The last commit up to `head` that has written the document in a directory of `plans/`.

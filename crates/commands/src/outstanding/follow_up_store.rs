@@ -108,7 +108,7 @@ impl FollowUps {
     }
 
     /// A ref adds only decisions to what is recorded.
-    fn read(&self, name: &str, trusted: &Trusted) -> Option<FollowUp> {
+    pub(super) fn read(&self, name: &str, trusted: &Trusted) -> Option<FollowUp> {
         let mut blobs = self.in_refs.get(name).cloned().unwrap_or_default();
         blobs.extend(self.recorded.get(name).cloned().unwrap_or_default());
         blobs.get(ENTRY_FILE)?;

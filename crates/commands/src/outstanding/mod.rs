@@ -185,7 +185,11 @@ impl ProtectedBranch {
         if !is_written_after_merge(plan.document(), &trusted.config) {
             return Ok(());
         }
-        let Some(merge) = self.merge_of(plan)? else { return Ok(()) };
+        let merge = match self.merge_of(plan)? {
+            Some(merge) => Some(merge),
+            None => self.merge_followed_by(plan, trusted)?,
+        };
+        let Some(merge) = merge else { return Ok(()) };
         self.supersession(plan.document(), &merge, trusted, session)?
             .refuse(plan.document(), &merge)
     }

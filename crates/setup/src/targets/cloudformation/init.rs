@@ -143,6 +143,9 @@ impl DiscoveredTarget for DiscoveredAccount {
             let with = parameters.as_ref().map(|file| format!(" with {file}")).unwrap_or_default();
             lines.push(format!("{name} is deployed from {template}{with}"));
         }
+        if self.stacks.is_empty() {
+            lines.push("other stacks are out of scope; each needs a target of its own".to_owned());
+        }
         let lines = Vec::from_iter(lines.iter().map(|line| sanitize::sanitize_prose(line)));
         lines.join(&format!("\n{:20}", ""))
     }

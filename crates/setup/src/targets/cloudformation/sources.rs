@@ -5,6 +5,8 @@ use countersign_core::document::ids::Label;
 use countersign_manifest::kustomization::split;
 use countersign_render::discovery::repository::RepositoryFiles;
 
+use crate::usual_order::is_usual_environment;
+
 const EXTENSIONS: [&str; 4] = ["json", "template", "yaml", "yml"];
 
 /// A stack with its files, by their paths in the project.
@@ -69,19 +71,29 @@ impl StackFiles {
         stacks
     }
 
-    /// The one file that is named after a template, and among several also after the environment.
+    /// The one file that is named after a template, and among several also after the environment. A file
+    /// that is named after another environment never fits.
     fn parameters_of(&self, template: &str, environment: &Label) -> Option<String> {
+        let names_environment = |path: &str| words(path).any(|word| word == environment.as_str());
         let mut fitting = self.parameters.clone();
+        fitting.retain(|path| names_environment(path) || !words(path).any(is_usual_environment));
         if self.templates.len() > 1 {
-            fitting.retain(|path| path.contains(template));
+            // `shop-data.json` has `shop` in its name, and belongs to the template `shop-data`.
+            let names = Vec::from_iter(self.templates.iter().map(|(path, _)| name_of(path)));
+            fitting.retain(|path| {
+                let named = names.iter().filter(|name| path.contains(**name));
+                named.max_by_key(|name| name.len()) == Some(&template)
+            });
         }
         if fitting.len() > 1 {
-            let is_separator = |letter: char| !letter.is_ascii_alphanumeric();
-            fitting
-                .retain(|path| path.split(is_separator).any(|word| word == environment.as_str()));
+            fitting.retain(|path| names_environment(path));
         }
         fitting.pop().filter(|_| fitting.is_empty())
     }
+}
+
+fn words(path: &str) -> impl Iterator<Item = &str> {
+    path.split(|letter: char| !letter.is_ascii_alphanumeric())
 }
 
 /// `shop` for `shop.yaml`, `shop.cfn.yaml` and `shop/template.yaml`.
@@ -100,4 +112,23 @@ fn capabilities_of(template: &str) -> Vec<&'static str> {
         needed.push("CAPABILITY_AUTO_EXPAND");
     }
     needed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stack_gets_no_parameters_of_another_stack_or_environment() {
+        let files = StackFiles {
+            templates: ["shop.yaml", "shop-data.yaml"].map(|path| (path.into(), Vec::new())).into(),
+            parameters: ["shop.staging.json", "shop-data.prod.json"].map(String::from).into(),
+        };
+        let find = |template, environment: &str| {
+            files.parameters_of(template, &environment.parse().unwrap())
+        };
+        assert_eq!(find("shop", "prod"), None);
+        assert_eq!(find("shop", "staging").unwrap(), "shop.staging.json");
+        assert_eq!(find("shop-data", "prod").unwrap(), "shop-data.prod.json");
+    }
 }

@@ -25,7 +25,8 @@ permissions: {}
 #end
 #if !published
 # GitHub cancels a run that waits here when the next one comes. That one then applies both merges.
-concurrency: countersign-merged
+# A run for a named commit applies only that one, so it has a group of its own. The ledger has the locks.
+concurrency: countersign-merged${{ inputs.commit }}
 
 #end
 jobs:

@@ -128,6 +128,9 @@ printf %s "$request" | variable COUNTERSIGN_REQUEST_TOKEN '*' false
 printf %s "$ledger" | for_applier variable COUNTERSIGN_LEDGER_TOKEN apply true
 [ ! -f "$keys/ci-applier" ] || line <"$keys/ci-applier" | for_applier variable COUNTERSIGN_APPLIER_KEY apply true
 #if published
+#if refs
+[ ! -f "$keys/ci-planner" ] || line <"$keys/ci-planner" | for_applier variable COUNTERSIGN_PLANNER_KEY apply true
+#end
 #if masking
 [ ! -f "$keys/ci-applier" ] || for_applier variable COUNTERSIGN_MASKING_KEY apply true <@MASKING_KEY@
 #end
