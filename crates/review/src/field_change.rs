@@ -64,14 +64,17 @@ impl FieldView {
 
     /// Whether it is about an image, a command, a permission, a port or storage. Those are never folded.
     pub(super) fn is_essential(&self) -> bool {
-        const NAMES: [&str; 9] = [
+        const NAMES: [&str; 12] = [
             "args",
             "command",
             "image",
+            "images",
+            "port",
             "ports",
             "rules",
             "storage",
             "subjects",
+            "targetPort",
             "volumeMounts",
             "volumes",
         ];

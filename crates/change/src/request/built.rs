@@ -185,7 +185,10 @@ impl ChangeSet {
     /// takes its word for them. Nothing is confirmed or refuted for a target that was not built.
     pub fn confirms_secrets_of(&self, plan: &PlanDocument) -> bool {
         let name = (plan.proposal.environment.clone(), plan.proposal.target.clone());
-        let own = self.built.get(&name).filter(|built| built.skipped_inputs.is_none());
+        if self.skipped_inputs(&name).is_some() {
+            return true;
+        }
+        let own = self.built.get(&name);
         let of_entry_points = self.new_entry_points.iter().map(|new| &new.built);
         let builds = Vec::from_iter(own.into_iter().chain(of_entry_points));
         let is_found =

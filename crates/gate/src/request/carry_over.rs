@@ -2,6 +2,7 @@
 //! verifier proves that the signed diffs still fit; this checks that the objects are no riskier.
 
 use countersign_change::request::{ChangeSet, ProposalMetadata};
+use countersign_plan::built::records::is_unbinding;
 use countersign_plan::{Plan, rebase};
 use countersign_project::trusted::Trusted;
 
@@ -27,10 +28,11 @@ pub(super) fn refusal(
     let names = ProposalMetadata::from_proposal(&document.proposal);
     let target = (names.environment.clone(), names.target.clone());
     let mut edits = changes.edits(&trusted.config, &|name| *name == target).ok()?.pop()?;
-    let planned = document.effect.files();
+    let mut planned = document.effect.files().to_vec();
+    planned.retain(|file| !is_unbinding(file));
     edits.files.retain(|file| planned.iter().any(|own| own.path == file.path));
     let is_same = edits.files.len() == planned.len()
-        && std::iter::zip(planned, &edits.files).all(|(own, now)| rebase::is_same_edit(own, now));
+        && std::iter::zip(&planned, &edits.files).all(|(own, now)| rebase::is_same_edit(own, now));
     if !is_same || edits.files == planned {
         return None;
     }

@@ -12,7 +12,7 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::{kustomization, object};
-use countersign_plan::built::records::{Record, is_unbinding_file};
+use countersign_plan::built::records::{Record, is_unbinding};
 use countersign_plan::{Plan, rebase};
 use countersign_project::config::Config;
 use countersign_project::secrets::manifest_files;
@@ -206,7 +206,7 @@ fn candidate<'p>(
         .effect
         .files()
         .iter()
-        .filter(|file| !(built && is_unbinding_file(&file.path)))
+        .filter(|file| !(built && is_unbinding(file)))
         .map(|file| (format!("{prefix}{}", file.path), file))
         .collect_map();
     let as_planned = |(path, planned): &(&String, &&FileChange)| {

@@ -1,9 +1,12 @@
 //! The objects by which a build describes itself. No cluster has them.
 
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::Limits;
 use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Certainty, Class, Flag};
+use countersign_manifest::document::effect::{Certainty, Class, FileChange, Flag};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::read::{self, Document};
 use countersign_risk::objects::assessment::{Assessment, ChangeView};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -25,7 +28,7 @@ pub enum Record {
     BuildInputs,
     /// Binds what an application downloads.
     RemoteSources,
-    /// Only in plans of earlier releases: see [`is_unbinding_file`].
+    /// Only in plans of earlier releases: see [`is_unbinding`].
     UnusedValues,
 }
 
@@ -45,7 +48,20 @@ impl Record {
 
 /// Whether a built file is an `UnusedValues`. It lists ignored values of a chart for a warning, and binds
 /// nothing. No build makes one, so it is left out where a plan or the ledger is compared with a build.
-pub fn is_unbinding_file(path: &str) -> bool {
+pub fn is_unbinding(file: &FileChange) -> bool {
+    let is_record = |document: &Document| {
+        let resource = ResourceRef::from_object(&document.value);
+        resource.is_some_and(|resource| Record::of(&resource.id()) == Some(Record::UnusedValues))
+    };
+    // Nothing confirms such a file, so it must not have objects that a review or a risk rule believes.
+    is_unbinding_path(&file.path)
+        && file.before.iter().chain(&file.after).all(|text| {
+            read::documents(text, &Limits::default()).is_ok_and(|all| all.iter().all(is_record))
+        })
+}
+
+/// Whether a path is that of such a file.
+pub fn is_unbinding_path(path: &str) -> bool {
     path.starts_with("_cluster/unusedvalues.countersign.invalid-")
 }
 

@@ -254,8 +254,7 @@ pub(super) fn new_version(diffs: &[FileDiff]) -> Option<&str> {
             .filter_map(|value| value.split(['"', '\'', ' ', '@']).find(|part| !part.is_empty()))
             .collect()
     });
-    let mut added = new.difference(&old).copied();
-    let version = added.next().filter(|_| !old.is_empty() && added.next().is_none())?;
+    let version = new.difference(&old).next().filter(|_| !old.is_empty() && new.len() == 1)?;
     is_version_or_size(version).then_some(version)
 }
 

@@ -8,7 +8,7 @@ use countersign_gate::observe::{DriftInput, ObserveError, Preview, TargetError};
 use countersign_ledger::applied::Drift;
 use countersign_manifest::document::effect::{FileChange, Renderer};
 use countersign_manifest::document::proposal::Proposal;
-use countersign_plan::built::records::is_unbinding_file;
+use countersign_plan::built::records::{is_unbinding, is_unbinding_path};
 use countersign_plan::check::Observed;
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::secrets::manifest_files;
@@ -78,7 +78,7 @@ impl RenderedDirectory<'_> {
     /// Whether a built file has its old contents or, with `may_be_changed`, its new ones.
     pub fn is_expected(&self, file: &FileChange, may_be_changed: bool) -> bool {
         let built = self.built.files.get(&file.path).map(String::as_bytes);
-        is_unbinding_file(&file.path) || manifest_files::is_expected(file, built, may_be_changed)
+        is_unbinding(file) || manifest_files::is_expected(file, built, may_be_changed)
     }
 
     /// The built files as they were before `edits`.
@@ -129,7 +129,7 @@ impl Preview for RenderedDirectory<'_> {
             |path: &str| Ok(self.built.files.get(path).map(|text| text.clone().into_bytes()));
         let mut drift = applied::compare_files(self.target, input.record, read)?;
         // A plan has this record only if no object changes, so later plans leave it behind.
-        drift.items.retain(|item| item.key != BUILD_INPUTS_FILE && !is_unbinding_file(&item.key));
+        drift.items.retain(|item| item.key != BUILD_INPUTS_FILE && !is_unbinding_path(&item.key));
         Ok(drift)
     }
 
