@@ -78,7 +78,7 @@ fn a_lost_permission_needs_people_at_any_class() {
 
 fn with_limits_and_probes() -> String {
     deployment("cart")
-        + "        resources: {limits: {memory: 256Mi, example.com/gpu: 1}, requests: {memory: 64Mi}}
+        + "        resources: {limits: {cpu: 100m, memory: 256Mi, example.com/gpu: 1}, requests: {memory: 64Mi}}
         livenessProbe: {httpGet: {path: /live, port: 80}, timeoutSeconds: 2}
         readinessProbe: {httpGet: {path: /ready, port: 80}, initialDelaySeconds: 5}\n"
 }
@@ -93,6 +93,8 @@ fn only_a_higher_limit_and_a_more_lenient_probe_are_known() {
         ("s/256Mi/1Gi/", true),
         ("s/timeoutSeconds: 2/timeoutSeconds: 5, failureThreshold: 6/", true),
         ("s/DelaySeconds: 5/DelaySeconds: 30/", true),
+        ("s/100m/200m/", true),
+        ("s/100m/100/", false),
         ("s/256Mi/200Mi/", false),
         ("s/memory: 256Mi, //", false),
         ("s/256Mi/1Gi/; s/64Mi/1Gi/", false),

@@ -100,6 +100,9 @@ impl ListedDecision {
             DecisionState::KeyRevoked => {
                 format!("{person} rejected this pull request, and that signature is revoked since")
             }
+            DecisionState::Invalid(why) if self.person.is_none() => {
+                format!("A decision by {person} does not count, because {why}")
+            }
             DecisionState::Invalid(why) => format!("{subject} does not count, because {why}"),
         }
     }
@@ -172,6 +175,7 @@ pub(super) fn list(
 fn is_same_entry(first: &ListedDecision, second: &ListedDecision) -> bool {
     (&first.person, first.decision) == (&second.person, second.decision)
         && (first.decision == Decision::Approve || first.reason == second.reason)
+        && first.is_lapsed_rejection() == second.is_lapsed_rejection()
 }
 
 fn of_plan(

@@ -61,7 +61,8 @@ impl<'t> EarlierDecisions<'t> {
         let Some(tip) = &beside.commit else { return Self::none(tree) };
         let all = tree.repository().commits(tip).unwrap_or_default();
         let commits = Commit::first_parents(&all, tip);
-        Self { tree, decisions: find(tree, &commits, trusted).unwrap_or_default() }
+        let subject = request_subject(&trusted.config.name, beside.id.as_str());
+        Self { tree, decisions: find(tree, &commits, Some(subject), trusted).unwrap_or_default() }
     }
 
     /// Reads the commits of a pull request that has its records on its branch.
@@ -75,7 +76,7 @@ impl<'t> EarlierDecisions<'t> {
         let oldest_first = all.iter().rev().map(|authored| &authored.commit);
         // A merge of the protected branch brings the decisions of other pull requests.
         let commits = Vec::from_iter(oldest_first.filter(|commit| commit.parents.len() == 1));
-        Self { tree, decisions: find(tree, &commits, trusted).unwrap_or_default() }
+        Self { tree, decisions: find(tree, &commits, None, trusted).unwrap_or_default() }
     }
 
     pub(super) fn all(&self) -> &[EarlierDecision] {
@@ -123,10 +124,12 @@ impl<'t> EarlierDecisions<'t> {
     }
 }
 
-/// The decisions that these commits, oldest first, add and then leave behind.
+/// The decisions that these commits, oldest first, add and then leave behind. `request` is what a
+/// rejection of this whole pull request signs.
 fn find(
     tree: &WorkTree,
     commits: &[&Commit],
+    request: Option<Digest>,
     trusted: &Trusted,
 ) -> Result<Vec<EarlierDecision>, RequestError> {
     let pathspecs = [PLANS, REQUESTS].map(|folder| format!(":(literal){}{folder}", tree.prefix()));
@@ -150,8 +153,7 @@ fn find(
             let Ok(signed) = read_for_audit(&file, &trusted.root) else { continue };
             let place =
                 split_plan_path(&file.name).map(|(name, _)| (commit.clone(), name.to_owned()));
-            let request = file.name.split('/').nth(1).unwrap_or_default();
-            if place.is_some() || signed.plan == request_subject(&trusted.config.name, request) {
+            if place.is_some() || Some(signed.plan) == request {
                 let is_authentic = authenticate(&file, signed.plan, &trusted.root).is_ok();
                 let (subject, statement) = (signed.plan, signed.predicate);
                 decisions.push(EarlierDecision { statement, subject, is_authentic, place });

@@ -13,7 +13,7 @@ const SHARED_RESOURCES: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
 /// A pod gets no traffic before its first readiness or startup probe, so a longer wait can be an outage.
 const MAX_SECONDS_UNTIL_READY: u64 = 300;
 
-/// Whether the edit of this field of a container can stop no pod that ran before.
+/// Whether the edit of this field of a container only gives its pods more room or more time.
 pub(super) fn is_relaxed(container: &ContainerEdit<'_>, field: &str) -> bool {
     let Some((before, after)) = container.before.get(field).zip(container.after.get(field)) else {
         return false;
@@ -33,9 +33,15 @@ fn has_only_higher_limits(before: &Value, after: &Value) -> bool {
     let is_higher = |name: &&str| {
         let [old, new] =
             [before, after].map(|resources| quantity_in_nanos(resources.get("limits")?.get(name)?));
+        let Some((old, new)) = old.zip(new) else { return false };
+        // Without a request, the limit is what a node must have free. A large step may fit no node.
+        let has_request =
+            after.get("requests").is_some_and(|requests| requests.get(name).is_some());
         // A limit of zero is no limit.
         SHARED_RESOURCES.contains(name)
-            && old.zip(new).is_some_and(|(old, new)| 0 < old && old <= new)
+            && 0 < old
+            && old <= new
+            && (has_request || new - old <= old)
     };
     differing(before, after, "").into_iter().eq(["limits"])
         && !limits.is_empty()
