@@ -1,7 +1,7 @@
 //! Approvers learn why they sign, what has become of each decision, and what has changed since their own.
 
 use super::exceptions::{Office, deployment};
-use super::team::{Team, config_map};
+use super::team::{MODULE, Team, config_map};
 use super::unsigned::with_sign_from;
 
 /// `sign PERSON` approves the pull request of the current branch.
@@ -104,6 +104,18 @@ fn under_sign_from_the_verdict_names_the_change_that_needs_people() {
         assert!(!text.contains("RULE-CHANGE** in"), "{text}");
         team.says("git clean -qfd; cs status --requests", 0, reason);
     }
+}
+
+#[test]
+fn an_environment_that_cannot_be_shown_unchanged_is_named() {
+    let team = with_sign_from("prod staging");
+    let module =
+        format!("mkdir infra; touch infra/main.tf; printf '\\n{MODULE}' >> countersign.toml");
+    super::signed_sources::rewrite_rules(&team, &module);
+    // The overlay of prod overrides the tag.
+    team.says("sed -i s/web:1.0/web:1.1/ base/web.yaml; check", 11, "");
+    let reason = "base/web.yaml also concerns prod, where its effect on target infra is unknown";
+    assert!(comment(&team).contains(reason), "{}", comment(&team));
 }
 
 #[test]

@@ -196,7 +196,10 @@ fn danger(
         return Some((ReasonKind::Configuration, text));
     }
     if effect.has_flag(Flag::EffectUnknown) {
-        let text = format!("its effect on {} in {environment} is unknown", proposal.target);
+        let target = &proposal.target;
+        let text = format!(
+            "what it changes in target {target} of {environment} could not all be built or planned"
+        );
         return Some((ReasonKind::UnknownEffect, text));
     }
     let mut lost = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
@@ -238,12 +241,8 @@ fn lack_of_exemption(
     let config = &facts.trusted.config;
     let has_sign_from = config.sign_from(environment).is_some();
     let has_rules = !facts.trusted.standing.is_empty();
-    if has_sign_from && !plan.document().effect.target.is_edits() {
-        if let Some(obstacle) = obstacle_to_sign_from(plan, config) {
-            return (ReasonKind::NotBelowSignFrom, format!("in {environment}, {obstacle}"));
-        }
-    } else if has_sign_from && let Some(path) = unexplained_file(plan, facts) {
-        return (ReasonKind::UnexplainedFile, format!("the effect of editing {path} is unknown"));
+    if has_sign_from && let Some(obstacle) = obstacle(plan, environment, facts) {
+        return obstacle;
     }
     if (has_sign_from || has_rules) && !facts.lapsed_rejections.is_empty() {
         let text = "it was rejected with a key that no longer counts";
@@ -261,14 +260,48 @@ fn lack_of_exemption(
     (ReasonKind::NoExemption, text)
 }
 
-/// A file of a plan of other files that no target of the pull request reads.
-fn unexplained_file<'p>(plan: &'p Plan, facts: &RequestFacts<'_>) -> Option<&'p String> {
+/// What keeps a plan from passing under the `sign-from` of its environment, as far as the plans show that.
+fn obstacle(
+    plan: &Plan,
+    environment: &Label,
+    facts: &RequestFacts<'_>,
+) -> Option<(ReasonKind, String)> {
+    let effect = &plan.document().effect;
+    if effect.target.is_edits() {
+        return Some((ReasonKind::UnexplainedFile, unexplained_file(plan, environment, facts)?));
+    }
+    let text = match effect.changes.iter().find(|change| !change.replace_paths.is_empty()) {
+        Some(change) => format!("it replaces {} in {environment}", display_id(&change.id)),
+        None => {
+            format!("in {environment}, {}", obstacle_to_sign_from(plan, &facts.trusted.config)?)
+        }
+    };
+    Some((ReasonKind::NotBelowSignFrom, text))
+}
+
+/// Names a file of a plan of other files whose effect no other plan tells.
+fn unexplained_file(plan: &Plan, environment: &Label, facts: &RequestFacts<'_>) -> Option<String> {
     let documents = facts.plans.iter().map(|checks| checks.plan().document());
     let of_targets = documents.filter(|document| !document.effect.target.is_edits());
     let read: BTreeSet<&String> =
         of_targets.flat_map(|document| &document.proposal.sources).map(|edit| &edit.path).collect();
-    let mut paths = plan.document().proposal.sources.iter().map(|edit| &edit.path);
-    paths.find(|path| !read.contains(path))
+    let edits = &plan.document().proposal.sources;
+    if let Some(edit) = edits.iter().find(|edit| !read.contains(&edit.path)) {
+        return Some(format!("the effect of editing {} is unknown", edit.path));
+    }
+    // Only an environment that has nothing but manifests can be shown to stay as it is.
+    let mut targets = facts.trusted.config.environments.get(environment)?.targets.iter();
+    let (name, _) = targets.find(|(_, target)| {
+        (target.as_directory().is_none() && target.as_cluster().is_none())
+            || target.render_command().is_some()
+    })?;
+    let path = match plan.as_change() {
+        Some(change) => change.content().environments.get(environment)?.other_paths.first()?,
+        None => &edits.first()?.path,
+    };
+    Some(format!(
+        "{path} also concerns {environment}, where its effect on target {name} is unknown"
+    ))
 }
 
 #[cfg(test)]
