@@ -9,7 +9,8 @@ use crate::records::{CHANGE_FILE, is_decision, split_plan_path};
 
 /// A merge commit whose first parent may belong to a pull request.
 pub(super) struct Fork<'f> {
-    pub(super) commit: &'f str,
+    /// Its second parent with those first parents that its first parent lacks.
+    pub(super) brought: &'f [&'f str],
     /// The commits with one parent that only its first parent leads to, oldest first.
     pub(super) skipped: &'f [&'f str],
     /// The commits of the line that follow it up to the next merge commit, oldest first.
@@ -44,12 +45,10 @@ impl Fork<'_> {
             }
             break;
         }
-        // One pull request has one change, and the branch may have had many.
-        signs(&own) && {
-            let brought = reader.plan_files(self.commit);
-            let signed = directories(&brought, is_decision);
-            signed.iter().filter(|name| name.ends_with(NAME_SUFFIX)).count() > 1
-        }
+        // One pull request has one change. The branch may have had many, and deleted them since.
+        let theirs = Vec::from_iter(self.brought.iter().flat_map(|id| reader.plan_files(id)));
+        let signed = directories(&theirs, is_decision);
+        signs(&own) && signed.iter().filter(|name| name.ends_with(NAME_SUFFIX)).count() > 1
     }
 }
 

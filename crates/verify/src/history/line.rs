@@ -155,7 +155,10 @@ fn follow<'g>(
             let later = line.commits.iter().rev().take(MAX_COMMITS_PER_MERGE).copied();
             let later = Vec::from_iter(later.take_while(has_one_parent));
             let skipped = Vec::from_iter(skipped.into_iter().rev().filter(has_one_parent));
-            let fork = Fork { commit, skipped: &skipped, later: &later };
+            let is_new = |id: &&str| path_between(graph, &ranks, first, id).is_empty();
+            let side = first_parents(graph, second).take(MAX_COMMITS_PER_MERGE);
+            let brought = Vec::from_iter(side.take_while(|id| *id != first && is_new(id)));
+            let fork = Fork { brought: &brought, skipped: &skipped, later: &later };
             if !skipped.is_empty() && fork.is_likely(reader) && fork.may_skip(reader) {
                 line.guessed.insert(commit);
                 next = Some(second);
