@@ -4,11 +4,12 @@ use countersign_change::proposal::is_template;
 use countersign_change::request::{ChangeSet, WorkTree};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::root_module::OUTPUT;
-use countersign_project::config::{Config, Target};
+use countersign_project::config::Config;
 use countersign_project::trusted::Trusted;
 
 use crate::Session;
 use crate::check::PullRequestCheck;
+use crate::targets::kinds::deploys_templates;
 use crate::targets::order::{ApplyOrder, target_name};
 
 const TEMPLATE_EXTENSIONS: [&str; 4] = [".json", ".template", ".yaml", ".yml"];
@@ -63,7 +64,7 @@ fn planned_afterwards(
 
 /// The edited templates that are the `source` of no stack, if the project applies stacks at all.
 fn unapplied_templates(changes: &ChangeSet, tree: &WorkTree, config: &Config) -> Vec<String> {
-    if !config.all_targets().any(|(.., target)| matches!(target, Target::Cloudformation(_))) {
+    if !config.all_targets().any(|(.., target)| deploys_templates(target)) {
         return Vec::new();
     }
     let mut notices = Vec::new();

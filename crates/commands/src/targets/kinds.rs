@@ -211,3 +211,8 @@ fn module<'a>(
 ) -> Box<dyn Connection + 'a> {
     Box::new(UnreachableTarget("this program was built without `opentofu`".to_owned()))
 }
+
+/// Whether a target deploys CloudFormation templates.
+pub(crate) fn deploys_templates(target: &Target) -> bool {
+    matches!(target, Target::Cloudformation(_))
+}
