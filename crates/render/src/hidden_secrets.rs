@@ -75,3 +75,44 @@ pub(crate) fn compare(before: &Manifests, after: &Manifests) -> Vec<ComparedSecr
     }
     compared
 }
+
+#[cfg(test)]
+mod tests {
+    use countersign_manifest::emit;
+    use serde_json::json;
+
+    use super::*;
+    use crate::gitops::make_plannable;
+
+    fn build(label: &str, data: &Value) -> Manifests {
+        let metadata = json!({"name": "login", "labels": {"team": label}});
+        let mut secret =
+            json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data});
+        let secrets = Vec::from_iter(make_plannable(&mut secret));
+        Manifests {
+            files: [("a.yaml".to_owned(), emit::document(&secret))].into(),
+            secrets,
+            ..Manifests::default()
+        }
+    }
+
+    #[test]
+    fn only_a_label_or_a_value_that_stays_random_is_no_change_of_the_values() {
+        let data = |user: &str, seed: &str| json!({"user": user, "seed": seed});
+        let before = build("a", &data("one", "unknown--varies-0a"));
+        for (after, values_differ) in [
+            (data("one", "unknown--varies-0a"), false),
+            (data("one", "unknown--varies-0b"), false),
+            (data("two", "unknown--varies-0a"), true),
+            (data("one", "chosen"), true),
+            (data("unknown--varies-0a", "one"), true),
+        ] {
+            let compared = compare(&before, &build("b", &after));
+            assert_eq!(
+                compared.first().map(|secret| secret.values_differ),
+                Some(values_differ),
+                "{after}"
+            );
+        }
+    }
+}

@@ -178,6 +178,9 @@ impl Report<'_> {
                 gaps.push(Gap { lead: "Not built", details, advice: "" });
             }
         }
+        for details in self.diff.warnings.iter().take(MAX_LISTED).cloned() {
+            gaps.push(Gap { lead: "WARNING", details, advice: "" });
+        }
         let not_understood_advice = if suggested_options.is_some() || self.rules.has_typed_command()
         {
             ""
@@ -215,8 +218,9 @@ impl Report<'_> {
         let diff = self.diff;
         let failures: Vec<_> =
             diff.failures.iter().map(|error| error.clone().masked(masker)).collect();
-        let notes: Vec<_> =
-            diff.build_notes.iter().map(|note| masker.mask_message(note).to_string()).collect();
+        let masked = |texts: &BTreeSet<String>| {
+            Vec::from_iter(texts.iter().map(|text| masker.mask_message(text).to_string()))
+        };
         let mut reviews: Vec<_> = pages.iter().map(countersign_review::json).collect();
         reviews.extend(
             diff.of_not_understood.iter().map(|draft| countersign_review::json(&draft.page())),
@@ -229,7 +233,8 @@ impl Report<'_> {
             "denied": diff.is_denied(),
             "reviews": reviews,
             "errors": failures,
-            "notBuilt": notes,
+            "warnings": masked(&diff.warnings),
+            "notBuilt": masked(&diff.build_notes),
             "notDownloaded": diff.missing_downloads,
             "notExamined": diff.not_examined,
             "modulesNotRun": diff.modules,

@@ -246,6 +246,42 @@ fn a_policy_that_is_computed_later_is_judged_by_what_its_statements_gain() {
 }
 
 #[test]
+fn an_unknown_principal_in_a_computed_policy_adds_no_flag_that_would_make_a_plan_stale() {
+    let flags = |principal: Option<Value>| {
+        let mut policy =
+            change("aws_sqs_queue_policy", "create", json!(null), json!({"queue_url": "a"}));
+        policy["change"]["after_unknown"] = json!({"policy": true});
+        let mut changes = vec![policy];
+        if let Some(principal) = principal {
+            let principals = json!([{"type": "AWS", "identifiers": [principal]}]);
+            let statement = json!({"actions": ["sqs:SendMessage"], "resources": [null], "principals": principals});
+            let mut document = change(
+                "aws_iam_policy_document",
+                "read",
+                json!(null),
+                json!({"statement": [statement]}),
+            );
+            document["address"] = json!("data.aws_iam_policy_document.main");
+            document["mode"] = json!("data");
+            changes.push(document);
+        }
+        let mut plan = plan_of(&changes);
+        let expressions =
+            json!({"policy": {"references": ["data.aws_iam_policy_document.main.json"]}});
+        let resource = json!({"address": "aws_sqs_queue_policy.main", "expressions": expressions});
+        plan["configuration"] = json!({"root_module": {"resources": [resource]}});
+        let run =
+            Shop::bare().fed(&["diff", "-", "-o", "json"], plan.to_string().as_bytes()).exits(0);
+        let diff: Value = serde_json::from_str(&run.stdout).unwrap();
+        let mut changes = diff["reviews"][0]["changes"].as_array().unwrap().iter();
+        changes.find(|change| change["id"].to_string().contains("queue_policy")).unwrap()["flags"]
+            .clone()
+    };
+    assert_eq!(flags(Some(json!(null))), flags(None));
+    assert!(flags(Some(json!("*"))).to_string().contains("exposure"));
+}
+
+#[test]
 fn the_guide_shows_changes_as_policies_get_them() {
     let guide = include_str!("../../../docs/guides/write-a-policy.md");
     let blocks = guide.split("```json\n").skip(1).map(|rest| rest.split("```").next().unwrap());

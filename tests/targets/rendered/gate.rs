@@ -1,9 +1,16 @@
 //! In any repository layout, a pull request that changes rendered output needs an approved plan.
 //! Unrelated files block nothing.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
 
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::statement::Statement;
+use countersign_core::trust::envelope::{Envelope, seal};
+use countersign_core::trust::sign::Sign as _;
+use countersign_manifest::document::effect::ComparedSecret;
+use countersign_manifest::document::planner::PlannerPredicate;
+use countersign_plan::Plan;
 
 use super::{BASE, FILES, OVERLAY, PROD, WEB, shop};
 use crate::support::git::git;
@@ -216,4 +223,30 @@ fn a_fork_is_built_once_somebody_has_read_its_commit() {
     request(&[]).assert_message(Code::NotApplyable, "which comes from a fork");
     request(&["--allow", base.trim()]).assert_message(Code::NotApplyable, "--allow names");
     request(&["--allow", head.trim()]).assert_code(Code::Ok);
+}
+
+#[test]
+fn a_plan_that_lies_about_the_values_of_a_secret_is_refused() {
+    let shop = shop(PROD, &FILES);
+    shop.project.edit("base/web.yaml", "web:1", "web:2");
+    plan(&shop).assert_code(Code::Ok);
+    let file = |name: &str| shop.project.file(&format!("plans/{NAME}/{name}"));
+    let lie = ComparedSecret {
+        before: "a".repeat(64),
+        after: "b".repeat(64),
+        values_differ: false,
+        varying_keys: BTreeSet::new(),
+    };
+    let honest = Plan::open(std::fs::read(file("plan.json")).unwrap()).unwrap();
+    let forged = honest.with_findings(Vec::new(), Vec::new(), vec![lie]).unwrap();
+    std::fs::write(file("plan.json"), forged.bytes()).unwrap();
+    let planner = shop.project.machine_key("planner");
+    let sealed = std::fs::read(file("planner.intoto.json")).unwrap();
+    let old = Envelope::parse(&sealed).unwrap().verify(&[planner.public()]).unwrap();
+    let old = Statement::<PlannerPredicate>::from_bytes(old.payload()).unwrap();
+    let new = Statement { plan: forged.digest(), ..old }.to_bytes().unwrap();
+    std::fs::write(file("planner.intoto.json"), seal(&new, &planner).unwrap()).unwrap();
+    shop.approve(NAME);
+    shop.commit("Forged");
+    shop.verify().assert_message(Code::PlanStale, "is stale");
 }

@@ -8,6 +8,7 @@ mod clusters;
 mod commands;
 mod diff;
 mod gate;
+mod generated;
 mod guards;
 mod new_entry_points;
 mod one_planner;

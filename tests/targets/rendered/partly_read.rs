@@ -264,7 +264,13 @@ fn a_new_key_that_the_chart_does_not_use_is_a_warning() {
     for files in [chart.to_vec(), [&chart[..], &[("clusters/prod/web.yaml", RELEASE)]].concat()] {
         let team = without_project(&files);
         assert_eq!(warnings(&diff(&team, "sed -i s/small/large/ chart/values.yaml")), "[]");
-        let said = warnings(&diff(&team, "save; echo '  sise: huge' >> chart/values.yaml"));
+        // No object changes, so there is no plan that could have the warning.
+        let said =
+            diff(&team, "save; echo '  sise: huge' >> chart/values.yaml")["warnings"].to_string();
         assert!(said.contains("web.sise") && !said.contains("old"), "{said}");
+        team.says(&with_programs("cs diff"), 0, "the value web.sise changes nothing");
+        let beside_an_effect = diff(&team, "sed -i s/large/huge/ chart/values.yaml");
+        assert!(warnings(&beside_an_effect).contains("web.sise"), "{beside_an_effect}");
+        assert_eq!(beside_an_effect["warnings"].to_string(), "[]");
     }
 }

@@ -1,4 +1,4 @@
-//! Without a project, `diff` invents nothing, blames no other application, and reads all that it can.
+//! A review invents nothing, blames no other application, and reads all that it can.
 
 use super::diff::{CLAIM, FLUX, with_programs, without_project};
 use crate::team::requests::signed_sources::deployment;
@@ -7,6 +7,9 @@ use crate::team::requests::team::{Team, config_map};
 const CHART: (&str, &str) = ("chart/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n");
 const SIZE: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {size: '{{ .Values.size }}'}\n";
+
+/// Makes a project of the repository, and starts the branch `two`.
+const INIT: &str = "cs init --person alice; save; git push -q origin main; branch two";
 
 fn application(helm: &str) -> String {
     format!(
@@ -64,6 +67,43 @@ fn applications_that_only_may_read_a_file_leave_its_review_as_it_is() {
 }
 
 #[test]
+fn an_application_that_cannot_be_built_reads_its_folder_in_any_spelling() {
+    for folder in [".", "./chart"] {
+        let with_plugin = application("{}")
+            .replace("name: web", "name: all")
+            .replace("path: chart, helm: {}", &format!("path: {folder}, plugin: {{name: own}}"));
+        let team = without_project(&[
+            ("root/web.yaml", &application("{}")),
+            ("root/all.yaml", &with_plugin),
+            CHART,
+            ("chart/templates/web.yaml", SIZE),
+            ("chart/values.yaml", "size: small\n"),
+        ]);
+        let printed = review(&team, "sed -i s/small/large/ chart/values.yaml", 1);
+        assert!(printed.contains("Application argocd/all"), "{folder}: {printed}");
+    }
+}
+
+#[test]
+fn a_missing_file_of_values_is_named_where_it_was_sought_and_once() {
+    let team = without_project(&[
+        ("root/web.yaml", &application("{valueFiles: [prod.yaml]}")),
+        (
+            "root/other.yaml",
+            &application("{}")
+                .replace("name: web", "name: other")
+                .replace("namespace: shop", "namespace: lab"),
+        ),
+        CHART,
+        ("chart/templates/web.yaml", SIZE),
+        ("chart/values.yaml", "size: small\n"),
+    ]);
+    let printed = review(&team, "sed -i s/shop}/store}/ root/web.yaml", 2);
+    assert!(printed.contains("looks for it at chart/prod.yaml"), "{printed}");
+    assert_eq!(printed.matches("prod.yaml does not exist").count(), 1, "{printed}");
+}
+
+#[test]
 fn an_edit_that_cannot_be_rendered_is_shown_as_text() {
     let dependency =
         "dependencies: [{name: relay, version: 1.0.0, repository: 'https://charts.example'}]\n";
@@ -94,6 +134,14 @@ fn a_secret_changes_only_if_its_values_do() {
     let printed = review(&team, "sed -i s/first/second/ chart/values.yaml", 0);
     assert!(printed.contains("A hidden value changes, among: table"), "{printed}");
     assert!(!printed.contains("seed") && !printed.contains("second-sample"), "{printed}");
+
+    // A plan says the same, and the check confirms it.
+    team.ok(&with_programs(&format!("git checkout -q .; {INIT}")));
+    team.says(&with_programs("sed -i s/1.0.0/1.0.1/ chart/Chart.yaml; check"), 11, "");
+    let printed = team.ok("cs review plans/two");
+    assert!(printed.contains("not compared: Secret shop/login"), "{printed}");
+    assert!(!printed.contains("may change") && !printed.contains("table"), "{printed}");
+    team.ok(&with_programs("approve alice; check"));
 }
 
 #[test]
@@ -108,6 +156,13 @@ fn encrypted_values_are_placeholders_unless_they_are_switches() {
         ("chart/secrets.yaml", encrypted),
     ]);
     assert!(review(&team, "sed -i s/small/large/ chart/values.yaml", 0).contains("small -> large"));
+    let plan = format!(
+        "git checkout -q .; {INIT}; sed -i s/small/large/ chart/values.yaml; cs plan; rm -r plans"
+    );
+    team.says(&with_programs(&plan), 0, "small -> large");
+    // The plans of a project without the setting stay as they are.
+    let without = "sed -i /helm-secrets/d countersign.toml; cs diff -- chart; git checkout -q countersign.toml";
+    team.says(&with_programs(without), 0, "set `helm-secrets = true`");
     let edit = "sed -i s/type:str/type:bool/ chart/secrets.yaml; save; sed -i s/large/huge/ chart/values.yaml";
     assert!(review(&team, edit, 1).contains("has an encrypted switch or number"));
 }

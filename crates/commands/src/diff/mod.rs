@@ -84,6 +84,9 @@ pub struct Diff {
     pub failures: Vec<WorkflowError>,
     /// What programs and servers said about applications that cannot be built. Untrusted text.
     pub build_notes: BTreeSet<String>,
+    /// The warnings about targets in which no built file changes, so that no draft has them. A misspelt
+    /// value is such a case. Untrusted text.
+    pub warnings: BTreeSet<String>,
     /// Where the charts and bases come from that were needed and not downloaded.
     pub missing_downloads: BTreeSet<String>,
     /// The options that would render files which were not understood, quoted for a shell.

@@ -263,6 +263,18 @@ impl<'c> TreeComparer<'c> {
         for built in changes.built.values().chain(of_entry_points) {
             diff.build_notes.extend(built.notes.iter().cloned());
         }
+        for (name, built) in &changes.built {
+            let has_draft =
+                !built.files.is_empty() || texts.iter().any(|text| text.name() == *name);
+            if !has_draft && self.rules.includes(&name.0) {
+                diff.warnings.extend(built.report.warnings.iter().map(|warning| {
+                    match warning.subject.as_str() {
+                        "" => warning.message.clone(),
+                        subject => format!("{subject}: {}", warning.message),
+                    }
+                }));
+            }
+        }
         diff.new_entry_points = changes.new_entry_points_notice(config);
 
         let reasons = diff.build_notes.iter().chain(texts.iter().map(|text| &text.reason));

@@ -34,7 +34,7 @@ pub struct BuildReport {
     /// What fails only after the change, and is the fault of the files.
     pub(crate) faults: Vec<BuildFault>,
     /// What probably does not work in the edited releases.
-    pub(crate) warnings: Vec<PlanWarning>,
+    pub warnings: Vec<PlanWarning>,
     /// Whether a part that the change affects was not built.
     pub(crate) has_gaps: bool,
     /// The texts of the custom resource definitions that the new side deploys.

@@ -1,6 +1,6 @@
 //! Rules that judge what a change gains or loses, and not what an object is.
 
-use countersign_manifest::document::effect::Flag;
+use countersign_manifest::document::effect::{Class, Flag};
 use serde_json::{Value, json};
 
 use super::harness::{Table, Trial};
@@ -250,7 +250,30 @@ fn a_binding_of_an_account_that_does_not_exist_is_no_outage() {
     let release = json!({"metadata": {"name": "resizer"}, "spec": {}});
     let release = object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "shop", release);
     table.row("a chart may make it", &deletion(directory().with(release), "shop"), "O~", ".");
+    let with_workload = |namespace: &str| {
+        let pod = json!({"spec": {"template": {"spec": {"containers": [agent_container()]}}}});
+        deletion(directory().with(object("apps/v1", "Deployment", namespace, pod)), namespace)
+    };
+    table.row("a namespace of this directory", &with_workload("tools"), "R~", ".");
+    table.row("the cluster brings its own", &with_workload("kube-system"), "O~", ".");
     table.end();
+}
+
+#[test]
+fn an_account_that_is_deleted_out_of_a_shared_binding_loses_its_role() {
+    const BINDING: &str = "rbac.authorization.k8s.io/RoleBinding/shop/x";
+    let subject = |name: &str| json!({"kind": "ServiceAccount", "name": name, "namespace": "shop"});
+    let bound = |subjects: Value| {
+        let rest = json!({"roleRef": {"kind": "Role", "name": "reader"}, "subjects": subjects});
+        let account = core("ServiceAccount", "shop", json!({"metadata": {"name": "resizer"}}));
+        Trial::shop().with(account).with(object(RBAC, "RoleBinding", "shop", rest))
+    };
+    let loses_role = |trial: Trial| {
+        trial.delete("/ServiceAccount/shop/resizer").run().of(BINDING).takes_permissions()
+    };
+    let shared = bound(json!([subject("resizer"), subject("web")]));
+    assert!(loses_role(shared.update(BINDING, "/subjects", json!([subject("web")]))));
+    assert!(!loses_role(bound(json!([subject("resizer")])).delete(BINDING)));
 }
 
 #[test]
@@ -272,6 +295,13 @@ fn a_secret_that_is_generated_anew_is_an_update() {
     table.row("dates", &follow("login-20240101", "login-20240201"), "D~", "irreversible");
     table.row("words", &follow("login-production", "login-playground"), "D~", "irreversible");
     table.end();
+
+    // The next token of an account is another credential, whatever its name.
+    let mut token = secret(old);
+    token["type"] = json!("kubernetes.io/service-account-token");
+    let name = format!("/Secret/shop/{old}");
+    let outcome = Trial::shop().with(token).delete(&name).create(secret(new)).run();
+    assert!(outcome.of(&name).class >= Class::Outage, "{:?}", outcome.of(&name));
 }
 
 #[test]

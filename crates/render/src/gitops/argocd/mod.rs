@@ -39,7 +39,9 @@ fn record_possible(context: &Context<'_>, source: &Value, inputs: &mut Inputs) {
         Revision::Name(if open("targetRevision") { "" } else { source.text("targetRevision") });
     let is_local = source.has("path")
         && (open("repoURL") || context.engine.is_this_repository(source.text("repoURL"), revision));
-    let folder = fixed_part(source.text("path"));
+    // No file is found below a folder that is still spelt `./web`.
+    let folder = fixed_part(source.text("path")).trim_start_matches('/');
+    let folder = &locate("", folder).unwrap_or_default();
     let files = source.list("helm/fileParameters").iter().map(|one| one.text("path"));
     let named = [vec!["."], source.texts("helm/valueFiles"), source.texts("kustomize/components")];
     for entry in named.into_iter().flatten().chain(files) {
