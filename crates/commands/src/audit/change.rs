@@ -194,10 +194,10 @@ impl Auditor<'_> {
         let (covering, others): (Vec<Examined>, Vec<Examined>) =
             examined.into_iter().partition(|one| names.contains(&one.name));
         if causes.is_empty()
-            && covering.is_empty()
+            && (covering.is_empty() || !merge.records.plan_names().is_empty())
             && steps.iter().any(|step| self.branch.guessed.contains(step.id.as_str()))
         {
-            causes.push("no plan covers the commits of its first parent".to_owned());
+            causes.push("no committed plan covers the commits of its first parent".to_owned());
         }
         judged.rows.extend(covering.iter().map(|one| row.clone().with_plan(one)));
         if !causes.is_empty() {

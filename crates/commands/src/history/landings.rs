@@ -42,7 +42,7 @@ impl LandingFinder<'_> {
     /// The history cannot be read, or the Git host does not answer.
     pub fn between(&self, start: &ObjectId, end: &ObjectId) -> Result<Vec<Landing>, WorkflowError> {
         let mut line = line_after(self.tree, Some(start), end)?;
-        let unfinished = self.unfinished_by_changes(&line)?;
+        let unfinished = self.unfinished_by_changes(Some(start), &line)?;
         let mut landings = Vec::new();
         while let Some(last) = self.take_last_merge(&mut line, &unfinished)? {
             let base = line.last().map_or(start, |previous| &previous.id).clone();
@@ -62,7 +62,7 @@ impl LandingFinder<'_> {
         let position = line.iter().position(|commit| Some(&commit.id) == named.as_ref());
         line.truncate(position.map_or(0, |position| position + 1));
         let newest = line.rchunks(MAX_COMMITS).next().unwrap_or_default();
-        let unfinished = self.unfinished_by_changes(newest)?;
+        let unfinished = self.unfinished_by_changes(None, newest)?;
         let Some(last) = self.take_last_merge(&mut line, &unfinished)? else {
             let message =
                 format!("{} is no merge into the protected branch", Untrusted::value(name));
@@ -77,14 +77,18 @@ impl LandingFinder<'_> {
     }
 
     /// The commits of a line that are followed by more of a pull request which commits its change.
-    fn unfinished_by_changes(&self, line: &[Commit]) -> Result<BTreeSet<ObjectId>, WorkflowError> {
+    fn unfinished_by_changes(
+        &self,
+        base: Option<&ObjectId>,
+        line: &[Commit],
+    ) -> Result<BTreeSet<ObjectId>, WorkflowError> {
         let mut unfinished = BTreeSet::new();
         let ([_, .., last], None) = (line, &self.host) else { return Ok(unfinished) };
         let config = config_at(self.tree, &last.id)?;
         let Some(config) = config.filter(|config| !config.keeps_records_in_refs()) else {
             return Ok(unfinished);
         };
-        let history = History::of(self.tree, &Vec::from_iter(line), self.now)?;
+        let history = History::of_paths(self.tree, base, &Vec::from_iter(line), &[], self.now)?;
         for at in 0..line.len() {
             let end = ends_of_change(&mut Clues::new(&history, &config), at).pop().unwrap_or(at);
             unfinished.extend(line.iter().take(end).skip(at).map(|commit| commit.id.clone()));

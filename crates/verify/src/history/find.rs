@@ -64,6 +64,11 @@ impl Outline {
         }
     }
 
+    /// Whether it can be the first of a rebased pull request with committed records.
+    fn may_begin(&self) -> bool {
+        !self.edits.is_empty() && !self.signs && !self.is_merge
+    }
+
     /// Whether the commit edits a path of these diffs.
     pub fn touches(&self, diffs: &[SourceEdit]) -> bool {
         diffs.iter().any(|diff| self.edits.contains(&diff.path))
@@ -84,8 +89,14 @@ pub struct Search {
 type Clue = fn(&mut dyn Branch, usize) -> Vec<usize>;
 
 /// Diffs come before the commit alone, because the first commit of a pull request may pass by itself.
-const CLUES: [Clue; 5] =
-    [|branch, at| branch.recorded_ends(at), ends_of_change, end_of_ref, |_, at| vec![at], guesses];
+const CLUES: [Clue; 6] = [
+    |branch, at| branch.recorded_ends(at),
+    ends_of_change,
+    end_of_ref,
+    ends_of_revised_change,
+    |_, at| vec![at],
+    guesses,
+];
 
 impl Search {
     /// For the merge that begins with the commit `at`.
@@ -110,9 +121,9 @@ impl Search {
 /// If a commit is the first of a pull request that commits its `change.json`, the commits that sign that
 /// change, in order. If none does, the commit that writes it.
 pub fn ends_of_change(branch: &mut dyn Branch, at: usize) -> Vec<usize> {
-    let may_begin =
-        |first: &Rc<Outline>| !first.edits.is_empty() && !first.signs && !first.is_merge;
-    let Some(first) = branch.outline(at).filter(may_begin) else { return Vec::new() };
+    let Some(first) = branch.outline(at).filter(|first| first.may_begin()) else {
+        return Vec::new();
+    };
     let mut written = None;
     let mut is_current = false;
     let mut signing = Vec::new();
@@ -141,6 +152,29 @@ fn end_of_ref(branch: &mut dyn Branch, at: usize) -> Vec<usize> {
     let Some(first) = branch.outline(at).filter(|first| !first.signs) else { return Vec::new() };
     let open = branch.open_diffs(at, &first);
     Vec::from_iter(end_of_diffs(branch, at, &open))
+}
+
+/// The ends of a pull request that was edited after a decision, and so has several versions of its change.
+fn ends_of_revised_change(branch: &mut dyn Branch, at: usize) -> Vec<usize> {
+    let Some(first) = branch.outline(at).filter(|first| first.may_begin()) else {
+        return Vec::new();
+    };
+    let mut fits = false;
+    let mut ends = Vec::new();
+    for end in at..at + MAX_COMMITS_PER_MERGE {
+        let Some(commit) = branch.outline(end).filter(|commit| !commit.is_merge) else { break };
+        if !commit.diffs.is_empty() {
+            // Every version has the edits of the first commit.
+            fits = first.touches(&commit.diffs) && is_shortest_run(branch, at..=end, &commit.diffs);
+            if !fits {
+                break;
+            }
+        }
+        if fits && commit.signs {
+            ends.push(end);
+        }
+    }
+    ends
 }
 
 /// The first commit up to which the commits from `at` on make the diffs of one of these pull requests.

@@ -148,6 +148,24 @@ scenarios! {
         vec![main + 1, revert]
     }
 
+    fn a_push_and_its_revert_do_not_hide_around_a_merge_commit(history) {
+        let edit = history.scale(STAGING);
+        let head = history.merge(&["staging"], &[edit], DEVELOPER);
+        history.write("prod/stray.yaml", "a: 1\n");
+        let push = history.commit_on(&[0]);
+        catch_up(history, head);
+        // These files make the merge commit look like a fast-forward.
+        history.write("plans/x/change.json", "{}");
+        history.write("plans/x/approvals/a.json", "{}");
+        history.commit();
+        history.put("prod/stray.yaml", None);
+        let revert = history.commit();
+        let edit = history.scale(PROD);
+        history.commit();
+        history.merge(&["prod"], &[edit], OPERATORS);
+        vec![push, revert]
+    }
+
     fn a_second_parent_hides_no_push_after_an_approval(history) {
         let (main, change) = open_pull_request(history, 2);
         history.approve(&change, OPERATORS);

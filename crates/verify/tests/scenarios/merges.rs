@@ -162,6 +162,22 @@ scenarios! {
         vec![push]
     }
 
+    fn a_rebase_that_begins_under_terms_may_be_edited_after_an_approval(history) {
+        history.merge_terms(|_| {});
+        history.replace(PROD, "web:1.0", "web:1.1");
+        history.commit();
+        for (old, new, approvers) in [("debug: false", "debug: true", &OPERATORS[..1]), ("1Gi", "2Gi", OPERATORS)] {
+            history.remove_all("plans/");
+            history.replace(PROD, old, new);
+            let edit = diff(PROD, Some(MANIFEST), history.text(PROD));
+            let change = history.propose("prod", &["prod"], &[edit]);
+            history.commit();
+            history.approve(&change, approvers);
+            history.commit();
+        }
+        vec![]
+    }
+
     fn an_approval_counts_once(history) {
         let records = scale_up_and_down(history);
         history.scale(PROD);

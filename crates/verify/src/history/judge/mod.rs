@@ -137,7 +137,9 @@ impl<'w> Judge<'w> {
                 (signed, true)
             }
         };
-        if !is_alone && (!signed.uses_document() || self.hides_merges(&run)?) {
+        if !is_alone
+            && (!signed.uses_document() || self.hides_merges(&run)? || self.undoes_skipped(&run)?)
+        {
             return Ok(false);
         }
         self.conclude(run, Ok(signed), is_unrecorded).map(|()| true)
@@ -167,6 +169,27 @@ impl<'w> Judge<'w> {
             }
         }
         Ok(self.is_complete(last..=last)? || self.undoes_for_free(run)?)
+    }
+
+    /// Whether a skip brings an edit that the rest takes back. That may be a push on the first parents and
+    /// its revert, around the merge that was the second parent.
+    fn undoes_skipped(&mut self, run: &Run<'w>) -> Result<bool, GitError> {
+        let commits = self.commits;
+        for at in run.commits.clone() {
+            let (before, commit) = (commits.before(at), commits.before(at + 1));
+            if !commits.guessed.contains(&commit.id) {
+                continue;
+            }
+            for file in self.repository.differences(&before.tree, &commit.tree)? {
+                let need = self.project.rules.need(&file.path);
+                if !run.changes(&file.path)
+                    && !matches!(need, Need::Nothing | Need::HarmlessContent)
+                {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// Whether the first commits pass without documents, and taking them back would need one. They may be

@@ -30,7 +30,7 @@ pub(super) struct Run<'w> {
 }
 
 impl Run<'_> {
-    fn changes(&self, path: &str) -> bool {
+    pub(super) fn changes(&self, path: &str) -> bool {
         self.differences.binary_search_by_key(&path, |difference| &difference.path).is_ok()
     }
 
