@@ -46,7 +46,8 @@ impl<'c> TreeComparer<'c> {
         session: &Session<'_>,
     ) -> Result<Self, WorkflowError> {
         let builds = builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?
-            .with_command_consent(rules.command_consent);
+            .with_command_consent(rules.command_consent)
+            .with_submodules_omitted(rules.has_typed_command());
         Ok(Self { tree, rules, builds, untouched: BTreeMap::new() })
     }
 
@@ -267,7 +268,7 @@ impl<'c> TreeComparer<'c> {
             let has_draft =
                 !built.files.is_empty() || texts.iter().any(|text| text.name() == *name);
             if !has_draft && self.rules.includes(&name.0) {
-                diff.warnings.extend(built.report.warnings.iter().map(|warning| {
+                diff.warnings.extend(built.report.masked_warnings().iter().map(|warning| {
                     match warning.subject.as_str() {
                         "" => warning.message.clone(),
                         subject => format!("{subject}: {}", warning.message),

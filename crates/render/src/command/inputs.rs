@@ -17,11 +17,12 @@ impl InputFiles {
         engine: &Engine,
         reads: &Reads,
         tree: &ObjectId,
+        omits_submodules: bool,
     ) -> Result<Self, RenderError> {
         let mut entries = engine.setup.repository.tree(tree, None)?;
         // A plan cannot depend on itself.
         entries.retain(|entry| reads.reads(&entry.path) && !engine.is_plan_file(&entry.path));
-        if reads.reads("") {
+        if omits_submodules && reads.reads("") {
             // Nobody has named a submodule as an input, so the command gets what a plain clone has.
             // A change of a submodule has an unknown effect.
             entries.retain(|entry| entry.kind != EntryKind::Submodule);

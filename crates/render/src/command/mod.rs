@@ -71,7 +71,7 @@ impl Builds {
         target: &CommandTarget,
         tree: &ObjectId,
     ) -> Result<Arc<Manifests>, RenderError> {
-        let inputs = InputFiles::list(engine, &target.reads, tree)?;
+        let inputs = InputFiles::list(engine, &target.reads, tree, self.omits_submodules)?;
         let key = digest(&(&target.render, &target.fetch, &target.folder, inputs.digest()));
         self.remember(key.clone(), || {
             let scratch = engine.temp_folder()?;

@@ -34,7 +34,7 @@ pub struct BuildReport {
     /// What fails only after the change, and is the fault of the files.
     pub(crate) faults: Vec<BuildFault>,
     /// What probably does not work in the edited releases.
-    pub warnings: Vec<PlanWarning>,
+    pub(crate) warnings: Vec<PlanWarning>,
     /// Whether a part that the change affects was not built.
     pub(crate) has_gaps: bool,
     /// The texts of the custom resource definitions that the new side deploys.
@@ -96,6 +96,16 @@ impl BuildReport {
             message,
         });
         Self { faults: faults.collect(), ..Self::default() }
+    }
+
+    /// The warnings about the edited releases, without the values of the built Secrets.
+    pub fn masked_warnings(&self) -> Vec<PlanWarning> {
+        let masker = Masker::with_secrets(self.secret_values.iter().map(String::as_bytes));
+        let mut warnings = self.warnings.clone();
+        for warning in &mut warnings {
+            warning.message = tidy(masker.mask_message(&warning.message).as_str());
+        }
+        warnings
     }
 
     /// Takes from the two builds what the checks of objects need.

@@ -6,6 +6,7 @@ use countersign_manifest::image::Image;
 
 use super::group_by;
 use super::object::Part;
+use super::releases::Release;
 use super::rows::Row;
 use crate::field_change::FieldView;
 use crate::verb::Verb;
@@ -30,8 +31,9 @@ pub(super) fn find(rows: &[Row]) -> Vec<ImageItem<'_>> {
         let Some(&(_, first, field)) = uses.first() else { continue };
         let mut own: BTreeSet<usize> = uses.iter().map(|(position, ..)| *position).collect();
         for (position, row) in rows.iter().enumerate() {
-            let belongs = sets_tag_of(row, field)
-                || uses.iter().any(|(_, user, _)| adds_effects_to(row, user));
+            let belongs = uses.iter().any(|(_, user, _)| {
+                (is_release_of(row, user) && sets_tag_of(row, field)) || adds_effects_to(row, user)
+            });
             if belongs && taken.insert(position) {
                 own.insert(position);
             }
@@ -56,6 +58,12 @@ fn only_field(row: &Row) -> Option<&FieldView> {
         [Part::Field(field)] if is_routine_update(row) && !field.is_text => Some(field),
         _ => None,
     }
+}
+
+/// Another release may go from the same tag to the same tag.
+fn is_release_of(row: &Row, user: &Row) -> bool {
+    matches!((&row.release, &user.release),
+        (Some(Release::Is(own)), Some(Release::Deploys(other))) if own == other)
 }
 
 /// Whether a row only has the tag of an image, as the values of a release do.

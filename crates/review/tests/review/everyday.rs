@@ -76,7 +76,11 @@ fn one_image_tag_is_one_line_of_a_comment() {
         ["apps/Deployment/shop/web", "apps/StatefulSet/shop/db", "batch/Job/shop/migrate"];
     let mut prod = workloads.map(|id| new_image(id, "1.41.0", "1.42.0")).to_vec();
     let dev = prod.clone();
-    prod.push(new_image("apps/Deployment/shop/canary", "1.41.0", "1.42.0"));
+    let mut canary = new_image("apps/Deployment/shop/canary", "1.41.0", "1.42.0");
+    for side in ["before", "after"] {
+        canary[side]["metadata"]["labels"] = json!({"app.kubernetes.io/instance": "web"});
+    }
+    prod.push(canary);
     prod.push(update(
         "helm.toolkit.fluxcd.io/HelmRelease/shop/web",
         release("1.41.0"),
@@ -85,6 +89,13 @@ fn one_image_tag_is_one_line_of_a_comment() {
     let [_, comment] = print(&[plan("dev", &dev), plan("prod", &prod)], ChangeContext::default());
     assert_eq!(comment.lines().filter(|line| line.trim_start().starts_with("- ")).count(), 1);
     assert_snapshot!(comment);
+
+    // Another release that has the same tags does not run this image.
+    let other = "helm.toolkit.fluxcd.io/HelmRelease/shop/api";
+    prod.push(update(other, release("1.41.0"), release("1.42.0")));
+    let [_, comment] = print(&[plan("prod", &prod)], ChangeContext::default());
+    let line = comment.lines().find(|line| line.contains("shop/api")).unwrap();
+    assert!(!line.contains("registry.example/web"), "{comment}");
 }
 
 #[test]
