@@ -1,65 +1,73 @@
-"""Section "Records beside the branch": sets and their entries."""
+"""Sets and entries: the section "Records beside the branch"."""
 
-import json
-from base64 import b64decode
 from contextlib import suppress
+from dataclasses import dataclass
 
-from verify_history_decisions import approval_ids, authentic_decisions
+from verify_history_decisions import decisions_about, read_statements
 from verify_history_formats import (
     MALFORMED,
-    Tree,
     digest,
-    names_below,
-    parse_time,
-    read_record,
+    read_json,
+    read_time,
     require,
     require_members,
+    strings,
 )
-from verify_history_rules import Rules
-from verify_history_signatures import open_envelope
-
-
-def is_rejected(files: Tree, rules: Rules) -> bool:
-    for name in names_below("requests", files):
-        subject = digest(f"pull request {name} of {rules.project}\n")
-        decisions = authentic_decisions(files, f"requests/{name}", subject, rules.trust)
-        if any(not decision.approves for decision in decisions):
-            return True
-    return False
+from verify_history_git import Commit, Tree, read_record, subdirectories
+from verify_history_rules import Rules, rules_of
+from verify_history_signatures import read_envelope
 
 
 class Entry:
-    """An entry and its set. `base` and `last` are their commits' `positions`, or -1."""
+    """A lower `number` is older. `base` and `last` are None if there is no such commit."""
 
-    def __init__(self, files: Tree, positions: dict[str, int]) -> None:
-        self.files = files
-        self.envelope = read_record(files, "merge.json")
-        payload = json.loads(b64decode(json.loads(self.envelope)["payload"]))
-        require_members(payload, "format project base last time requests approvals")
-        require(payload["format"] == "countersign-merge/1")
-        self.project: str = payload["project"]
-        self.base = positions.get(payload["base"], -1)
-        self.last = positions.get(payload["last"], -1)
-        self.time = parse_time(payload["time"])
-        self.approvals: set[str] = set(payload["approvals"])
+    def __init__(self, number: int, files: Tree, commits: dict[str, Commit]) -> None:
+        self.number, self.files = number, files
+        self.signed = read_envelope(read_record(files, "merge.json"))
+        entry = read_json(self.signed.payload)
+        require_members(entry, "format project base last time requests approvals")
+        require(entry["format"] == "countersign-merge/1")
+        self.project: str = entry["project"]
+        self.base, self.last = commits.get(entry["base"]), commits.get(entry["last"])
+        self.time = read_time(entry["time"])
+        self.requests = strings(entry["requests"])
+        self.approvals = frozenset(strings(entry["approvals"]))
 
-    def is_valid(self, rules: Rules) -> bool:
-        trust = rules.trust
-        with suppress(*MALFORMED):
-            _, key = open_envelope(self.envelope, trust.keys)
-            return self.project == rules.project and "applier" in trust.roles[trust.owners[key]]
-        return False
+    def is_valid_in(self, commit: Commit | None) -> bool:
+        rules = commit and rules_of(commit)
+        if not rules or rules.project != self.project:
+            return False
+        signer = rules.trust.signer(self.signed)
+        return signer is not None and signer.machine and "applier" in signer.roles
 
-    def listed_files(self) -> Tree:
-        """The set, without the approvals that the entry does not list."""
-        ids = approval_ids(self.files)
-        unlisted = {path for path in ids if ids[path] not in self.approvals}
+    def without_unlisted_approvals(self) -> Tree:
+        unlisted = {
+            path
+            for path, statement in read_statements(self.files).items()
+            if statement.approves and statement.id not in self.approvals
+        }
         return {path: file for path, file in self.files.items() if path not in unlisted}
 
 
-def read_entries(sets: list[Tree], positions: dict[str, int]) -> list[Entry]:
+@dataclass(frozen=True, eq=False)
+class Repository:
+    pinned: Commit
+    entries: list[Entry]
+    refs: list[Tree]
+
+
+def read_entries(sets: list[Tree], commits: dict[str, Commit]) -> list[Entry]:
     entries = []
-    for files in sets:
+    for number, files in enumerate(sets):
         with suppress(*MALFORMED):
-            entries.append(Entry(files, positions))
+            entries.append(Entry(number, files, commits))
     return entries
+
+
+def is_rejected_set(files: Tree, rules: Rules) -> bool:
+    for name in subdirectories(files, "requests"):
+        subject = digest(f"pull request {name} of {rules.project}\n".encode())
+        decisions = decisions_about(subject, files, f"requests/{name}", rules.trust)
+        if any(not decision.says.approves for decision in decisions):
+            return True
+    return False

@@ -1,150 +1,101 @@
-"""Section "Decisions": which are authentic and valid, and what they decide."""
+"""Reads approvals and rejections, and finds the authentic ones."""
 
-import json
-import posixpath
-from base64 import b64decode
+import re
 from contextlib import suppress
 from dataclasses import dataclass
 
 from verify_history_formats import (
-    HOUR,
     MALFORMED,
-    Json,
-    Tree,
-    parse_canonical,
-    parse_time,
-    read_record,
+    read_canonical,
+    read_time,
     require,
     require_members,
+    strings,
+    typed,
 )
+from verify_history_git import Tree, read_record
 from verify_history_rules import Rules
-from verify_history_signatures import open_envelope, ssh_signer
-from verify_history_trust import Trust
+from verify_history_signatures import Signed, read_envelope, read_ssh_signature
+from verify_history_trust import Principal, Trust
 
-ORDINARY = "urn:countersign:approval:v1"
-EMERGENCY = "urn:countersign:emergency-approval:v1"
-STANDING = "urn:countersign:standing-approval:v1"
+CLOCK_SKEW = 300
+PURPOSES = {
+    "urn:countersign:approval:v1": "ordinary",
+    "urn:countersign:emergency-approval:v1": "emergency",
+    "urn:countersign:standing-approval:v1": "standing",
+}
 PREDICATE = (
     "decision approvalId principal approvedAt expiresAt trustVersion reason policyDigest renderer"
 )
-SUBJECTS = {
-    ORDINARY: ("plan.json", "change.json"),
-    EMERGENCY: ("plan.json", "change.json"),
-    STANDING: ("standing.json",),
-}
 
 
-class Decision:
-    def __init__(self, text: str) -> None:
-        statement = parse_canonical(text, ending="")
-        [subject] = statement["subject"]
-        predicate = statement["predicate"]
+class Statement:
+    """What a decision says, whoever signed it."""
+
+    def __init__(self, signed: Signed) -> None:
+        statement = read_canonical(signed.payload, ending=b"")
         require(statement["_type"] == "https://in-toto.io/Statement/v1")
-        require(subject["name"] in SUBJECTS[statement["predicateType"]])
-        require_members(predicate, PREDICATE, optional="withdraws accepts projectId")
-        require(predicate["trustVersion"].isdecimal())
-        self.subject: str = subject["digest"]["sha256"]
-        self.purpose: str = statement["predicateType"]
+        (subject,) = statement["subject"]
+        predicate = statement["predicate"]
+        require_members(predicate, PREDICATE, "withdraws accepts projectId")
+        require(re.fullmatch("[0-9]+", predicate["trustVersion"]))
+        self.signed = signed
+        self.purpose = PURPOSES[statement["predicateType"]]
+        names = ["standing.json"] if self.purpose == "standing" else ["plan.json", "change.json"]
+        require(subject["name"] in names)
+        self.subject = typed(subject["digest"]["sha256"], str)
         self.approves = {"approve": True, "reject": False}[predicate["decision"]]
-        self.id: str = predicate["approvalId"]
-        self.person: str = predicate["principal"]
-        self.given = parse_time(predicate["approvedAt"])
-        self.expires = parse_time(predicate["expiresAt"])
+        self.id = typed(predicate["approvalId"], str)
+        self.principal = typed(predicate["principal"], str)
+        self.given_at = read_time(predicate["approvedAt"])
+        self.expires_at = read_time(predicate["expiresAt"])
         self.trust_version = int(predicate["trustVersion"])
-        self.reason: str = predicate["reason"]
-        self.names: list[str] = predicate.get("withdraws", [])
-        self.accepts: list[Json] = predicate.get("accepts", [])
+        self.reason = typed(predicate["reason"], str)
+        self.withdraws = strings(predicate.get("withdraws", []))
+        self.accepts = bool(predicate.get("accepts"))
         self.project_id: str | None = predicate.get("projectId")
 
-    def withdraws(self, other: "Decision") -> bool:
-        if self.person != other.person or self.approves == other.approves:
-            return False
-        if other.id in self.names or self.id in other.names:
-            return other.id in self.names
-        return self.given > other.given if self.approves else self.given >= other.given
+    @property
+    def duration(self) -> int:
+        return self.expires_at - self.given_at
+
+    def is_current(self, time: int) -> bool:
+        return self.given_at <= time + CLOCK_SKEW and time < self.expires_at
+
+    def is_for_project(self, rules: Rules) -> bool:
+        return self.project_id in (None, rules.project_id)
 
 
-def authentic_decisions(tree: Tree, directory: str, subject: str, trust: Trust) -> list[Decision]:
+@dataclass(frozen=True)
+class Decision:
+    """An authentic statement."""
+
+    person: Principal
+    says: Statement
+
+
+def read_statements(tree: Tree, directory: str = ".+") -> dict[str, Statement]:
+    """By path, those in `approvals/` of the directories that match the expression."""
+    statements = {}
+    for path in tree:
+        if re.fullmatch(directory + r"/approvals/[^/]*\.json", path):
+            with suppress(*MALFORMED):
+                statements[path] = Statement(read_signed(tree, path))
+    return statements
+
+
+def read_signed(tree: Tree, path: str) -> Signed:
+    if path.endswith(".intoto.json"):
+        return read_envelope(read_record(tree, path))
+    return read_ssh_signature(read_record(tree, path), read_record(tree, path + ".sig"))
+
+
+def decisions_about(subject: str, tree: Tree, directory: str, trust: Trust) -> list[Decision]:
     decisions = []
-    for path in tree:
-        if posixpath.dirname(path) != f"{directory}/approvals" or not path.endswith(".json"):
+    for statement in read_statements(tree, re.escape(directory)).values():
+        if statement.subject != subject or statement.id in trust.revoked_ids:
             continue
-        with suppress(*MALFORMED):
-            text = read_record(tree, path)
-            if path.endswith(".intoto.json"):
-                text, key = open_envelope(text, trust.keys)
-            else:
-                key = ssh_signer(text, read_record(tree, path + ".sig"))
-            decision = Decision(text)
-            require(trust.owners[key] == decision.person and decision.person in trust.people)
-            require(decision.subject == subject and decision.id not in trust.revoked_ids)
-            decisions.append(decision)
+        signer = trust.signer(statement.signed)
+        if signer and signer.id == statement.principal and not signer.machine:
+            decisions.append(Decision(signer, statement))
     return decisions
-
-
-def approval_ids(tree: Tree) -> dict[str, str]:
-    """The id of each approval in plans/, authentic or not, by its path."""
-    ids = {}
-    for path in tree:
-        with suppress(*MALFORMED):
-            require(path.startswith("plans/"))
-            text = read_record(tree, path)
-            if path.endswith(".intoto.json"):
-                text = b64decode(json.loads(text)["payload"]).decode()
-            decision = Decision(text)
-            if decision.approves:
-                ids[path] = decision.id
-    return ids
-
-
-@dataclass
-class Judge:
-    """Weighs decisions at one time, by one commit's rules."""
-
-    rules: Rules
-    time: float
-    used: frozenset[str]
-    used_before: float
-
-    def is_current_here(self, approval: Decision) -> bool:
-        return approval.given - 300 <= self.time < approval.expires and approval.project_id in (
-            None,
-            self.rules.project_id,
-        )
-
-    def is_valid_approval(self, decision: Decision) -> bool:
-        return (
-            decision.approves
-            and self.is_current_here(decision)
-            and decision.expires - decision.given <= self.rules.trust.longest_approval
-            and decision.id not in self.used
-            and decision.given >= self.used_before
-            and decision.trust_version <= self.rules.trust.version
-        )
-
-    def is_emergency(self, approval: Decision, decisions: list[Decision]) -> bool:
-        rejections = [d for d in decisions if d.person == approval.person and not d.approves]
-        return (
-            approval.purpose == EMERGENCY
-            and self.is_valid_approval(approval)
-            and approval.expires - approval.given <= HOUR
-            and any(character.isalnum() for character in approval.reason)
-            and not approval.accepts
-            and not any(approval.id in r.names or r.given >= approval.given for r in rejections)
-        )
-
-    def passes(self, decisions: list[Decision], env: str, rank: int, for_rule: bool) -> bool:
-        trust = self.rules.trust
-        if self.time >= trust.expires and not for_rule:
-            return False
-        places = trust.places(env, rank)
-        ordinary = [d for d in decisions if d.purpose == ORDINARY]
-        left = [d for d in ordinary if not any(other.withdraws(d) for other in ordinary)]
-        if any(not d.approves and trust.roles[d.person].intersection(places) for d in left):
-            return False
-        if trust.can_fill({d.person for d in left if self.is_valid_approval(d)}, places):
-            return True
-        return not for_rule and any(
-            self.is_emergency(d, decisions) and trust.may_sign_alone(d.person, env)
-            for d in decisions
-        )

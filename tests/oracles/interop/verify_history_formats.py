@@ -1,29 +1,23 @@
-"""The specification's basic terms: files, digests, canonical JSON, times and classes."""
+"""Digests, times, classes and strict JSON."""
 
 import hashlib
 import json
+import re
+from collections.abc import Iterable
 from datetime import datetime
-from typing import Any, NamedTuple
+from typing import Any
 
 import rfc8785
-from cryptography.exceptions import InvalidSignature
 
-CLASSES = ["none", "additive", "mutating", "disruptive", "outage", "data-loss"]
+type Json = Any
+
+HOUR = 3600
+CLASSES = ("none", "additive", "mutating", "disruptive", "outage", "data-loss")
 MUTATING = CLASSES.index("mutating")
 DATA_LOSS = CLASSES.index("data-loss")
-HOUR = 3600
-# What reading a malformed record raises. Such a record signs nothing.
-MALFORMED = (ValueError, LookupError, TypeError, AttributeError, InvalidSignature)
 
-
-class File(NamedTuple):
-    kind: str | None
-    text: str
-
-
-MISSING = File(None, "")
-Json = dict[str, Any]
-Tree = dict[str, File]
+# Readers index into parsed data freely, so a wrong shape shows as one of these.
+MALFORMED = (ValueError, LookupError, TypeError, AttributeError)
 
 
 def require(condition: object) -> None:
@@ -31,40 +25,45 @@ def require(condition: object) -> None:
         raise ValueError("malformed")
 
 
-def require_members(value: Json, names: str, optional: str = "") -> None:
-    require(value.keys() - set(optional.split()) == set(names.split()))
-
-
-def digest(text: str) -> str:
-    return hashlib.sha256(text.encode()).hexdigest()
-
-
-def canonical(value: Json) -> str:
-    """The RFC 8785 form, without a line feed."""
-    return rfc8785.dumps(value).decode()
-
-
-def parse_canonical(text: str, ending: str = "\n") -> Json:
-    value = json.loads(text)
-    require(canonical(value) + ending == text)
+def typed[T](value: Json, kind: type[T]) -> T:
+    require(type(value) is kind)
     return value
 
 
-def parse_time(text: str) -> float:
-    require(text.endswith("Z"))
-    return datetime.strptime(text, "%Y-%m-%dT%H:%M:%S%z").timestamp()
+def strings(value: Json) -> tuple[str, ...]:
+    return tuple(typed(item, str) for item in typed(value, list))
 
 
-def read_record(tree: Tree, path: str) -> str:
-    require(tree[path].kind in ("file", "executable"))
-    return tree[path].text.replace("\r\n", "\n")
+def require_members(value: Json, required: str, optional: str = "") -> None:
+    """Both lists of names are separated by spaces."""
+    require(typed(value, dict).keys() - set(optional.split()) == set(required.split()))
 
 
-def changed_paths(old: Tree, new: Tree) -> set[str]:
-    return {path for path in old | new if old.get(path) != new.get(path)}
+def require_unique(items: Iterable[object]) -> None:
+    listed = list(items)
+    require(len(set(listed)) == len(listed))
 
 
-def names_below(directory: str, paths: Tree | set[str]) -> set[str]:
-    """Each NAME for which a path is in `directory/NAME/`."""
-    split = (path.split("/") for path in paths)
-    return {parts[1] for parts in split if len(parts) > 2 and parts[0] == directory}
+def digest(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()
+
+
+def read_time(text: str) -> int:
+    require(re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", text))
+    return int(datetime.fromisoformat(text).timestamp())
+
+
+def read_json(content: bytes) -> Json:
+    def unambiguous(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
+        require_unique(name for name, _ in pairs)
+        return dict(pairs)
+
+    return json.loads(
+        content.decode(), object_pairs_hook=unambiguous, parse_constant=lambda _: require(False)
+    )
+
+
+def read_canonical(content: bytes, ending: bytes = b"\n") -> Json:
+    value = read_json(content)
+    require(rfc8785.dumps(value) + ending == content)
+    return value

@@ -1,49 +1,46 @@
-"""Section "Standing terms": which are in force, and what they allow."""
+"""Which standing terms are in force, and what they allow."""
 
 import re
 from contextlib import suppress
+from dataclasses import dataclass
 
-from verify_history_decisions import STANDING, Judge, authentic_decisions
-from verify_history_diffs import split_version
+from verify_history_decisions import decisions_about
+from verify_history_diffs import lines_of
 from verify_history_formats import (
     CLASSES,
     HOUR,
     MALFORMED,
     Json,
     digest,
-    names_below,
-    parse_canonical,
-    parse_time,
-    read_record,
+    read_canonical,
+    read_time,
     require,
+    strings,
 )
+from verify_history_git import Tree, read_record, subdirectories
 from verify_history_patterns import Patterns
+from verify_history_rules import Rules
+from verify_history_trust import Principal, Trust
+from verify_history_versions import is_version, name_before_version
 
+LONGEST_TERMS = 366 * 24 * HOUR
 SEPARATORS = re.compile(r"([ \t\r\n,\[\]{}=#]+)")
-PLAIN = re.compile(r"""(["']?)(?=.*[A-Za-z0-9])([\w.+/:@%-]+)(?<!:)(["']?)""", re.ASCII)
-TAG = r"[A-Za-z0-9][A-Za-z0-9_.+-]{0,127}"
-VERSION = re.compile(f"{TAG}|({TAG}@)?sha256:[0-9a-f]{{64}}")
+PLAIN = re.compile(r"""(["']?)([A-Za-z0-9_.+\-/:@%]+)(["']?)""")
 
 
-def are_versions(old: str, new: str) -> bool:
-    if VERSION.fullmatch(old) and VERSION.fullmatch(new):
-        return True
-    old_name, old_version = split_version(old)
-    new_name, new_version = split_version(new)
-    return old_name == new_name and all(map(VERSION.fullmatch, (old_version, new_version)))
-
-
+@dataclass(frozen=True)
 class Terms:
-    def __init__(self, root: Json) -> None:
-        self.environment: str = root["environment"]
-        self.paths = Patterns(root["sources"]["paths"])
-        self.keys = Patterns(root["sources"]["keys"])
-        self.any_word = {"word": True, "version": False}[root["sources"]["values"]]
+    environment: str
+    paths: Patterns
+    keys: Patterns
+    only_versions: bool
 
-    def allow(self, path: str, old: list[str], new: list[str]) -> bool:
-        return (
-            self.paths.match(path) and len(old) == len(new) and all(map(self.allow_line, old, new))
-        )
+    def allow(self, path: str, old: bytes, new: bytes) -> bool:
+        try:
+            pairs = list(zip(lines_of(old), lines_of(new), strict=True))
+        except ValueError:
+            return False
+        return self.paths.match(path) and all(self.allow_line(*pair) for pair in pairs)
 
     def allow_line(self, old: str, new: str) -> bool:
         old_parts, new_parts = SEPARATORS.split(old), SEPARATORS.split(new)
@@ -51,52 +48,72 @@ class Terms:
         if separators != new_parts[1::2]:
             return False
         key = ""
-        for word, new_word, following in zip(old_parts[::2], new_parts[::2], [*separators, ""]):
-            if word != new_word:
-                if not (self.keys.match(key) and self.allow_word(word, new_word)):
+        words = zip(old_parts[::2], new_parts[::2], [*separators, ""], strict=True)
+        for before, after, following in words:
+            if before != after:
+                if not (self.keys.match(key) and self.allow_word(before, after)):
                     return False
-            elif word.endswith(":") or following.lstrip(" \t").startswith("="):
-                key = word.removesuffix(":").strip("\"'").replace("/", "_")
+            elif before.endswith(":") or following.lstrip(" \t").startswith("="):
+                key = before.removesuffix(":").strip("\"'").replace("/", "_")
         return True
 
-    def allow_word(self, old_word: str, new_word: str) -> bool:
-        old, new = PLAIN.fullmatch(old_word), PLAIN.fullmatch(new_word)
-        if not old or not new:
+    def allow_word(self, old: str, new: str) -> bool:
+        before, after = plain(old), plain(new)
+        if not before or not after:
             return False
-        same_quotes = old.group(1, 3) == new.group(1, 3)
-        ends_agree = old[1] == old[3] and new[1] == new[3]
-        return (same_quotes or ends_agree) and (self.any_word or are_versions(old[2], new[2]))
+        same_quotes = before.group(1, 3) == after.group(1, 3)
+        if not same_quotes and (before[1] != before[3] or after[1] != after[3]):
+            return False
+        if not self.only_versions or (is_version(before[2]) and is_version(after[2])):
+            return True
+        name = name_before_version(before[2])
+        return name is not None and name == name_before_version(after[2])
 
 
-def read_if_in_force(name: str, judge: Judge) -> Terms:
-    tree, trust = judge.rules.tree, judge.rules.trust
-    directory = f"standing-approvals/{name}"
-    text = read_record(tree, f"{directory}/standing.json")
-    root = parse_canonical(text)
-    expires = parse_time(root["expiresAt"])
-    require(root["project"] == judge.rules.project and root["name"] == name)
-    require(judge.time < min(expires, trust.expires) and root["id"] not in trust.revoked_ids)
+def plain(word: str) -> re.Match[str] | None:
+    """The opening quote, the text and the closing quote of a plain word."""
+    parts = PLAIN.fullmatch(word)
+    if parts and re.search("[A-Za-z0-9]", parts[2]) and not parts[2].endswith(":"):
+        return parts
+    return None
+
+
+def terms_in_force(tree: Tree, rules: Rules, time: int) -> list[Terms]:
+    found = []
+    for name in subdirectories(tree, "standing-approvals"):
+        with suppress(*MALFORMED):
+            found.append(read_terms(tree, name, rules, time))
+    return found
+
+
+def read_terms(tree: Tree, name: str, rules: Rules, time: int) -> Terms:
+    """Raises one of MALFORMED also if they are not in force."""
+    directory, trust = f"standing-approvals/{name}", rules.trust
+    content = read_record(tree, f"{directory}/standing.json")
+    terms = read_canonical(content)
+    require((terms["project"], terms["name"]) == (rules.project, name))
+    expires_at = read_time(terms["expiresAt"])
+    require(time < min(expires_at, trust.expires_at) and terms["id"] not in trust.revoked_ids)
     signers = {
         decision.person
-        for decision in authentic_decisions(tree, directory, digest(text), trust)
-        if decision.purpose == STANDING
-        and decision.approves
-        and judge.is_current_here(decision)
-        and expires - decision.given <= 366 * 24 * HOUR
+        for decision in decisions_about(digest(content), tree, directory, trust)
+        if decision.says.purpose == "standing"
+        and decision.says.approves
+        and decision.says.is_current(time)
+        and decision.says.is_for_project(rules)
+        and expires_at - decision.says.given_at <= LONGEST_TERMS
     }
-    requester, env, rank = root["requestedBy"], root["environment"], CLASSES.index(root["class"])
-    require(requester in signers)
-    places = trust.places(env, rank)
-    others_could = trust.can_fill(trust.able_people - {requester}, places)
-    if others_could or not trust.quorum(env, rank)["requesterMayApprove"]:
-        signers.remove(requester)
-    require(trust.can_fill(signers, places))
-    return Terms(root)
+    require(are_enough(signers, terms, trust))
+    sources = terms["sources"]
+    paths, keys = Patterns(strings(sources["paths"])), Patterns(strings(sources["keys"]))
+    only_versions = {"version": True, "word": False}[sources["values"]]
+    return Terms(terms["environment"], paths, keys, only_versions)
 
 
-def terms_in_force(judge: Judge) -> list[Terms]:
-    terms = []
-    for name in names_below("standing-approvals", judge.rules.tree):
-        with suppress(*MALFORMED):
-            terms.append(read_if_in_force(name, judge))
-    return terms
+def are_enough(signers: set[Principal], terms: Json, trust: Trust) -> bool:
+    quorum = trust.quorum(terms["environment"], CLASSES.index(terms["class"]))
+    others = {person for person in trust.people if person.id != terms["requestedBy"]}
+    requester_has_signed = not signers <= others
+    requester_counts = quorum.requester_may_approve and not quorum.is_met_by(others)
+    counted = signers if requester_counts else signers & others
+    return requester_has_signed and quorum.is_met_by(counted)

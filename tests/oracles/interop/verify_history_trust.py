@@ -1,91 +1,118 @@
-"""trust.json: who has which keys and roles, and who meets a quorum."""
+"""trust.json: who has which key, and who meets a quorum."""
 
-import json
-from base64 import b64decode
 from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass
 from itertools import pairwise
 
 from verify_history_formats import (
     CLASSES,
     HOUR,
     Json,
-    parse_time,
+    read_json,
+    read_time,
     require,
     require_members,
+    require_unique,
+    strings,
+    typed,
 )
-from verify_history_signatures import fingerprint
+from verify_history_signatures import Signed, decode, fingerprint
+
+
+@dataclass(frozen=True)
+class Principal:
+    id: str
+    roles: tuple[str, ...]
+    machine: bool
+    owner: str
+    keys: frozenset[bytes]
+
+
+@dataclass(frozen=True)
+class Quorum:
+    places: tuple[str, ...]
+    requester_may_approve: bool
+
+    def is_met_by(self, people: Iterable[Principal]) -> bool:
+        return can_fill(self.places, frozenset(people))
+
+
+def can_fill(places: tuple[str, ...], people: frozenset[Principal]) -> bool:
+    if not places:
+        return True
+    return any(places[0] in one.roles and can_fill(places[1:], people - {one}) for one in people)
 
 
 class Trust:
-    def __init__(self, text: str) -> None:
-        self.json = root = json.loads(text)
+    """A valid trust.json."""
+
+    def __init__(self, content: bytes) -> None:
+        root = read_json(content)
         members = "apiVersion kind version expiresAt limits principals quorum revoked"
-        require_members(root, members, optional="emergencies")
-        require(root["apiVersion"] == "countersign/v1" and root["kind"] == "TrustRoot")
-        self.version: int = root["version"]
-        self.expires = parse_time(root["expiresAt"])
-        self.longest_approval: int = root["limits"]["approvalMaxHours"] * HOUR
-        self.revoked_ids = set(root["revoked"]["approvals"])
-        self.environments = {entry["environment"] for entry in root["quorum"]}
-        self.roles = {each["id"]: set(each["roles"]) for each in root["principals"]}
-        self.people = {each["id"] for each in root["principals"] if not each["machine"]}
-        self.keys: dict[str, bytes] = {}  # by fingerprint
-        self.owners: dict[str, str] = {}  # by fingerprint, without revoked keys
-        for principal in root["principals"]:
-            self.add_principal(principal)
-        self.able_people = self.people & set(self.owners.values())
-        for environment in self.environments:
-            quorums = [self.places(environment, rank) for rank in range(len(CLASSES))]
-            require(all(Counter(low) <= Counter(high) for low, high in pairwise(quorums)))
-            require(self.can_fill(self.able_people, quorums[-1]))
+        require_members(root, members, "emergencies")
+        require((root["apiVersion"], root["kind"]) == ("countersign/v1", "TrustRoot"))
+        self.json = root
+        self.version = typed(root["version"], int)
+        self.expires_at = read_time(root["expiresAt"])
+        self.longest_approval = typed(root["limits"]["approvalMaxHours"], int) * HOUR
+        self.revoked_ids = strings(root["revoked"]["approvals"])
+        self.revoked_keys = strings(root["revoked"]["keys"])
+        self.principals = [read_principal(principal) for principal in root["principals"]]
+        self.people = [principal for principal in self.principals if not principal.machine]
+        self.emergency_roles = {(e["environment"], e["role"]) for e in root.get("emergencies", [])}
+        self.quorums: dict[str, dict[int, Quorum]] = {}
+        for entry in root["quorum"]:
+            by_class = self.quorums.setdefault(entry["environment"], {})
+            risk = CLASSES.index(entry["class"])
+            require(risk not in by_class)
+            by_class[risk] = read_quorum(entry)
+        self.environments = frozenset(self.quorums)
+        self.check_principals()
+        self.check_quorums()
 
-    def add_principal(self, principal: Json) -> None:
-        require(principal["keys"])
-        if principal["machine"]:
-            require(principal["owner"] in self.people)
-        else:
-            require({"planner", "applier"}.isdisjoint(principal["roles"]))
-        for line in principal["keys"]:
-            key = b64decode(line.split()[1], validate=True)
-            name = fingerprint(key)
-            require(name not in self.keys)
-            self.keys[name] = key
-            if name not in self.json["revoked"]["keys"]:
-                self.owners[name] = principal["id"]
+    def check_principals(self) -> None:
+        require_unique(principal.id for principal in self.principals)
+        require_unique(key for principal in self.principals for key in principal.keys)
+        for principal in self.principals:
+            require(principal.keys)
+            if principal.machine:
+                require(any(person.id == principal.owner for person in self.people))
+            else:
+                require({"planner", "applier"}.isdisjoint(principal.roles))
 
-    def quorums(self, environment: str) -> dict[int, Json]:
-        """The environment's entries, by the rank of their class."""
-        entries = (each for each in self.json["quorum"] if each["environment"] == environment)
-        return {CLASSES.index(entry["class"]): entry for entry in entries}
+    def check_quorums(self) -> None:
+        able = [person for person in self.people if self.usable_keys(person)]
+        for by_class in self.quorums.values():
+            require(CLASSES.index("none") in by_class)
+            ascending = [by_class[risk] for risk in sorted(by_class)]
+            require(all(quorum.is_met_by(able) for quorum in ascending))
+            require(all(Counter(a.places) <= Counter(b.places) for a, b in pairwise(ascending)))
 
-    def quorum(self, environment: str, rank: int) -> Json:
-        entries = self.quorums(environment)
-        return entries[max(lowest for lowest in entries if lowest <= rank)]
+    def usable_keys(self, principal: Principal) -> list[bytes]:
+        return [key for key in principal.keys if fingerprint(key) not in self.revoked_keys]
 
-    def places(self, environment: str, rank: int) -> list[str]:
-        """The role of each place of a quorum."""
-        needs = self.quorum(environment, rank)["require"]
-        return sorted(need["role"] for need in needs for _ in range(need["count"]))
+    def signer(self, signed: Signed) -> Principal | None:
+        for principal in self.principals:
+            if any(signed.is_by(key) for key in self.usable_keys(principal)):
+                return principal
+        return None
 
-    def can_fill(self, people: set[str], places: list[str]) -> bool:
-        return not places or any(
-            places[0] in self.roles[person] and self.can_fill(people - {person}, places[1:])
-            for person in people
-        )
+    def quorum(self, environment: str, risk: int) -> Quorum:
+        by_class = self.quorums[environment]
+        return by_class[max(lowest for lowest in by_class if lowest <= risk)]
 
-    def may_sign_alone(self, person: str, environment: str) -> bool:
-        return any(
-            entry["environment"] == environment and entry["role"] in self.roles[person]
-            for entry in self.json.get("emergencies", [])
-        )
 
-    def must_sign(self, new: "Trust") -> set[str]:
-        """The environments that must sign a new trust.json, if no other rule changes."""
-        ignored = {"quorum": None, "version": None}
-        differing = {env for env in self.environments if self.quorums(env) != new.quorums(env)}
-        only_quorums = (
-            self.json | ignored == new.json | ignored
-            and 0 < new.version - self.version <= 1000
-            and new.environments <= self.environments
-        )
-        return differing if differing and only_quorums else self.environments
+def read_principal(value: Json) -> Principal:
+    require_members(value, "id keys machine owner roles")
+    keys = frozenset(decode(line.split()[1]) for line in strings(value["keys"]))
+    machine = typed(value["machine"], bool)
+    return Principal(
+        typed(value["id"], str), strings(value["roles"]), machine, value["owner"], keys
+    )
+
+
+def read_quorum(entry: Json) -> Quorum:
+    require_members(entry, "environment class require requesterMayApprove")
+    places = [need["role"] for need in entry["require"] for _ in range(typed(need["count"], int))]
+    return Quorum(tuple(sorted(places)), typed(entry["requesterMayApprove"], bool))
