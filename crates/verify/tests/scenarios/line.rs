@@ -92,9 +92,8 @@ fn open_pull_request(history: &mut History, merges: usize) -> (usize, Record) {
 
 /// Merges the branch, which ends with `main`, into the newest commit.
 fn catch_up(history: &mut History, main: usize) -> usize {
-    for (path, file) in
-        history.commits[1..=main].to_vec().into_iter().flat_map(|commit| commit.files)
-    {
+    let files = history.commits[1..=main].iter().flat_map(|commit| commit.files.clone());
+    for (path, file) in Vec::from_iter(files) {
         history.put(&path, file);
     }
     history.commit_on(&[history.commits.len() - 1, main])
