@@ -72,7 +72,11 @@ class Merge:
         )
 
     def could_begin_later(self, sets: Sequence[Tree]) -> bool:
-        proofs = (self.prove(start, self.last, sets) for start in range(self.base + 1, self.last))
+        proofs = (
+            self.prove(start, end, sets)
+            for start in range(self.base + 1, self.last)
+            for end in range(start + 1, self.last + 1)
+        )
         return any(proof.proved and proof.taken for proof in proofs)
 
     def has_complete_part(self) -> bool:
@@ -96,7 +100,8 @@ class Merge:
         return not any(
             not is_record(path) and signatures_needed(self.rules, path, old, new)
             for at in self.skipping()
-            for path in changed_paths(self.tree(at - 1), self.tree(at)) - changed_paths(old, new)
+            for path in changed_paths(self.tree(at - 1), self.tree(at))
+            if path not in changed_paths(old, new) or path in changed_paths(self.tree(at), new)
         )
 
     def may_undo_first_commits(self) -> bool:

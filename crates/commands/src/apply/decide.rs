@@ -163,8 +163,14 @@ impl MergeJob<'_> {
         let mut ready = ReadyPlan::new(name, current, request);
         ready.is_follow_up = signed.follow_up().is_some();
         ready.new_plan_hint = is_made_of_edits.then(|| new_plan_hint(document, &origin));
-        if signed.follow_up().is_none_or(|own| Some(&own.entry.without) != without.as_ref()) {
+        let omitted = signed.follow_up().map(|own| &own.entry.without);
+        if omitted.is_none() || omitted != without.as_ref() {
             ready.stale = supersession.refuse(document, &origin).err();
+            // What had taken those operations over may have been reverted since.
+            if omitted.is_some_and(|operations| !operations.is_empty()) {
+                let message = format!("the follow-up of plans/{} lacks a part", shell_quote(name));
+                ready.stale.get_or_insert(WorkflowError::new(Code::PlanStale, message));
+            }
         }
         // Nobody has to renew the approvals of a plan only to learn again that it is stale.
         if signed.successors.has_open && !current.refusals().is_empty() {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    Authors, RecordedMerges, RequestError, RequestRef, editors, protected_tip,
+    Authors, ChangeSet, RecordedMerges, RequestError, RequestRef, editors, protected_tip,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label, ResourceId};
@@ -244,6 +244,19 @@ impl MergeJob<'_> {
             if !repository.contains(&last)? || !repository.is_ancestor(&last, base)? {
                 continue;
             }
+            let find_editors = |session: &mut Session<'_>| -> Result<Editors, WorkflowError> {
+                crate::pull_requests::authors::fetch_push_records(tree, session);
+                let authors = Authors::of_merge(repository, &start, &last, trusted)?;
+                Ok(editors(&authors, |path| tree.is_source(path, &trusted.config)))
+            };
+            // A module or a stack is planned from all its files, also from those of a direct push.
+            if is_whole && earlier.records.documents().is_empty() {
+                let changes = ChangeSet::between(tree, &start, &last, trusted)?;
+                let mut edited = changes.modules.iter().map(|module| &module.text);
+                if edited.any(|text| (&text.environment, &text.target) == target) {
+                    carried.push(find_editors(session)?);
+                }
+            }
             let documents = earlier.records.only(|path| path.ends_with(PLAN_FILE)).read(tree)?;
             for plan in documents.into_values().filter_map(|bytes| Plan::open(bytes).ok()) {
                 let PlanDocument { proposal, effect, .. } = plan.document();
@@ -262,9 +275,7 @@ impl MergeJob<'_> {
                     }
                     continue;
                 }
-                crate::pull_requests::authors::fetch_push_records(tree, session);
-                let authors = Authors::of_merge(repository, &start, &last, trusted)?;
-                let mut found = editors(&authors, |path| tree.is_source(path, &trusted.config));
+                let mut found = find_editors(session)?;
                 found.named.extend(proposal.requested_by.clone());
                 carried.push(found);
             }

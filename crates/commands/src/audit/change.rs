@@ -193,10 +193,8 @@ impl Auditor<'_> {
         }
         let (covering, others): (Vec<Examined>, Vec<Examined>) =
             examined.into_iter().partition(|one| names.contains(&one.name));
-        if causes.is_empty()
-            && (covering.is_empty() || !merge.records.plan_names().is_empty())
-            && steps.iter().any(|step| self.branch.guessed.contains(step.id.as_str()))
-        {
+        let has_committed_plan = !covering.is_empty() && merge.records.plan_names().is_empty();
+        if causes.is_empty() && !self.covers_skipped_commits(steps, has_committed_plan) {
             causes.push("no committed plan covers the commits of its first parent".to_owned());
         }
         judged.rows.extend(covering.iter().map(|one| row.clone().with_plan(one)));
@@ -246,6 +244,27 @@ impl Auditor<'_> {
         }
         judged.covering = covering;
         Ok(judged)
+    }
+
+    /// Whether people have signed the result of the commits that the line leaves out in these steps. A later
+    /// edit of the same file could take back a push among those commits.
+    fn covers_skipped_commits(&self, steps: &[Step], has_committed_plan: bool) -> bool {
+        let prefix = self.tree.prefix();
+        let mut skipped = BTreeSet::new();
+        for step in steps {
+            let paths = step.differences.iter().map(|file| &file.path);
+            let edits = BTreeSet::from_iter(paths.filter(|path| !is_plan_record(prefix, path)));
+            if !edits.is_disjoint(&skipped) {
+                return false;
+            }
+            if self.branch.guessed.contains(step.id.as_str()) {
+                if !has_committed_plan {
+                    return false;
+                }
+                skipped.extend(edits);
+            }
+        }
+        true
     }
 
     /// Examines the plans that a change brings or signs, those that wait for its files, and those that

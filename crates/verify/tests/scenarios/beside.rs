@@ -355,6 +355,16 @@ scenarios! {
         vec![push, push + 2]
     }
 
+    fn a_push_does_not_hide_around_an_unrecorded_squash_of_its_file(history) {
+        history.replace(PROD, "debug: false", "debug: true");
+        let push = history.commit();
+        let records = squash(history, OPERATORS);
+        history.replace(PROD, "debug: true", "debug: false");
+        let revert = history.commit();
+        history.beside.refs.push(records);
+        vec![push, revert]
+    }
+
     fn an_unrecorded_queue_has_several_refs(history) {
         for (name, old, new) in [("scale", "2", "3"), ("memory", "1Gi", "4Gi")] {
             let edit = history.replace(PROD, old, new);

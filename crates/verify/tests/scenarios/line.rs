@@ -165,6 +165,22 @@ scenarios! {
         vec![push, revert]
     }
 
+    fn a_push_does_not_hide_in_a_file_that_the_next_merge_edits(history) {
+        let edit = history.scale(STAGING);
+        let head = history.merge(&["staging"], &[edit], DEVELOPER);
+        history.replace(PROD, "debug: false", "debug: true");
+        let push = history.commit_on(&[0]);
+        catch_up(history, head);
+        history.write("plans/x/change.json", "{}");
+        history.write("plans/x/approvals/a.json", "{}");
+        history.commit();
+        history.write(PROD, MANIFEST);
+        let edit = history.scale(PROD);
+        let revert = history.commit();
+        history.merge(&["prod"], &[edit], OPERATORS);
+        vec![push, revert]
+    }
+
     fn a_second_parent_hides_no_push_after_an_approval(history) {
         let (main, change) = open_pull_request(history, 2);
         history.approve(&change, OPERATORS);

@@ -18,7 +18,7 @@ use super::project::{Project, record_path};
 use super::{HistoryError, Verifier, open_project};
 use crate::approval::CLOCK_SKEW_SECONDS;
 use crate::document::Document;
-use crate::git::{Commit, GitError, Repository};
+use crate::git::{Commit, Difference, GitError, Repository};
 use crate::proof::{Cause, Signed, Unsigned};
 use crate::records::split_standing_path;
 use crate::report::{JudgedMerge, Late, Report, UnsignedPath};
@@ -171,7 +171,7 @@ impl<'w> Judge<'w> {
         Ok(self.is_complete(last..=last)? || self.undoes_for_free(run)?)
     }
 
-    /// Whether a skip brings an edit that the rest takes back. That may be a push on the first parents and
+    /// Whether a skip brings an edit that the rest may take back. That may be a push on the first parents and
     /// its revert, around the merge that was the second parent.
     fn undoes_skipped(&mut self, run: &Run<'w>) -> Result<bool, GitError> {
         let commits = self.commits;
@@ -180,11 +180,13 @@ impl<'w> Judge<'w> {
             if !commits.guessed.contains(&commit.id) {
                 continue;
             }
-            for file in self.repository.differences(&before.tree, &commit.tree)? {
-                let need = self.project.rules.need(&file.path);
-                if !run.changes(&file.path)
-                    && !matches!(need, Need::Nothing | Need::HarmlessContent)
-                {
+            let later = self.repository.differences(&commit.tree, &run.last.tree)?;
+            for Difference { path, .. } in
+                self.repository.differences(&before.tree, &commit.tree)?
+            {
+                let stays = run.changes(&path) && later.iter().all(|file| file.path != path);
+                let need = self.project.rules.need(&path);
+                if !stays && !matches!(need, Need::Nothing | Need::HarmlessContent) {
                     return Ok(true);
                 }
             }

@@ -155,9 +155,11 @@ impl<'w> Judge<'w> {
             let Some(signed) = self.prove_with(run, sets)? else { continue };
             // A longer run than it takes could hide a push and its revert.
             for start in (first + 1..=last).rev() {
-                let shorter = self.read_run(start..=last)?;
-                if self.prove_with(&shorter, sets)?.is_some() {
-                    continue 'sets;
+                for end in start..=last {
+                    let shorter = self.read_run(start..=end)?;
+                    if self.prove_with(&shorter, sets)?.is_some() {
+                        continue 'sets;
+                    }
                 }
             }
             return Ok(Some(signed));
