@@ -563,7 +563,7 @@ the_audit_finds_a_rollback_to_before_the_key() {
 }
 
 a_job_without_the_api_takes_a_rebased_pull_request_whole() {
-  RECORDS=branch
+  export RECORDS=branch
   team github
   as carol && branch one && edit a 2 && git commit -qam First && edit b 2 && push
   sign one
