@@ -184,7 +184,7 @@ github_applies_from_the_published_repository() {
   actionlint .github/workflows/*.yml
   secrets() { gh api "repos/team/$1/environments/countersign/secrets" --jq '[.secrets[].name] | sort | join(" ")'; }
   same "$(secrets shop)" ""
-  same "$(secrets shop-published)" "COUNTERSIGN_APPLIER_KEY COUNTERSIGN_LEDGER_KEY COUNTERSIGN_MASKING_KEY"
+  same "$(secrets shop-published)" "COUNTERSIGN_APPLIER_KEY COUNTERSIGN_LEDGER_KEY COUNTERSIGN_MASKING_KEY COUNTERSIGN_PLANNER_KEY"
   exits 0 github_job
   lacks Applied
   REPOSITORY_VARIABLES=$(gh api repos/team/shop-published/actions/variables --jq '.variables | map("\(.name)=\(.value)") | join(" ")') \
