@@ -442,7 +442,8 @@ fn is_download_wanted(
         "To show all effects, charts or bases are needed from {}.",
         report::list(missing)
     ));
-    let answer = workflow.ask("Download them, and what they refer to? [y/N]", "--download")?;
+    let question = "Download them, and all other charts and bases that this repository uses? [y/N]";
+    let answer = workflow.ask(question, "--download")?;
     Ok(is_yes(&answer))
 }
 

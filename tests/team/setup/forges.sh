@@ -301,6 +301,24 @@ a_comment_needs_no_project_and_no_secret() {
   says "requires signatures"
 }
 
+a_comment_keeps_only_verified_downloads() {
+  git init -q --bare -b main "$ROOT/remote.git"
+  found "$ROOT/remote.git"
+  mkdir overlay
+  echo 'resources: []' >overlay/kustomization.yaml
+  push
+  countersign -q ci setup github --comment-only --program "$ROOT/program"
+  local workflow=.github/workflows/countersign.yml
+  actionlint $workflow
+  same "$(grep -o 'actions/cache/[a-z]*' $workflow | xargs)" "actions/cache/restore actions/cache/save"
+  same "$(grep -c -e 'path: .*/downloads$' -e 'COUNTERSIGN_DOWNLOADS: .*/downloads$' $workflow)" 3
+  git clean -qfd
+  countersign -q ci setup gitlab --comment-only --program "$ROOT/program"
+  grep -q 'paths: \[.countersign-downloads\]' .gitlab/countersign.yml
+  exits 0 "$PYTHON" "$TESTS/gitlab.py" countersign
+  says "export COUNTERSIGN_DOWNLOADS="
+}
+
 the_workflows_plan_and_check_a_root_module() {
   serve_github
   git init -q --bare -b main "$ROOT/remote.git"

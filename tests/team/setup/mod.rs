@@ -117,6 +117,7 @@ scripts! {
         the_workflows_of_github_run,
         github_applies_waiting_merges_one_by_one,
         a_comment_needs_no_project_and_no_secret,
+        a_comment_keeps_only_verified_downloads,
         the_workflows_plan_and_check_a_root_module,
         the_jobs_of_gitlab_run,
         gitlab_applies_merges_whose_jobs_never_ran,

@@ -248,6 +248,9 @@ impl Pipeline {
         }
         values.set("CACHE_VERSION", CACHE_VERSION);
         values.set("DOWNLOADS_CACHE", DOWNLOADS_CACHE);
+        values.include("CACHES", template!("gitlab/caches.yml"));
+        values.include("USE_DOWNLOADS", template!("gitlab/use-downloads.yml"));
+        values.include("RESTORE_DOWNLOADS", template!("github/restore-downloads.yml"));
         values.include("SAVE_DOWNLOADS", template!("github/save-downloads.yml"));
         values.include("PLAN_MODULES", template!("plan-modules.sh"));
         values.include("CACHE_PROGRAM", template!("cache-program.yml"));

@@ -182,10 +182,11 @@ impl Needs {
         needs
     }
 
-    /// What a job needs that only builds.
+    /// What a job needs that only builds, and may download from any source.
     pub(crate) fn of_renderers(renderers: &[Renderer]) -> Self {
         let tools = renderers.iter().flat_map(|renderer| tools_of_renderer(*renderer));
-        Self { tools: tools.copied().collect(), ..Self::default() }
+        let tools = tools.copied().collect();
+        Self { tools, downloads_charts: !renderers.is_empty(), ..Self::default() }
     }
 
     pub(crate) fn credentials_of(&self, job: Job) -> impl Iterator<Item = &Credential> {

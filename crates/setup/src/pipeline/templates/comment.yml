@@ -35,13 +35,28 @@ jobs:
           @INSTALL_SCRIPT@
           END_OF_INSTALL
           bash "$RUNNER_TEMP/install" "$RUNNER_TEMP/bin"@BUILD_TOOLS@
+#if github
+#if charts
+      @RESTORE_DOWNLOADS@
+#end
+#end
       - name: Review
 #if source
         if: github.event_name == 'pull_request'
 #end
         shell: bash
         env:
+#if github
+#if charts
+          COUNTERSIGN_DOWNLOADS: ${{ runner.temp }}/downloads
+#end
+#end
           COUNTERSIGN_API_TOKEN: ${{ github.token }}
         run: |
           export PATH="$RUNNER_TEMP/bin:$PATH"
           @COUNTERSIGN@ diff --download -o markdown | countersign ci comment
+#if github
+#if charts
+      @SAVE_DOWNLOADS@
+#end
+#end

@@ -26,11 +26,7 @@ jobs:
       - name: Install
         run: bash @INSTALL@ "$RUNNER_TEMP/bin"@BUILD_TOOLS@
 #if charts
-      - name: Restore downloads
-        uses: actions/cache/restore@CACHE_VERSION@
-        with:
-          @DOWNLOADS_CACHE@
-          restore-keys: countersign-downloads-
+      @RESTORE_DOWNLOADS@
 #end
       - name: Plan and check
         env:

@@ -13,9 +13,7 @@ countersign:
   interruptible: true
   variables:
     GIT_DEPTH: "0"
-#if source
-  cache: {key: countersign-@COMMIT@, paths: [.countersign-build], when: always}
-#end
+  @CACHES@
   script:
 #if source
     - export COUNTERSIGN_BUILD="$CI_PROJECT_DIR/.countersign-build"
@@ -27,6 +25,9 @@ countersign:
       @INSTALL_SCRIPT@
       END_OF_INSTALL
       bash "$bin/install.sh" "$bin"@BUILD_TOOLS@
+#if charts
+    @USE_DOWNLOADS@
+#end
     - set -o pipefail
     - mkdir -p .git/info && echo /countersign.md >>.git/info/exclude
     - @COUNTERSIGN@ diff --download -o markdown | countersign ci comment | tee "$CI_PROJECT_DIR/countersign.md"

@@ -40,16 +40,7 @@ countersign:
 #end
   environment: {name: countersign/request, action: access}
   @REQUEST_TOKENS@
-#if caches
-  cache:
-#end
-#if charts
-    # Each download is verified by its digest when it is used.
-    - {key: countersign-downloads, paths: [.countersign-downloads], when: always}
-#end
-#if source
-    - {key: countersign-@COMMIT@, paths: [.countersign-build], when: always}
-#end
+  @CACHES@
   script:
     @REQUEST_STEPS@
 #if source
@@ -57,11 +48,7 @@ countersign:
 #end
     - bash @INSTALL@ "$bin"@BUILD_TOOLS@
 #if charts
-    - |
-      export COUNTERSIGN_DOWNLOADS="$CI_PROJECT_DIR/.countersign-downloads"
-      mkdir -p "$COUNTERSIGN_DOWNLOADS"
-      echo '*' >"$COUNTERSIGN_DOWNLOADS/.gitignore"
-      find "$COUNTERSIGN_DOWNLOADS" -name 'sha256-*' -mtime +30 -delete
+    @USE_DOWNLOADS@
 #end
     - |
       @REQUEST_EXPORTS@
