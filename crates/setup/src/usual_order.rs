@@ -1,7 +1,7 @@
 //! Proposes `environments.ENV.after` from the names of the environments, for `init` and `doctor`.
 
 use countersign_core::document::ids::Label;
-use countersign_project::config::Config;
+use countersign_project::config::{Config, PRODUCTION_NAMES};
 use countersign_render::discovery::environment::environment_in;
 
 /// The stages that a change usually goes through, each with the names that it has.
@@ -10,7 +10,7 @@ const STAGES: [&[&str]; 5] = [
     &["test", "testing", "tst", "qa", "int", "integration"],
     &["staging", "stage", "stg", "uat", "acceptance", "nonprod"],
     &["preprod"],
-    &["prod", "production", "prd", "live"],
+    PRODUCTION_NAMES,
 ];
 
 /// The environments of the nearest earlier stage. A sandbox, or a name that says nothing, has no stage.

@@ -115,7 +115,8 @@ impl RequestJob<'_> {
     }
 
     /// Whether the branch has moved on since the job's event, or is gone. Its newest commit then has a job
-    /// of its own, whose plans and comment must stay.
+    /// of its own, whose plans and comment must stay. The answer is not kept: minutes of checking can lie
+    /// between the push of the plans and the comment.
     ///
     /// # Errors
     /// The remote cannot be asked.

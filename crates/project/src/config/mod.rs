@@ -52,7 +52,7 @@ pub use opentofu::{OpentofuTarget, Program};
 pub use path::TargetPath;
 pub use pipeline::{Job, PipelineSettings, PipelineStep};
 pub use policy::{Policy, PolicyFolder};
-pub use production::is_production;
+pub use production::{PRODUCTION_NAMES, is_production};
 pub use render::{HelmOptions, RenderSettings};
 pub use requests::{RecordsPlace, Requests};
 pub use target::{describe_planned, planned_lineage};

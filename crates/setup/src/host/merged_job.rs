@@ -8,7 +8,7 @@ use countersign_change::request::{WorkTree, config_at, protected_name};
 use countersign_commands::Context;
 use countersign_commands::approve::RequestToCheck;
 use countersign_commands::pull_requests::web_address::web_address;
-use countersign_project::git::{ObjectId, RefPushStatus, RefUpdate};
+use countersign_project::git::{ObjectId, RefUpdate, UpdateError};
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::json;
 
@@ -81,9 +81,8 @@ fn push_retry_ref(tree: &WorkTree, merge: &ObjectId) -> Result<bool, WorkflowErr
     let repository = tree.repository();
     let name = format!("{RETRY_REFS}/{merge}").parse()?;
     let update = RefUpdate { name, expected: None, new: merge.clone() };
-    let pushed = repository.push(&repository.default_remote()?, &[update], false);
-    let status = pushed.map_err(WorkflowError::general)?.pop();
-    Ok(matches!(status, Some(RefPushStatus::Accepted | RefPushStatus::Moved)))
+    let pushed = repository.update_remote_ref(&repository.default_remote()?, update);
+    Ok(matches!(pushed, Ok(()) | Err(UpdateError::Moved)))
 }
 
 impl Api {

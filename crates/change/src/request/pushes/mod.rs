@@ -13,7 +13,6 @@ mod versions;
 use std::collections::{BTreeSet, HashMap};
 
 use countersign_core::document::ids::Digest;
-use countersign_core::error_chain;
 use countersign_core::trust::envelope;
 use countersign_core::trust::principal::PLANNER;
 use countersign_core::trust::sign::Sign;
@@ -25,8 +24,8 @@ pub(super) use record::Head;
 pub use record::PushRecord;
 
 use countersign_project::git::{
-    CommitAuthor, Depth, GitError, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate, Refspec,
-    Remote, Repository,
+    CommitAuthor, Depth, GitError, NewCommit, ObjectId, RefName, RefUpdate, Refspec, Remote,
+    Repository, UpdateError,
 };
 
 use super::{RequestError, WorkTree};
@@ -121,19 +120,11 @@ pub fn record_push(
         repository.set_ref(&name, &new)?;
         let update = RefUpdate { name: name.clone(), expected, new };
         tries += 1;
-        let pushed = repository.push(&repository.default_remote()?, &[update], false);
-        let not_stored = match pushed.map(|mut statuses| statuses.pop()) {
-            Ok(Some(RefPushStatus::Accepted)) => None,
-            Ok(Some(RefPushStatus::Moved | RefPushStatus::Contended(_))) if tries < MAX_TRIES => {
-                continue;
-            }
-            Ok(Some(RefPushStatus::Refused(why) | RefPushStatus::Contended(why))) => Some(why),
-            Ok(Some(RefPushStatus::Moved | RefPushStatus::Aborted) | None) => {
-                Some("other jobs keep changing it".to_owned())
-            }
-            Err(error) => Some(error_chain::to_line(&error)),
+        let not_stored = match repository.update_remote_ref(&repository.default_remote()?, update) {
+            Ok(()) => None,
+            Err(UpdateError::Moved | UpdateError::Contended(_)) if tries < MAX_TRIES => continue,
+            Err(why) => Some(format!("origin did not take {name}: {why}")),
         };
-        let not_stored = not_stored.map(|why| format!("origin did not take {name}: {why}"));
         return Ok(RecordedPush { record, not_stored });
     }
 }
