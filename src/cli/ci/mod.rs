@@ -71,6 +71,15 @@ pub(super) enum CiCommand {
     ///
     /// Example: countersign ci watch
     Watch,
+    /// Store a build of Countersign in the repository, under its SHA-256
+    ///
+    /// Meant for the job `program`. No job uses the build until `ci setup --sha256` pins it.
+    ///
+    /// Example: countersign ci store-program bin/countersign
+    StoreProgram {
+        /// The build
+        file: std::path::PathBuf,
+    },
 }
 
 /// Plan a pull request's edits and check whether it may be merged
@@ -141,6 +150,7 @@ pub(super) fn run(
         CiCommand::FollowUp => follow_up::run(session),
         CiCommand::Comment => comment::run(session),
         CiCommand::Watch => watch::run(session),
+        CiCommand::StoreProgram { file } => ci::store_program(file, session),
     }
 }
 

@@ -145,14 +145,23 @@ runners_install_only_the_pinned_program() {
   says "is not the pinned archive"
 }
 
-# A repository in $ROOT/source with a small program of our name.
+# A repository in $ROOT/source with a small program of our name. It leaves `ci` to the one under test.
 small_source() (
   mkdir -p "$ROOT/source/src"
   cd "$ROOT/source" || exit
   git init -q
   printf '[package]\nname = "countersign"\nversion = "0.0.0"\nedition = "2024"\n' >Cargo.toml
   printf 'version = 4\n[[package]]\nname = "countersign"\nversion = "0.0.0"\n' >Cargo.lock
-  echo 'fn main() { println!("pinned"); }' >src/main.rs
+  cat >src/main.rs <<END
+use std::os::unix::process::CommandExt as _;
+
+fn main() {
+    if std::env::args().nth(1).as_deref() == Some("ci") {
+        panic!("{}", std::process::Command::new("$ROOT/program").args(std::env::args().skip(1)).exec());
+    }
+    println!("pinned");
+}
+END
   git add -A && git commit -q -m First
 )
 
@@ -227,6 +236,12 @@ no_job_builds_once_people_have_pinned_a_build() {
   exits 0 install_with "$RUST_TOOLS:/usr/bin:/bin"
   says "not the pinned one" "builds its commit"
   lacks other
+  # Storing a build replaces what is under its digest.
+  own=refs/countersign-program/$(sha256sum <"$ROOT/program" | cut -c 1-64)
+  git push -q --force origin "HEAD:$own"
+  countersign ci store-program "$ROOT/program"
+  git fetch -q origin "$own"
+  git cat-file blob FETCH_HEAD:countersign | cmp - "$ROOT/program"
   git push -q origin ":$ref"
   exits 0 countersign ci setup github
   says "The pinned build is gone" countersign-program.yml

@@ -1,4 +1,4 @@
-//! `countersign ci setup`
+//! `countersign ci setup`, and `ci store-program`, which shares its way to push a program.
 
 mod approvers;
 mod comment_only;
@@ -30,6 +30,8 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_terminal::session::Session;
+
+pub use self::program::store_program;
 
 use self::gitlab::{OurJobs, Placement};
 use self::program::{Choice, Upload};

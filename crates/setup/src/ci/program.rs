@@ -1,18 +1,23 @@
 //! Chooses where runners get Countersign, and pushes it to the repository if they get it from there.
 
+use std::path::Path;
+
+use countersign_change::request::WorkTree;
+use countersign_commands::ledger::open::git_environment;
 use countersign_commands::session::is_yes;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_project::files;
 use countersign_project::git::{
-    CommitAuthor, Edit, NewCommit, ObjectId, RefName, RefPushStatus, RefUpdate, Remote, Repository,
-    redact_urls,
+    CommitAuthor, Edit, NewCommit, ObjectId, REFUSED_PUSH_HINT, RefName, RefUpdate, Remote,
+    Repository, redact_urls,
 };
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Untrusted;
 use countersign_terminal::session::Session;
 
 use super::{SetupArgs, ensure_plain};
+use crate::GIT_TIMEOUT;
 use crate::pipeline::{Forge, PROGRAM_REFS, Program};
 
 const OTHER_WAYS: &str = "let jobs build it with `--source URL`, the address of Countersign's Git repository; or name a page of releases with --releases, or a build for the runners with --program";
@@ -74,8 +79,7 @@ pub(super) fn choose(
         stored @ (Some(Program::Stored(_)) | None) => stored,
     };
 
-    let path = session.path(args.program.as_ref().unwrap_or(&session.program));
-    let bytes = files::read_path(&path.canonicalize().unwrap_or(path), 1 << 30)?;
+    let bytes = read_program(args.program.as_ref().unwrap_or(&session.program), session)?;
     let has_own_runners =
         session.trusted(false).is_ok_and(|own| !own.config.pipeline.runs_on.is_empty());
     let Some(misfit) = find_misfit(&bytes, has_own_runners) else {
@@ -97,6 +101,25 @@ pub(super) fn choose(
         }
     }
     Err(WorkflowError::new(Code::Error, misfit).hint(OTHER_WAYS))
+}
+
+/// Runs `ci store-program`.
+pub fn store_program(file: &Path, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
+    let environment = git_environment(GIT_TIMEOUT, &session.workflow());
+    let tree = WorkTree::discover(&session.directory, &environment)?;
+    let repository = tree.repository();
+    let bytes = read_program(file, session)?;
+    let name = program_ref(&Digest::of(&bytes).to_string())?;
+    // Whoever can push may have put another program under this digest.
+    let stored = repository.remote_ref(&repository.default_remote()?, &name)?;
+    let upload = Upload { name, bytes };
+    upload.replace(stored, repository).map_err(|error| error.hint(REFUSED_PUSH_HINT))?;
+    Ok(Code::Ok)
+}
+
+fn read_program(file: &Path, session: &Session<'_, '_>) -> Result<Vec<u8>, WorkflowError> {
+    let path = session.path(file);
+    Ok(files::read_path(&path.canonicalize().unwrap_or(path), 1 << 30)?)
 }
 
 /// Why a program would not run on the runners. Only its team knows what own runners are.
@@ -219,6 +242,15 @@ impl Upload {
         session: &mut Session<'_, '_>,
     ) -> Result<(), WorkflowError> {
         session.progress("storing the program in the repository");
+        self.replace(None, repository).map_err(|error| error.hint(OTHER_WAYS))
+    }
+
+    /// Pushes the program, if its ref is at the `expected` commit.
+    fn replace(
+        self,
+        expected: Option<ObjectId>,
+        repository: &Repository,
+    ) -> Result<(), WorkflowError> {
         let Self { name, bytes } = self;
         let made = repository.commit(&NewCommit {
             parent: None,
@@ -226,27 +258,12 @@ impl Upload {
             author: CommitAuthor::countersign(),
             message: "The program for the pipeline".to_owned(),
         })?;
-        let update = RefUpdate { name, expected: None, new: made.commit };
-        let pushed = repository.push(&repository.default_remote()?, &[update], false);
-        match pushed
-            .map_err(|error| not_stored(countersign_core::error_chain::to_line(&error)))?
-            .pop()
-        {
-            Some(RefPushStatus::Accepted) => Ok(()),
-            Some(RefPushStatus::Refused(why) | RefPushStatus::Contended(why)) => {
-                Err(not_stored(why))
-            }
-            Some(RefPushStatus::Moved | RefPushStatus::Aborted) | None => {
-                Err(not_stored("the ref was changed meanwhile".to_owned()))
-            }
-        }
+        let update = RefUpdate { name, expected, new: made.commit };
+        repository.update_remote_ref(&repository.default_remote()?, update).map_err(|error| {
+            WorkflowError::new(Code::Error, "the remote did not take the program")
+                .because(error.to_string())
+        })
     }
-}
-
-fn not_stored(why: String) -> WorkflowError {
-    WorkflowError::new(Code::Error, "the remote did not take the program")
-        .because(why)
-        .hint(OTHER_WAYS)
 }
 
 /// Says what the set-up is about to push, and asks first if somebody can answer.

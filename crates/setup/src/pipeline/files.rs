@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::ValueEnum as _;
 use countersign_core::collect::CollectMap as _;
 use countersign_project::config::PipelineSettings;
-use countersign_project::git::{COMMIT_ADDRESS, ObjectId, Repository};
+use countersign_project::git::{ObjectId, Repository};
 
 use super::needs::Needs;
 use super::sign_in::SignIn;
@@ -216,7 +216,6 @@ impl Pipeline {
         values.set("BRANCH", branch);
         values.set("FOLDER", *folder);
         values.set("FORGE", forge.name());
-        values.set("COMMIT_ADDRESS", COMMIT_ADDRESS);
         values.set("CHECKOUT", CHECKOUT);
         values.set("APP_TOKEN", APP_TOKEN);
         values.set("MERGED", MERGED_BRANCH);
