@@ -10,6 +10,7 @@ use countersign_commands::approve::RequestToCheck;
 use countersign_commands::pull_requests::web_address::web_address;
 use countersign_project::git::{ObjectId, RefUpdate, UpdateError};
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 use serde_json::json;
 
 use super::http::Method;
@@ -37,11 +38,19 @@ pub fn start_merged_job(
     let by_hand = format!("To apply the change, run the job `merged` of {} again.", request.head);
     let Some(forge) = find_committed(repository, tip) else { return Ok(by_hand) };
     if forge == Forge::Gitea {
-        let is_asked = is_watched(tree, tip)? && push_retry_ref(tree, &request.head)?;
-        return Ok(if is_asked {
-            "The job `merged` starts within five minutes.".to_owned()
-        } else {
-            by_hand
+        if !is_watched(tree, tip)? {
+            return Ok(by_hand);
+        }
+        let name = format!("{RETRY_REFS}/{}", request.head).parse()?;
+        let update = RefUpdate { name, expected: None, new: request.head.clone() };
+        return Ok(match repository.update_remote_ref(&repository.default_remote()?, update) {
+            // A ref that is there already asks for the same job.
+            Ok(()) | Err(UpdateError::Moved) => {
+                "The job `merged` starts within five minutes.".to_owned()
+            }
+            Err(UpdateError::Contended(why) | UpdateError::Failed(why)) => {
+                format!("{by_hand} It could not be started from here: {}.", Untrusted::value(why))
+            }
         });
     }
 
@@ -74,15 +83,6 @@ fn is_watched(tree: &WorkTree, tip: &ObjectId) -> Result<bool, WorkflowError> {
         }
     }
     Ok(false)
-}
-
-/// Returns whether the remote has the ref afterwards.
-fn push_retry_ref(tree: &WorkTree, merge: &ObjectId) -> Result<bool, WorkflowError> {
-    let repository = tree.repository();
-    let name = format!("{RETRY_REFS}/{merge}").parse()?;
-    let update = RefUpdate { name, expected: None, new: merge.clone() };
-    let pushed = repository.update_remote_ref(&repository.default_remote()?, update);
-    Ok(matches!(pushed, Ok(()) | Err(UpdateError::Moved)))
 }
 
 impl Api {
