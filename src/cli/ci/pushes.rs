@@ -41,8 +41,10 @@ pub(super) fn record(
         return Ok(());
     };
     let (opener, protected) = (event.author.clone(), step.base.clone());
-    let read_log = || match (Api::of_job(session.context()), &step.event.branch) {
-        (Some(api), Some(branch)) => api.pushes_to(branch, step.event.author.as_deref()),
+    let read_log = || match (Api::of_job(session.context()), event.number, &event.branch) {
+        (Some(api), Some(number), Some(branch)) => {
+            api.pushes_to(number, branch, event.author.as_deref())
+        }
         _ => Vec::new(),
     };
     let event = RequestEvent { request, opener, sender, trigger, head, protected };
@@ -79,7 +81,7 @@ fn explain(record: &PushRecord, event: &RequestEvent, trusted: &Trusted) -> Vec<
             count => format!(" and {count} more"),
         };
         warnings.push(format!(
-            "No job has recorded who pushed the edit of {}{others}, so any approver may be its author. Its author pushes an empty commit (`git commit --allow-empty -m Claim`), and somebody else approves.",
+            "No job has recorded who pushed the edit of {}{others}, so any approver may be its author. Its author pushes an empty commit (`git commit --allow-empty -m Claim`), or edits the description if they opened the pull request. Then somebody else approves.",
             Untrusted::value(path)
         ));
     }

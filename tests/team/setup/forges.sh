@@ -163,6 +163,51 @@ gitea_plans_a_root_module_with_a_key_that_only_reads() {
   git grep -q terraform_data.web "$(git for-each-ref --format='%(refname)' refs/countersign-requests)"
 }
 
+gitea_names_the_pushers_that_no_job_has_seen() {
+  serve_gitea
+  countersign -q init
+  enrol
+  set_up -q gitea
+  push
+  protect
+  git push -q origin HEAD:refs/heads/other
+  # The jobs of both pushes are taken, and never run.
+  change carol one a 2
+  same "$(status carol-dev POST repos/team/shop/pulls '{"head": "one", "base": "main", "title": "One"}')" 201
+  gitea take >/dev/null
+  as bob
+  git fetch -q
+  git switch -q one
+  edit b 2
+  push
+  gitea take >/dev/null
+  # by_alice JSON: she changes the pull request.
+  by_alice() { same "$(status alice-dev PATCH repos/team/shop/pulls/1 "$1")" 201; }
+  pushers() {
+    git fetch -q origin refs/countersign-pushes/1
+    git log -1 --format=%b FETCH_HEAD | jq -r '.payload | @base64d | fromjson | .pushes[].pusher' | xargs
+  }
+  by_alice '{"state": "closed"}'
+  by_alice '{"state": "open"}'
+  exits 1 gitea work request
+  lacks "No job has recorded"
+  same "$(pushers)" "carol-dev bob-dev"
+
+  # Deleting the record hides no author.
+  git push -q origin :refs/countersign-pushes/1
+  by_alice '{"body": "Edited"}'
+  exits 1 gitea work request
+  same "$(pushers)" "carol-dev bob-dev"
+
+  # After a change of the base, the timeline lists Bob's commit as pushed by Alice.
+  git push -q origin :refs/countersign-pushes/1
+  by_alice '{"base": "other"}'
+  by_alice '{"base": "main"}'
+  exits 1 gitea work request
+  says "No job has recorded who pushed"
+  same "$(pushers)" ""
+}
+
 github_request() {
   runner one
   git push -q --force origin HEAD:refs/pull/1/merge

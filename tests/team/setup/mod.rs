@@ -114,6 +114,7 @@ scripts! {
     forges: [
         a_team_works_on_a_real_gitea,
         gitea_plans_a_root_module_with_a_key_that_only_reads,
+        gitea_names_the_pushers_that_no_job_has_seen,
         the_workflows_of_github_run,
         github_applies_waiting_merges_one_by_one,
         a_comment_needs_no_project_and_no_secret,

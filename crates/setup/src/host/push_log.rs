@@ -1,6 +1,8 @@
-//! Asks GitHub who has pushed to a branch. The other Git hosts tell a job no such log.
+//! Asks GitHub or Gitea who has pushed to a pull request. GitLab tells a job no such log.
 //!
-//! Source: GitHub's OpenAPI description, "List repository activities".
+//! Sources: GitHub's OpenAPI description, "List repository activities"; `services/pull/comment.go` and
+//! `pull.go` of Gitea 1.25. Gitea's activity feed would not do: a job's token sees none of a private
+//! repository, and people can hide theirs.
 
 use countersign_change::request::LoggedPush;
 use serde_json::Value;
@@ -9,28 +11,36 @@ use super::{Api, at, encode, items};
 use crate::pipeline::Forge;
 
 /// Who pushes with the token of a workflow.
-const WORKFLOW_LOGIN: &str = "github-actions[bot]";
+const WORKFLOW_LOGINS: [&str; 3] = ["github-actions[bot]", "gitea-actions", "forgejo-actions"];
 
 impl Api {
-    /// The newest pushes to the branch of a pull request since the branch was created, oldest first.
-    /// Empty if they are not known.
-    pub fn pushes_to(&self, branch: &str, opener: Option<&str>) -> Vec<LoggedPush> {
-        if self.forge != Forge::Github {
-            return Vec::new();
-        }
-        let name = encode(&format!("refs/heads/{branch}"));
-        let log = self.get_newest(&format!("/activity?ref={name}&direction=desc&per_page=100"));
-        let mut pushes = log.ok().and_then(|log| read_log(&log)).unwrap_or_default();
+    /// The pushes to the branch of a pull request, oldest first, as far as the Git host knows them.
+    pub fn pushes_to(&self, number: u64, branch: &str, opener: Option<&str>) -> Vec<LoggedPush> {
+        let pushes = match self.forge {
+            Forge::Github => {
+                let name = encode(&format!("refs/heads/{branch}"));
+                let query = format!("/activity?ref={name}&direction=desc&per_page=100");
+                self.get_newest(&query).ok().and_then(|log| read_activity(&log))
+            }
+            Forge::Gitea => {
+                let timeline = self.get_existing(&format!("/issues/{number}/timeline"));
+                timeline.ok().and_then(|timeline| read_timeline(&timeline))
+            }
+            Forge::Gitlab => None,
+        };
+        let mut pushes = pushes.unwrap_or_default();
         // Anybody can let a workflow push their edit to the pull request of somebody else.
-        if opener != Some(WORKFLOW_LOGIN) {
-            pushes.retain(|push| push.pusher != WORKFLOW_LOGIN);
-        }
+        pushes.retain(|push| {
+            let pusher = push.pusher.as_str();
+            opener == Some(pusher) || !WORKFLOW_LOGINS.contains(&pusher)
+        });
         pushes
     }
 }
 
-/// Reads a log that has the newest entry first. `None` if an entry names nobody, as for a deploy key.
-fn read_log(log: &Value) -> Option<Vec<LoggedPush>> {
+/// Reads GitHub's log, which has the newest entry first. `None` if an entry names nobody, as for a
+/// deploy key.
+fn read_activity(log: &Value) -> Option<Vec<LoggedPush>> {
     let mut pushes = Vec::new();
     let mut entries = items(log).peekable();
     while let Some(entry) = entries.next() {
@@ -53,4 +63,61 @@ fn read_log(log: &Value) -> Option<Vec<LoggedPush>> {
     }
     pushes.reverse();
     Some(pushes)
+}
+
+/// Reads Gitea's timeline, which has the oldest entry first. Its first push is that of whoever opened
+/// the pull request. `None` if pushes may be gone from it.
+fn read_timeline(timeline: &Value) -> Option<Vec<LoggedPush>> {
+    let mut pushes: Vec<LoggedPush> = Vec::new();
+    let mut was_closed = false;
+    for entry in items(timeline) {
+        match at(entry, "/type").as_str() {
+            // Gitea deletes all pushes then, and lists their commits under whoever has changed the base.
+            Some("change_target_branch") => return None,
+            Some("close") => was_closed = true,
+            Some("pull_push") => {
+                let push: Value = serde_json::from_str(at(entry, "/body").as_str()?).ok()?;
+                // A force push deletes the earlier pushes too.
+                if at(&push, "/is_force_push").as_bool()? {
+                    return None;
+                }
+                // Nobody is listed for a push to a closed pull request. The next pusher would get its edits.
+                if was_closed {
+                    continue;
+                }
+                pushes.push(LoggedPush {
+                    pusher: at(entry, "/user/login").as_str()?.to_owned(),
+                    before: pushes.last().map(|previous| previous.after.clone()),
+                    after: items(at(&push, "/commit_ids")).last()?.as_str()?.parse().ok()?,
+                });
+            }
+            Some(_) | None => {}
+        }
+    }
+    Some(pushes)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn push(login: &str, is_forced: bool) -> Value {
+        let body = json!({"is_force_push": is_forced, "commit_ids": ["1".repeat(40)]});
+        json!({"type": "pull_push", "user": {"login": login}, "body": body.to_string()})
+    }
+
+    fn pushers(timeline: Value) -> Vec<String> {
+        read_timeline(&timeline).into_iter().flatten().map(|push| push.pusher).collect()
+    }
+
+    #[test]
+    fn a_timeline_counts_only_as_far_as_no_push_can_be_missing() {
+        let (alice, bob) = (push("alice", false), push("bob", false));
+        assert_eq!(pushers(json!([alice, {"type": "comment"}, bob])), ["alice", "bob"]);
+        assert_eq!(pushers(json!([alice, {"type": "close"}, {"type": "reopen"}, bob])), ["alice"]);
+        assert!(pushers(json!([{"type": "change_target_branch"}, bob])).is_empty());
+        assert!(pushers(json!([bob, push("bob", true)])).is_empty());
+    }
 }
