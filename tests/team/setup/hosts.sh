@@ -53,6 +53,38 @@ a_link_is_reached_by_the_transport_that_works_now() {
   lacks ssh-add
 }
 
+# serve_ssh PUBLIC_KEY: OpenSSH lets that key in as `git`, on port 2222. Its own key is in the file `known`.
+serve_ssh() {
+  ssh-keygen -q -t ed25519 -N '' -f "$ROOT/host"
+  # The user of these tests has no shell.
+  echo "git:x:$(id -u):$(id -g)::$ROOT:/bin/sh" >"$ROOT/passwd"
+  printf '%s\n' "ListenAddress 127.0.0.1:2222" "HostKey $ROOT/host" "AuthorizedKeysFile $1" "AuthenticationMethods publickey" \
+    "StrictModes no" "PidFile none" "PerSourcePenalties no" "SetEnv \"PATH=$PATH\"" >"$ROOT/sshd-config"
+  bwrap --dev-bind / / --ro-bind "$ROOT/passwd" /etc/passwd "$(command -v sshd)" -D -e -f "$ROOT/sshd-config" &
+  for _ in {1..600}; do
+    ! ssh-keyscan -t ed25519 -p 2222 127.0.0.1 >"$ROOT/known" || return 0
+    sleep 0.1
+  done
+  fail "sshd has not started"
+}
+
+a_key_with_a_passphrase_approves_over_a_real_sshd() {
+  team github
+  change carol one a 2
+  exits 11 check one carol
+  as bob
+  digest=$(digests one)
+  ssh-keygen -q -t ed25519 -a 1 -N "open sesame" -f "$ROOT/locked"
+  serve_ssh "$ROOT/locked.pub"
+  git config --global core.sshCommand "ssh -F none -i $ROOT/locked -o IdentitiesOnly=yes -o UserKnownHostsFile=$ROOT/known"
+  git remote set-url origin "ssh://git@127.0.0.1:2222$ROOT/remote.git"
+  exits 1 countersign approve --pr 1 --digest "$digest"
+  says ssh-add
+  exits 0 at_a_terminal approve --pr 1 --digest "$digest"
+  says "Enter passphrase"
+  exits 0 check one carol
+}
+
 no_token_goes_to_a_host_that_only_a_link_names() {
   serve_github
   team github
@@ -80,6 +112,45 @@ no_token_goes_to_a_host_that_only_a_link_names() {
   echo 'version: "1"' >"$HOME/.config/gh/config.yml"
   exits 0 by_link
   says "The check is running again"
+}
+
+# `gh` follows the redirect of a GET, but not that of a request with a body.
+a_redirect_that_gh_leaves_is_followed() {
+  serve_github
+  team github
+  change carol one a 2
+  exits 11 check one carol
+  COUNTERSIGN_FORGE_URL=$URL/team/former exits 0 approve bob one 1
+  says "The check is running again"
+  same "$(cat "$ROOT/writes")" "POST /actions/runs/5/rerun"
+}
+
+glab_sends_the_requests_unless_a_variable_has_a_token_for_that_host() {
+  # This server has HTTPS, and no API of GitLab.
+  serve_github
+  team gitlab
+  change carol one a 2
+  exits 11 check one carol
+  as bob
+  digest=$(digests one)
+  # Only `glab api` would renew the stored token.
+  cat >"$ROOT/bin/glab" <<'END'
+#!/bin/sh
+case $* in "config get token"*) exec echo expired ;; config*) exit 1 ;; esac
+echo "$GITLAB_HOST ${GITLAB_TOKEN:-stored}" >>"$ROOT/calls"
+printf 'HTTP/1.1 200 OK\r\n\r\n'
+case $* in
+*/jobs\?*) echo '[{"id": 5, "name": "countersign", "status": "failed"}]' ;;
+*) echo '{"head_pipeline": {"id": 1}}' ;;
+esac
+END
+  chmod +x "$ROOT/bin/glab"
+  export GITLAB_TOKEN=mine
+  exits 0 countersign approve --pr 1 --digest "$digest"
+  says "The check is running again"
+  same "$(sort -u "$ROOT/calls")" "${URL#https://} stored"
+  GITLAB_URI=$URL exits 0 countersign approve --pr 1 --digest "$digest"
+  says "answers 404"
 }
 
 the_commits_of_the_set_up_and_of_the_jobs_follow_the_rules_of_the_host() {

@@ -129,7 +129,10 @@ scripts! {
     ]
     hosts: [
         a_link_is_reached_by_the_transport_that_works_now,
+        a_key_with_a_passphrase_approves_over_a_real_sshd,
         no_token_goes_to_a_host_that_only_a_link_names,
+        a_redirect_that_gh_leaves_is_followed,
+        glab_sends_the_requests_unless_a_variable_has_a_token_for_that_host,
         the_commits_of_the_set_up_and_of_the_jobs_follow_the_rules_of_the_host,
         the_sandbox_is_installed_where_it_can_be_and_stops_no_job,
         a_comment_has_only_the_change_of_its_request_and_of_its_newest_commit,

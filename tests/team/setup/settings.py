@@ -269,6 +269,13 @@ class Handler(BaseHTTPRequestHandler):
 
     def answer(self):
         sent = b"".join(self.chunks()) if "Transfer-Encoding" in self.headers else self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        # GitHub, "Best practices for using the REST API": team/shop had another name before.
+        if "/team/former/" in self.path:
+            self.send_response(301 if self.command == "GET" else 307)
+            self.send_header("Location", f"https://{self.headers['Host']}{self.path.replace('/team/former/', '/team/shop/')}")
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+            return
         try:
             address = urlsplit(self.path)
             said = route(self.command, address.path, dict(parse_qsl(address.query)), json.loads(sent or "{}"))
