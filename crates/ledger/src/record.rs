@@ -132,14 +132,10 @@ pub enum AttemptState {
 impl AttemptState {
     /// The state of an attempt that ended with this outcome and receipt.
     pub(super) fn from_outcome(outcome: Outcome, receipt: Digest) -> Self {
-        match outcome {
-            // Fully written, rolled back or abandoned: there is nothing to resume.
-            Outcome::Applied | Outcome::NotReady | Outcome::RolledBack | Outcome::Abandoned => {
-                Self::Finished { outcome, receipt }
-            }
-            Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => {
-                Self::Stopped { outcome, receipt }
-            }
+        if outcome.is_final() {
+            Self::Finished { outcome, receipt }
+        } else {
+            Self::Stopped { outcome, receipt }
         }
     }
 

@@ -15,6 +15,8 @@ use thiserror::Error;
 use crate::files::line_endings::crlf_to_lf;
 use crate::files::{self, FileError, Folder};
 
+/// The planner's statement, in the directory of a plan.
+pub const STATEMENT_FILE: &str = "planner.intoto.json";
 /// Maximum size of a statement, in bytes.
 const MAX_STATEMENT_SIZE: u64 = 1 << 20;
 /// Maximum size of a `change.json`, in bytes.
@@ -63,8 +65,7 @@ impl Attestations {
     }
 
     fn read_beside(plan: &Folder, change: Option<Change>) -> Result<Self, AttestationsError> {
-        let planner =
-            plan.read_if_exists("planner.intoto.json", MAX_STATEMENT_SIZE)?.map(crlf_to_lf);
+        let planner = plan.read_if_exists(STATEMENT_FILE, MAX_STATEMENT_SIZE)?.map(crlf_to_lf);
         let mut papers = Self { planner, approvals: Vec::new(), change: change.map(Arc::new) };
         if plan.kind("approvals")?.is_some() {
             papers.add(&plan.folder("approvals")?, "approvals")?;
@@ -105,7 +106,7 @@ impl Attestations {
     pub fn from_files(files: &BTreeMap<String, Vec<u8>>) -> Self {
         let read = |name: &str| files.get(name).cloned().map(crlf_to_lf);
         Self {
-            planner: read("planner.intoto.json"),
+            planner: read(STATEMENT_FILE),
             approvals: records::approval_files(files),
             change: read(CHANGE_FILE).and_then(|bytes| Change::parse(&bytes).ok()).map(Arc::new),
         }
@@ -113,7 +114,7 @@ impl Attestations {
 
     /// The files that [`Attestations::from_files`] takes.
     pub fn to_files(&self) -> BTreeMap<String, Vec<u8>> {
-        let planner = self.planner.clone().map(|bytes| ("planner.intoto.json".to_owned(), bytes));
+        let planner = self.planner.clone().map(|bytes| (STATEMENT_FILE.to_owned(), bytes));
         let mut files: BTreeMap<_, _> = planner.into_iter().collect_map();
         files.extend(self.change.iter().map(|one| (CHANGE_FILE.to_owned(), one.bytes().to_vec())));
         for ApprovalFile { name, bytes, signature } in &self.approvals {

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Approval, ApprovalId, Decision};
 use countersign_core::instant::Instant;
-use countersign_core::trust::envelope::Envelope;
+use countersign_core::trust::envelope::{self, Envelope};
 use countersign_core::trust::principal::APPLIER;
 use countersign_core::trust::root::TrustRoot;
 use serde::{Deserialize, Serialize};
@@ -61,11 +61,7 @@ impl MergeEntry {
 
     /// The entry, if an applier of `root` has signed it for this project.
     pub fn verified(envelope: &[u8], project: &Label, root: &TrustRoot) -> Option<Self> {
-        let appliers =
-            root.machines().filter(|machine| machine.roles().any(|role| role.as_str() == APPLIER));
-        let keys: Vec<_> = appliers.flat_map(|applier| root.keys_of(applier.id())).collect();
-        let verified = Envelope::parse(envelope).ok()?.verify(&keys).ok()?;
-        let entry: Self = serde_json::from_slice(verified.payload()).ok()?;
+        let entry: Self = envelope::open(envelope, &root.keys_of_role(APPLIER))?;
         (entry.project == *project).then_some(entry)
     }
 }

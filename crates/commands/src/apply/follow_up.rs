@@ -94,7 +94,7 @@ impl MergeJob<'_> {
         let current = Digest::of(succession.current(merged.bytes()));
         let ledger = LedgerSelection::for_plan(merged.bytes()).open(trusted, session)?;
         let Succession { mut recorded, mut open } = succession;
-        if ledger.outcome(current).is_some_and(has_ended) {
+        if ledger.outcome(current).is_some_and(Outcome::is_final) {
             open = None;
         }
         let is_signed = |follow_up: &mut FollowUp| {
@@ -281,14 +281,6 @@ impl MergeJob<'_> {
             }
         }
         Ok(carried)
-    }
-}
-
-/// Whether nothing can be resumed or retried after an apply with this outcome.
-pub(super) fn has_ended(outcome: Outcome) -> bool {
-    match outcome {
-        Outcome::Applied | Outcome::NotReady | Outcome::RolledBack | Outcome::Abandoned => true,
-        Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => false,
     }
 }
 

@@ -192,11 +192,7 @@ pub(super) fn close_from_receipt(
 
 /// Whether an earlier apply with this outcome has done what a resume, or else an abandon, asks for.
 pub(super) fn is_done_by(outcome: Outcome, args: &ApplyRequest) -> bool {
-    match outcome {
-        Outcome::Applied | Outcome::NotReady | Outcome::RolledBack => !args.abandon,
-        Outcome::Abandoned => args.abandon,
-        Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => false,
-    }
+    if outcome == Outcome::Abandoned { args.abandon } else { outcome.is_final() && !args.abandon }
 }
 
 /// The result of an earlier apply of the plan in `folder`.

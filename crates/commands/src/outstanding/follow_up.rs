@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use countersign_change::request::has_operations;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::trust::envelope::{self, Envelope};
+use countersign_core::trust::envelope;
 use countersign_core::trust::principal::APPLIER;
 use countersign_core::trust::quorum::Editors;
 use countersign_manifest::document::proposal::{Intent, Proposal};
@@ -22,8 +22,6 @@ use crate::session::keys::Machine;
 
 /// The envelope of a [`FollowUpEntry`].
 pub(super) const ENTRY_FILE: &str = "entry.json";
-/// The planner's statement.
-pub(crate) const STATEMENT_FILE: &str = "planner.intoto.json";
 /// How much of the merged plan's name that of a follow-up has.
 const MAX_NAME_START: usize = 40;
 
@@ -64,12 +62,7 @@ pub(super) fn name_after(merged_name: &Label, follows: Digest) -> String {
 impl FollowUpEntry {
     /// The entry, if an applier has signed it for this project.
     pub(super) fn verified(envelope: &[u8], trusted: &Trusted) -> Option<Self> {
-        let root = &trusted.root;
-        let appliers =
-            root.machines().filter(|machine| machine.roles().any(|role| role.as_str() == APPLIER));
-        let keys: Vec<_> = appliers.flat_map(|applier| root.keys_of(applier.id())).collect();
-        let verified = Envelope::parse(envelope).ok()?.verify(&keys).ok()?;
-        let entry: Self = serde_json::from_slice(verified.payload()).ok()?;
+        let entry: Self = envelope::open(envelope, &trusted.root.keys_of_role(APPLIER))?;
         (entry.project == trusted.config.name).then_some(entry)
     }
 

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 
 use countersign_change::request::{RecordedMerges, RequestError, RequestRef, WorkTree};
 use countersign_core::document::ids::{Digest, Label};
+use countersign_project::attestations::STATEMENT_FILE;
 use countersign_project::git::{Edit, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_verify::records::{PLAN_FILE, RecordFiles};
 
-use super::follow_up::{ENTRY_FILE, FollowUp, FollowUpEntry, STATEMENT_FILE, name_after};
+use super::follow_up::{ENTRY_FILE, FollowUp, FollowUpEntry, name_after};
 
 /// Has one directory for each follow-up, beside `plans/`.
 pub(crate) const FOLLOW_UPS: &str = "follow-ups";

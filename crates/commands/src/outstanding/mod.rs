@@ -24,7 +24,7 @@ use countersign_verify::change::Change;
 
 pub use self::branch::Merge;
 pub(crate) use self::branch::ProtectedBranch;
-pub(crate) use self::follow_up::{FollowUp, FollowUpEntry, FollowUpFormat, STATEMENT_FILE};
+pub(crate) use self::follow_up::{FollowUp, FollowUpEntry, FollowUpFormat};
 pub(crate) use self::follow_up_store::{FollowUps, Succession};
 pub(crate) use self::outcome::clear_ref;
 pub use self::outcome::{MergeOutcome, TargetOutcome, TargetState};

@@ -134,7 +134,7 @@ impl ProtectedBranch {
 
 /// Whether each plan of a target has all of it.
 pub(crate) fn is_indivisible(target: &Target) -> bool {
-    target.as_module().is_some() || target.is_release() || target.stack_source().is_some()
+    target.runs_code() || target.is_release()
 }
 
 /// Whether a merged plan is applied, or the follow-up that has taken its place.

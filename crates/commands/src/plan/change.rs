@@ -11,7 +11,7 @@ use countersign_gate::{quorum_class, verify_planner};
 use countersign_manifest::document::effect::Class;
 use countersign_plan::Plan;
 use countersign_plan::in_change::digest_of_other_paths;
-use countersign_project::attestations::{Attestations, changes_in};
+use countersign_project::attestations::{Attestations, STATEMENT_FILE, changes_in};
 use countersign_project::files::Mode;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::change::{Change, ChangeContent, EnvironmentEntry, NAME_SUFFIX, PlanEntry};
@@ -21,8 +21,6 @@ use super::edits::{EditsToPlan, branch_label};
 use super::{PlanOutcome, PlanningContext, existing, write};
 use crate::Session;
 use crate::plan_files::receipts::was_applied;
-
-const STATEMENT_FILE: &str = "planner.intoto.json";
 
 /// What has become of the changes in `plans/`.
 #[derive(Default)]

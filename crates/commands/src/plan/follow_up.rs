@@ -3,12 +3,13 @@
 use countersign_core::document::ids::Digest;
 use countersign_gate::policy::live_text::withhold_live_text;
 use countersign_manifest::document::proposal::Proposal;
+use countersign_project::attestations::STATEMENT_FILE;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::records::PLAN_FILE;
 
 use super::{PlanRequest, PlanningContext, plan_with_replacements};
 use crate::Session;
-use crate::outstanding::{FollowUp, STATEMENT_FILE};
+use crate::outstanding::FollowUp;
 
 /// Adds the plan and the planner's statement to a follow-up of the `merged` proposal. The checkout must be
 /// at the commit of its entry. A root module runs in the sandbox.

@@ -14,7 +14,7 @@ use crate::targets::reader::{metadata, selected};
 /// The root modules and the stacks with a `source` that match `--env` and `--target`.
 pub(super) fn with_modules<'c>(args: &PlanRequest, config: &'c Config) -> Vec<NamedTarget<'c>> {
     let mut all = selected(config, args.env.as_ref(), args.target.as_ref());
-    all.retain(|(.., target)| target.as_module().is_some() || target.stack_source().is_some());
+    all.retain(|(.., target)| target.runs_code());
     all
 }
 

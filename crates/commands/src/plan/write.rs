@@ -12,7 +12,7 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::kustomization::split;
 use countersign_plan::Plan;
-use countersign_project::attestations::find_change;
+use countersign_project::attestations::{STATEMENT_FILE, find_change};
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::files::{self, Folder, Mode};
 use countersign_project::workflow_error::WorkflowError;
@@ -89,7 +89,7 @@ pub(crate) fn write(
             .map_err(|error| error.hint("or make a separate plan with --name"))?;
     }
     // Write plan.json last, so that existing decisions stay valid until it is replaced.
-    let files = [("planner.intoto.json", envelope), ("plan.json", plan.bytes())];
+    let files = [(STATEMENT_FILE, envelope), ("plan.json", plan.bytes())];
     let files = if same { files.get(..1).unwrap_or_default() } else { &files };
     folder.replace_all(files, Mode::Open)?;
     if !same && folder.kind(EDITS_FILE)?.is_some() {

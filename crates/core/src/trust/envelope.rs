@@ -119,6 +119,11 @@ pub fn seal(payload: &[u8], signer: &dyn Sign) -> Result<Vec<u8>, SealError> {
     if bytes.len() > MAX_BYTES { Err(SealError::TooLarge) } else { Ok(bytes) }
 }
 
+/// The JSON document in an envelope, if one of the keys has signed it.
+pub fn open<T: serde::de::DeserializeOwned>(bytes: &[u8], keys: &[&PublicKey]) -> Option<T> {
+    serde_json::from_slice(Envelope::parse(bytes).ok()?.verify(keys).ok()?.payload()).ok()
+}
+
 /// A parsed but unverified envelope. Its payload is only accessible through verification.
 #[derive(Debug)]
 pub struct Envelope {
@@ -195,12 +200,10 @@ impl Envelope {
 }
 
 fn expect_object(value: Value, member: &'static str) -> Result<Map<String, Value>, EnvelopeError> {
-    match value {
-        Value::Object(members) => Ok(members),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
-            Err(EnvelopeError::Shape { member, wanted: "an object" })
-        }
-    }
+    let Value::Object(members) = value else {
+        return Err(EnvelopeError::Shape { member, wanted: "an object" });
+    };
+    Ok(members)
 }
 
 fn take_string(
@@ -215,10 +218,8 @@ fn take_string(
 }
 
 fn reject_unknown_members(members: Map<String, Value>) -> Result<(), EnvelopeError> {
-    match members.into_iter().next() {
-        Some((name, _)) => Err(EnvelopeError::Unknown(name)),
-        None => Ok(()),
-    }
+    let Some((name, _)) = members.into_iter().next() else { return Ok(()) };
+    Err(EnvelopeError::Unknown(name))
 }
 
 fn decode_base64(text: &str, member: &'static str) -> Result<Vec<u8>, EnvelopeError> {

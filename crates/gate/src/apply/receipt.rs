@@ -16,16 +16,12 @@ use super::{ApplyContext, Report};
 /// The file name of a receipt in its plan's folder.
 pub fn receipt_name(receipt: &Receipt) -> String {
     let short: String = receipt.apply_id.as_str().chars().take(12).collect();
-    match receipt.outcome {
-        Outcome::Applied | Outcome::NotReady | Outcome::RolledBack | Outcome::Abandoned => {
-            format!("{short}.intoto.json")
-        }
-        // A resume will write another receipt later.
-        Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => {
-            let time = receipt.finished_at.to_string().replace([':', '-'], "");
-            format!("{short}-{time}.intoto.json")
-        }
+    if receipt.outcome.is_final() {
+        return format!("{short}.intoto.json");
     }
+    // A resume will write another receipt later.
+    let time = receipt.finished_at.to_string().replace([':', '-'], "");
+    format!("{short}-{time}.intoto.json")
 }
 
 /// The fields of a receipt that come from the apply itself.

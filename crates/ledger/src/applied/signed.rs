@@ -92,12 +92,9 @@ impl Record {
         // An envelope is one line, with its line feed.
         let parts = text.find('\n').and_then(|end| text.split_at_checked(end + 1));
         let (first, lines) = parts.ok_or_else(|| refuse("it is cut short"))?;
-        let appliers =
-            root.principals().filter(|one| one.roles().any(|role| role.as_str() == APPLIER));
-        let keys =
-            appliers.flat_map(|one| one.keys()).filter(|key| root.principal_of(key).is_some());
+        let keys = root.keys_of_role(APPLIER);
         let verified =
-            Envelope::parse(first.as_bytes()).and_then(|one| one.verify(&keys.collect::<Vec<_>>()));
+            Envelope::parse(first.as_bytes()).and_then(|envelope| envelope.verify(&keys));
         let verified = verified.map_err(|error| refuse(&to_line(&error)))?;
         let statement = Statement::<RecordPredicate>::from_bytes(verified.payload());
         let RecordPredicate { position, entries, compressed } =

@@ -44,6 +44,14 @@ impl Outcome {
             Self::Abandoned => "abandoned",
         }
     }
+
+    /// Whether nothing can be resumed or retried after it.
+    pub fn is_final(self) -> bool {
+        match self {
+            Self::Applied | Self::NotReady | Self::RolledBack | Self::Abandoned => true,
+            Self::FailedClean | Self::Partial | Self::Indeterminate => false,
+        }
+    }
 }
 
 /// The result of one change, or of one file for a directory target.

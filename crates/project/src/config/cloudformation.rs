@@ -79,6 +79,11 @@ impl Target {
             capabilities: &target.capabilities,
         })
     }
+
+    /// Whether planning its files runs code: it is a root module, or a stack with a `source`.
+    pub fn runs_code(&self) -> bool {
+        self.as_module().is_some() || self.stack_source().is_some()
+    }
 }
 
 impl CloudformationTarget {

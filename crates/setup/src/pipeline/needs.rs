@@ -211,13 +211,12 @@ impl Needs {
     fn add_target(&mut self, environment: &Label, target: &Target) {
         self.tools.extend(tools_of(target));
         self.has_commands |= target.render_command().is_some();
-        let runs_code = target.as_module().is_some() || target.stack_source().is_some();
-        self.has_modules |= runs_code;
+        self.has_modules |= target.runs_code();
         let first = match target {
             Target::Directory(_) => return,
             // Edits of a source are planned with a dry run.
             Target::Kubernetes(cluster) if cluster.source.is_some() => Job::Request,
-            _ if runs_code && self.settings.plan_modules => Job::Request,
+            _ if target.runs_code() && self.settings.plan_modules => Job::Request,
             Target::Kubernetes(_) | Target::Cloudformation(_) | Target::Opentofu(_) => Job::Read,
         };
         let own = self.settings.environments.get(environment);

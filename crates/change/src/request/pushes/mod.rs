@@ -222,11 +222,7 @@ impl PushRecords {
         trees: impl Iterator<Item = &'t ObjectId>,
         trusted: &Trusted,
     ) -> Vec<PushRecord> {
-        let machines = trusted.root.machines();
-        let planners =
-            machines.filter(|machine| machine.roles().any(|role| role.as_str() == PLANNER));
-        let keys: Vec<_> =
-            planners.flat_map(|planner| trusted.root.keys_of(planner.id())).collect();
+        let keys = trusted.root.keys_of_role(PLANNER);
         let positions: BTreeSet<&usize> =
             trees.filter_map(|tree| self.by_tree.get(tree.as_str())).flatten().collect();
         let wanted = positions.into_iter().filter_map(|position| self.records.get(*position));

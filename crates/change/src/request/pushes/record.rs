@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Label;
-use countersign_core::trust::envelope::Envelope;
+use countersign_core::trust::envelope::{self, Envelope};
 use countersign_core::trust::key::PublicKey;
 use serde::{Deserialize, Serialize};
 
@@ -75,8 +75,7 @@ impl PushRecord {
 
     /// Verifies an envelope; `None` unless one of the keys signed a record of this project.
     pub(super) fn open(bytes: &[u8], keys: &[&PublicKey], project: &Label) -> Option<Self> {
-        let verified = Envelope::parse(bytes).ok()?.verify(keys).ok()?;
-        let record: Self = serde_json::from_slice(verified.payload()).ok()?;
+        let record: Self = envelope::open(bytes, keys)?;
         (record.project == *project).then_some(record)
     }
 

@@ -22,7 +22,7 @@ use crate::instant::Instant;
 use self::raw::RawRoot;
 use super::fingerprint::Fingerprint;
 use super::key::PublicKey;
-use super::principal::{Principal, PrincipalKind};
+use super::principal::Principal;
 use super::quorum::RoleRequirement;
 
 pub use error::RootError;
@@ -170,6 +170,12 @@ impl TrustRoot {
         keys.filter(|key| !self.is_revoked_key(key)).collect()
     }
 
+    /// The same for all machines that have a role.
+    pub fn keys_of_role(&self, role: &str) -> Vec<&PublicKey> {
+        let has_role = |machine: &&Principal| machine.roles().any(|own| own.as_str() == role);
+        self.machines().filter(has_role).flat_map(|machine| self.keys_of(machine.id())).collect()
+    }
+
     /// All keys, including revoked ones so that errors can name them. After verifying with these,
     /// check for revocation, for example with [`TrustRoot::principal_of`].
     pub fn all_keys(&self) -> Vec<&PublicKey> {
@@ -218,11 +224,8 @@ impl TrustRoot {
 
     /// People, not machines, who have `role` and a key that is not revoked; sorted.
     pub fn people_with_role(&self, role: &Label) -> impl Iterator<Item = &Principal> {
-        self.principals.values().filter(move |principal| {
-            principal.kind == PrincipalKind::Person
-                && principal.has_role(role)
-                && principal.keys.iter().any(|key| !self.is_revoked_key(key))
-        })
+        let people = self.principals().filter(|principal| !principal.is_machine());
+        people.filter(move |person| person.has_role(role) && !self.keys_of(person.id()).is_empty())
     }
 }
 

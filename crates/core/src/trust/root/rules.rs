@@ -8,13 +8,11 @@ use crate::document::class::Class;
 use crate::document::ids::Label;
 
 use super::super::matching::RoleMatching;
-use super::super::principal::is_machine_role;
+use super::super::principal::{PrincipalKind, is_machine_role};
 use super::raw::{
     RawLimits, RawPrincipal, RawQuorumEntry, RawRevocations, RawRoleRequirement, RawRoot,
 };
-use super::{
-    EmergencyRule, Principal, PrincipalKind, PublicKey, QuorumEntry, RootError, TrustRoot,
-};
+use super::{EmergencyRule, Principal, PublicKey, QuorumEntry, RootError, TrustRoot};
 
 /// Checks every rule and computes the normalized bytes.
 pub(super) fn validate(written: RawRoot) -> Result<TrustRoot, RootError> {
