@@ -69,6 +69,7 @@ impl MergeJob<'_> {
         let coverage = found.judgement.coverage();
         let shown = format!("plans/{}", shell_quote(name));
         let is_text = document.effect.target.source_scope().is_some();
+        let is_covering = coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name));
         let has_unplanned = coverage.uncovered.iter().any(|file| !file.planned);
         let of_follow_up = signed.follow_up().and_then(|_| self.outcome_of(checks.plan(), session));
         if passed.is_applied() || of_follow_up == Some(Outcome::Applied) {
@@ -98,19 +99,18 @@ impl MergeJob<'_> {
             unmerged_files_error(checks, config, session).filter(|_| !self.commit && !is_text)
         {
             merge.refusal.get_or_insert(error);
-        } else if !is_text
-            || coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name))
-            || !found.changes.plans.contains(name)
-        {
-            self.enqueue_unless_superseded(signed, found, branch, merge, session)?;
+        } else if !is_text || is_covering || !found.changes.plans.contains(name) {
+            self.enqueue_unless_superseded(signed, is_covering, found, branch, merge, session)?;
         }
         Ok(())
     }
 
     /// A job can run late or again. It must not write what later merges have changed or reverted.
+    /// `is_covering` says that the plan covers a file of this merge.
     fn enqueue_unless_superseded(
         &self,
         signed: &SignedPlan<'_>,
+        is_covering: bool,
         found: &RequestCheck,
         branch: &ProtectedBranch,
         merge: &mut CheckedMerge,
@@ -155,8 +155,6 @@ impl MergeJob<'_> {
             return Ok(());
         }
 
-        let mut covered = found.judgement.coverage().covered.iter();
-        let is_covering = covered.any(|file| file.plan.as_deref() == Some(name));
         let is_made_of_edits = (is_covering || signed.is_followed())
             && is_written_after_merge(document, &self.trusted.config);
         let without = supersession.replaced_operations();
@@ -179,9 +177,12 @@ impl MergeJob<'_> {
         }
         // The next job makes a new plan for an auto-approval rule by itself.
         let is_signed_by_people = signed.examined.made_from().is_none();
-        if let Some(without) = without.filter(|_| is_made_of_edits && is_signed_by_people) {
+        if let Some(without) = without.filter(|_| is_made_of_edits && is_signed_by_people)
+            && let Some(request) = signed.successors.request.clone()
+        {
             ready.remainder = Some(Remainder {
                 merged: plan.clone(),
+                request,
                 editors: signed.examined.editors().clone(),
                 follows: current.plan().digest(),
                 without,

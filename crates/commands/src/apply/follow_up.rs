@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    Authors, ChangeSet, RecordedMerges, RequestError, RequestRef, editors, protected_tip,
+    Authors, ChangeSet, RecordedMerges, RequestError, RequestId, RequestRef, editors, protected_tip,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label, ResourceId};
@@ -42,12 +42,15 @@ pub(super) struct Successors {
     pub(super) current: Option<(FollowUp, OfflineChecks)>,
     /// Whether another one waits for its plan or its signatures.
     pub(super) has_open: bool,
+    /// The pull request whose ref can get one. Deleting that ref gives the plan up.
+    pub(super) request: Option<RequestId>,
 }
 
 /// What a follow-up would be made of.
 pub(super) struct Remainder {
     /// It has had its quorum for the files of the checkout.
     pub(super) merged: Plan,
+    pub(super) request: RequestId,
     pub(super) editors: Editors,
     pub(super) follows: Digest,
     /// The operations that later merges have taken over.
@@ -73,6 +76,7 @@ impl MergeJob<'_> {
     pub(super) fn successors(
         &self,
         merged: &Plan,
+        recorded: &RecordedMerges,
         session: &mut Session<'_>,
     ) -> Result<Successors, WorkflowError> {
         let Self { tree, trusted, .. } = *self;
@@ -81,32 +85,41 @@ impl MergeJob<'_> {
         {
             return Ok(Successors::default());
         }
-        let mut succession = self.succession(merged, self.ref_of(merged)?.as_ref())?;
+        let name = merged.document().proposal.name.as_str();
+        let mut refs = self.refs(recorded)?.into_iter();
+        let mut request =
+            refs.find(|request| request.records.directory_signing(tree, name).is_some());
+        let mut succession = self.succession(merged, request.as_ref())?;
         let is_started = succession.recorded.is_some() || succession.open.is_some();
         // A key that was removed since the merge must not sign under the rules before it.
         if is_started && !self.has_newest_rules(merged, session)? {
-            if let (Some(open), Some(mut request)) = (&succession.open, self.ref_of(merged)?) {
+            if let (Some(open), Some(request)) = (&succession.open, &mut request) {
                 let removal = tree.removal(&open.directory());
                 request.push_decisions(tree, &[removal], "Withdraw a follow-up")?;
             }
             succession = self.succession(merged, None)?;
         }
-        let current = Digest::of(succession.current(merged.bytes()));
+        let newest = Digest::of(succession.current(merged.bytes()));
         let ledger = LedgerSelection::for_plan(merged.bytes()).open(trusted, session)?;
-        let Succession { mut recorded, mut open } = succession;
-        if ledger.outcome(current).is_some_and(Outcome::is_final) {
-            open = None;
+        if ledger.outcome(newest).is_some_and(Outcome::is_final) {
+            succession.open = None;
         }
-        let is_signed = |follow_up: &mut FollowUp| {
-            examine(follow_up, merged, trusted, session).is_ok_and(|one| one.refusals().is_empty())
-        };
-        recorded = open.take_if(is_signed).or(recorded);
-        let Some(follow_up) = recorded else {
-            return Ok(Successors { current: None, has_open: open.is_some() });
-        };
-        let checks = examine(&follow_up, merged, trusted, session)?;
-        follow_up.record(tree)?;
-        Ok(Successors { current: Some((follow_up, checks)), has_open: open.is_some() })
+
+        let mut current = None;
+        if let Some(open) = &succession.open
+            && let Ok(checks) = examine(open, merged, trusted, session)
+            && checks.refusals().is_empty()
+        {
+            current = succession.open.take().map(|signed| (signed, checks));
+        } else if let Some(follow_up) = succession.recorded {
+            let checks = examine(&follow_up, merged, trusted, session)?;
+            current = Some((follow_up, checks));
+        }
+        if let Some((follow_up, _)) = &current {
+            follow_up.record(tree)?;
+        }
+        let request = request.map(|request| request.id);
+        Ok(Successors { current, has_open: succession.open.is_some(), request })
     }
 
     /// Puts a follow-up into the ref of the pull request, unless that has it. `None` if this job is not set
@@ -123,12 +136,15 @@ impl MergeJob<'_> {
         if session.variable(if runs_code { FOLLOW_UP_JOB } else { PLANNER_KEY }).is_none() {
             return Ok(None);
         }
-        let Some(mut request) = self.ref_of(merged)? else { return Ok(None) };
         if !self.has_newest_rules(merged, session)? {
             let message = "trust.json, the policies or the target have changed since the merge";
             return Err(WorkflowError::new(Code::PlanStale, message));
         }
         let entry = self.entry_for(remainder, session)?;
+        let mut request = RequestRef::read(tree, remainder.request.clone())?;
+        if request.commit.is_none() {
+            return Ok(None);
+        }
         if let Some(open) = self.succession(merged, Some(&request))?.open
             && open.entry == entry
             && let Ok(call) = ask_for_signatures(&open, merged, &request, trusted, session)
@@ -148,21 +164,14 @@ impl MergeJob<'_> {
     }
 
     /// The refs that remain of the pull requests of this merge.
-    pub(super) fn refs(&self) -> Result<Vec<RequestRef>, RequestError> {
+    pub(super) fn refs(&self, recorded: &RecordedMerges) -> Result<Vec<RequestRef>, RequestError> {
         if !self.trusted.config.keeps_records_in_refs() {
             return Ok(Vec::new());
         }
-        let (head, recorded) = (self.head()?, RecordedMerges::read(self.tree)?);
-        let mut remaining = remaining_refs(self.tree, &recorded, &head)?;
+        let head = self.head()?;
+        let mut remaining = remaining_refs(self.tree, recorded, &head)?;
         remaining.retain(|(_, merge)| merge.entry.last == head.as_str());
         Ok(remaining.into_iter().map(|(request, _)| request).collect())
-    }
-
-    /// `None` if somebody has deleted it, which gives the plan up.
-    fn ref_of(&self, merged: &Plan) -> Result<Option<RequestRef>, RequestError> {
-        let name = merged.document().proposal.name.as_str();
-        let mut refs = self.refs()?.into_iter();
-        Ok(refs.find(|request| request.records.directory_signing(self.tree, name).is_some()))
     }
 
     /// Only entries for this very merge count.
@@ -196,7 +205,7 @@ impl MergeJob<'_> {
 
     fn entry_for(
         &self,
-        Remainder { merged, editors, follows, without }: &Remainder,
+        Remainder { merged, editors, follows, without, .. }: &Remainder,
         session: &mut Session<'_>,
     ) -> Result<FollowUpEntry, WorkflowError> {
         let mut entry = FollowUpEntry {

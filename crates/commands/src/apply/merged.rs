@@ -160,9 +160,10 @@ impl MergeJob<'_> {
             }
         }
         let plans = || checked.found.plans.iter().chain(&approved_again);
+        let branch = ProtectedBranch::of_job(self.tree, &self.head()?)?;
         let mut signed = Vec::new();
         for examined in plans() {
-            match self.signed_plan(examined, session)? {
+            match self.signed_plan(examined, &branch.recorded, session)? {
                 Some(plan) => signed.push(plan),
                 None => self.add_refused(examined, &checked, &mut merge, session),
             }
@@ -187,7 +188,6 @@ impl MergeJob<'_> {
                 }
             }
         }
-        let branch = ProtectedBranch::of_job(self.tree, &self.head()?)?;
         for plan in &signed {
             self.decide(plan, &checked.found, &branch, &mut merge, session)?;
         }
@@ -219,7 +219,7 @@ impl MergeJob<'_> {
         if has_failed && !outcome.targets.iter().any(TargetOutcome::is_open) {
             return Ok(outcome);
         }
-        for mut request in self.refs()? {
+        for mut request in self.refs(&RecordedMerges::read(self.tree)?)? {
             if let Err(error) = outcome.store(&mut request, self.tree) {
                 session.warn(&format!("The ref of the pull request lacks this outcome: {error}"));
             }
@@ -314,13 +314,14 @@ impl MergeJob<'_> {
     fn signed_plan<'c>(
         &self,
         examined: &'c ExaminedPlan,
+        recorded: &RecordedMerges,
         session: &mut Session<'_>,
     ) -> Result<Option<SignedPlan<'c>>, WorkflowError> {
         let Some(merged) = examined.checks() else { return Ok(None) };
         if !examined.passes() && !lacks_only_approvals(examined) {
             return Ok(None);
         }
-        let successors = self.successors(merged.plan(), session)?;
+        let successors = self.successors(merged.plan(), recorded, session)?;
         let signed = SignedPlan { examined, merged, successors };
         Ok((examined.passes() || signed.is_followed()).then_some(signed))
     }

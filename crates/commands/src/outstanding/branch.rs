@@ -13,6 +13,7 @@ use countersign_verify::beside::MergeEntry;
 use countersign_verify::records::{CHANGE_FILE, PLAN_FILE, PLANS};
 
 use super::FollowUps;
+use super::follow_up::NAME_INFIX;
 use crate::Session;
 use crate::pull_requests::merged_records::remaining_refs;
 use crate::session::checkout;
@@ -21,7 +22,7 @@ use crate::session::checkout;
 pub(crate) struct ProtectedBranch {
     pub(super) tree: WorkTree,
     pub(super) tip: ObjectId,
-    pub(super) recorded: RecordedMerges,
+    pub(crate) recorded: RecordedMerges,
 }
 
 /// What one pull request or one push has brought.
@@ -93,10 +94,13 @@ impl ProtectedBranch {
         plan: &Plan,
         trusted: &Trusted,
     ) -> Result<Option<Merge>, WorkflowError> {
+        let name = plan.document().proposal.name.as_str();
+        if !name.contains(NAME_INFIX) {
+            return Ok(None);
+        }
         let recorded = FollowUps::recorded(&self.tree)?;
         let refs = remaining_refs(&self.tree, &self.recorded, &self.tip)?;
         let in_refs = refs.iter().map(|(request, _)| recorded.with_ref(request));
-        let name = plan.document().proposal.name.as_str();
         let mut places = [recorded.clone()].into_iter().chain(in_refs);
         let Some(follow_up) = places.find_map(|place| place.read(name, trusted)) else {
             return Ok(None);

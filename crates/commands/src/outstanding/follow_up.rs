@@ -22,6 +22,8 @@ use crate::session::keys::Machine;
 
 /// The envelope of a [`FollowUpEntry`].
 pub(super) const ENTRY_FILE: &str = "entry.json";
+/// Every name of a follow-up has this.
+pub(super) const NAME_INFIX: &str = "-follow-up-";
 /// How much of the merged plan's name that of a follow-up has.
 const MAX_NAME_START: usize = 40;
 
@@ -56,7 +58,7 @@ pub(crate) struct FollowUpEntry {
 /// The name of the directory for what follows the plan with the digest `follows`.
 pub(super) fn name_after(merged_name: &Label, follows: Digest) -> String {
     let start: String = merged_name.as_str().chars().take(MAX_NAME_START).collect();
-    format!("{}-follow-up-{:.8}", start.trim_end_matches('-'), follows.to_string())
+    format!("{}{NAME_INFIX}{:.8}", start.trim_end_matches('-'), follows.to_string())
 }
 
 impl FollowUpEntry {
