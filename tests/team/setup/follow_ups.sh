@@ -55,8 +55,14 @@ outcome() { gh api repos/team/shop/issues/1/comments --jq '.[].body'; }
 # squash_of PERSON BRANCH: the commit names that person as its author, as on a Git host.
 squash_of() { GIT_AUTHOR_NAME=$1 GIT_AUTHOR_EMAIL=$1@example.com squash "$2"; }
 state_of_app() { grep -o 'subnet-[a-z]*\|large\|small' "$ROOT/app.tfstate" | sort -u | xargs; }
+move_main() (as alice && branch main && echo '# The app' >app/README.md && push)
+# Of pull request 1.
+follow_up_files() { remote ls-tree -r --name-only refs/countersign-requests/1 follow-ups; }
+follow_up_authors() {
+  remote show "refs/countersign-requests/1:$(follow_up_files | grep entry.json)" | jq -r '.payload | @base64d | fromjson | .authors | join(" ")'
+}
 
-# Carol edits both modules, and bob signs. MERGE becomes the merge.
+# merge_both COMMAND: carol edits both modules, the command runs, and bob signs. MERGE becomes the merge.
 merge_both() {
   as carol && branch both
   sed -i s/subnet-old/subnet-new/ network/main.tf
@@ -67,7 +73,7 @@ merge_both() {
   exits 0 modules both
   exits 11 check both carol
   exits 0 approve bob both 1
-  squash_of carol both
+  squash_of "${SQUASH_AUTHOR:-carol}" both
   MERGE=$(tip main)
 }
 
@@ -89,7 +95,7 @@ a_stale_module_gets_a_follow_up_that_people_sign() {
   says "the job \`follow-up\`"
   lacks "countersign plan"
   COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 64 follow_up
-  same "$(remote ls-tree -r --name-only refs/countersign-requests/1 follow-ups | xargs basename -a)" entry.json
+  same "$(follow_up_files | xargs basename -a)" entry.json
 
   exits 0 follow_up
   exits 0 outcome
@@ -120,7 +126,6 @@ a_stale_module_gets_a_follow_up_that_people_sign() {
 a_follow_up_counts_only_if_it_is_what_the_applier_has_left() {
   team_with_modules
   # The job `modules` plans the merge of a branch that is behind.
-  move_main() (as alice && branch main && echo '# The app' >app/README.md && push)
   merge_both move_main
   exits 13 job "$MERGE"
 
@@ -161,7 +166,58 @@ a_follow_up_counts_only_if_it_is_what_the_applier_has_left() {
   person dave
   rules dave countersign -q trust add dave --key "$ROOT/dave/.ssh/id_ed25519.pub" --role approver
   ! job "$MERGE" >"$ROOT/said" 2>&1 || fail "the job has passed"
+  says "have changed since the merge" "countersign plan --env app --target main"
   same "$(state_of_app)" "small subnet-old"
+  same "$(follow_up_files)" ""
+}
+
+a_follow_up_needs_a_known_author() {
+  team_with_modules
+  # After the squash of a branch that is behind, no commit leads to the record of its pushes.
+  record_push_and_move_main() (
+    runner both && git switch -q --detach
+    request_event both carol | jq '.action = "opened" | .sender.login = "carol"' >../event.json
+    GITHUB_EVENT_PATH=../event.json COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner countersign ci request --report-only
+    move_main
+  )
+  SQUASH_AUTHOR=forge merge_both record_push_and_move_main
+
+  pushes=$(remote rev-parse refs/countersign-pushes/1)
+  remote update-ref -d refs/countersign-pushes/1
+  exits 13 job "$MERGE"
+  says "is unknown, and could sign it" "countersign plan --env app --target main"
+  same "$(follow_up_files)" ""
+
+  remote update-ref refs/countersign-pushes/1 "$pushes"
+  exits 13 job "$MERGE"
+  same "$(follow_up_authors)" carol
+}
+
+a_follow_up_has_the_author_of_a_direct_push_that_it_carries() {
+  team_with_modules
+  as alice && branch main
+  echo 'resource "terraform_data" "db" {}' >app/db.tf
+  push
+  ! job "$(tip main)" >/dev/null 2>&1 || fail "the job has passed"
+  merge_both true
+  exits 13 job "$MERGE"
+  same "$(follow_up_authors)" "alice carol"
+}
+
+apply_refuses_a_follow_up_whose_merge_is_reverted() {
+  team_with_modules
+  merge_both true
+  exits 13 job "$MERGE"
+  exits 0 follow_up
+  exits 0 approve bob both 1
+
+  as alice && branch main
+  git revert --no-edit HEAD && git push -q origin HEAD
+  git fetch -q origin '+refs/countersign-requests/*:refs/countersign-requests/*'
+  mkdir -p plans
+  remote archive refs/countersign-requests/1:follow-ups | tar -x -C plans
+  COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 13 countersign apply plans/*-follow-up-* --trusted .
+  says "is superseded"
 }
 
 the_authors_of_all_that_a_follow_up_carries_cannot_sign_it() {

@@ -107,6 +107,9 @@ scripts! {
     follow_ups: [
         a_stale_module_gets_a_follow_up_that_people_sign,
         a_follow_up_counts_only_if_it_is_what_the_applier_has_left,
+        a_follow_up_needs_a_known_author,
+        a_follow_up_has_the_author_of_a_direct_push_that_it_carries,
+        apply_refuses_a_follow_up_whose_merge_is_reverted,
         the_authors_of_all_that_a_follow_up_carries_cannot_sign_it,
         a_template_is_applied_only_as_the_source_of_a_stack,
         init_finds_the_backend_that_terragrunt_generates,

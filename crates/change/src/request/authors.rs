@@ -4,6 +4,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use countersign_core::document::ids::Label;
+use countersign_core::trust::principal::PLANNER;
 use countersign_core::trust::quorum::Editors;
 use countersign_manifest::document::effect::TargetIdentity;
 use countersign_plan::in_change::target_of_change;
@@ -13,7 +14,7 @@ use countersign_project::trusted::Trusted;
 use countersign_verify::change::Change;
 use serde::Deserialize;
 
-use super::pushes::{Graph, Head, PushRecord, PushRecords};
+use super::pushes::{Graph, Head, PushRecord, PushRecords, RequestId, read_record};
 use super::{ChangeSet, TargetName, owners};
 
 /// Who edited which paths, in some commits.
@@ -56,6 +57,31 @@ pub fn editors(authors: &Authors, matters: impl Fn(&str) -> bool) -> Editors {
         }
     }
     editors
+}
+
+/// Adds to the `editors` of a merge whoever has opened one of its `requests`, or pushed an edit to one.
+/// The commits of a squash may lead to none of them. `None` if there is neither an editor nor a record,
+/// so that anybody may be the author.
+///
+/// # Errors
+/// [`GitError`].
+pub fn with_recorded_editors(
+    mut editors: Editors,
+    requests: &[RequestId],
+    repository: &Repository,
+    trusted: &Trusted,
+) -> Result<Option<Editors>, GitError> {
+    let keys = trusted.root.keys_of_role(PLANNER);
+    let mut is_known = !editors.named.is_empty();
+    for request in requests {
+        let Some(record) = read_record(repository, request, &keys, trusted)? else { continue };
+        is_known = true;
+        for login in record.pushers().into_iter().chain(record.opener.as_deref()) {
+            editors.named.extend(people_behind(login, trusted));
+            editors.pushers.extend(trusted.person_for_login(login));
+        }
+    }
+    Ok(is_known.then_some(editors))
 }
 
 impl Authors {
@@ -169,18 +195,16 @@ impl Authors {
     }
 
     fn add_pushers(&mut self, record: &PushRecord, last_head: &Head, trusted: &Trusted) {
-        let logins = &trusted.config.requests.logins;
         // What was pushed later is not part of these commits.
         for push in record.pushes.iter().take(last_head.known_pushes) {
             // The check has its own rule, and message, for an opener whom nobody knows.
-            let may_be_anybody =
-                is_unknown_person(&push.pusher, trusted) && !record.is_opener(&push.pusher);
-            let known = trusted.person_for_login(&push.pusher);
-            let pushers = people(trusted).filter(|person| {
-                known.as_ref() == Some(person) || (may_be_anybody && !logins.contains_key(person))
-            });
-            let evidence = if known.is_some() { Evidence::Forge } else { Evidence::Claim };
-            self.add(pushers.cloned(), evidence, push.edits.keys().cloned().collect());
+            let is_known = trusted.person_for_login(&push.pusher).is_some();
+            if !is_known && record.is_opener(&push.pusher) {
+                continue;
+            }
+            let evidence = if is_known { Evidence::Forge } else { Evidence::Claim };
+            let paths = push.edits.keys().cloned().collect();
+            self.add(people_behind(&push.pusher, trusted), evidence, paths);
         }
     }
 }
@@ -188,6 +212,17 @@ impl Authors {
 fn people(trusted: &Trusted) -> impl Iterator<Item = &Label> {
     let principals = trusted.root.principals();
     principals.filter(|principal| !principal.is_machine()).map(|person| person.id())
+}
+
+/// The person with a login. An unknown login may be that of anybody whose login is not configured.
+fn people_behind(login: &str, trusted: &Trusted) -> Vec<Label> {
+    let logins = &trusted.config.requests.logins;
+    let known = trusted.person_for_login(login);
+    let may_be_anybody = is_unknown_person(login, trusted);
+    let candidates = people(trusted).filter(|person| {
+        known.as_ref() == Some(person) || (may_be_anybody && !logins.contains_key(person))
+    });
+    candidates.cloned().collect()
 }
 
 /// Whether a login is neither a bot's nor that of anybody in trust.json, as far as that is known.

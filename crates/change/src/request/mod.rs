@@ -36,7 +36,7 @@ mod upstream;
 mod work_tree;
 
 pub use annotations::wait_for;
-pub use authors::{Authors, editors, is_unknown_person, target_of_plan};
+pub use authors::{Authors, editors, is_unknown_person, target_of_plan, with_recorded_editors};
 pub use base_files::{export_path, export_trusted_side};
 pub use beside::{
     LapsedRejection, RecordedMerge, RecordedMerges, Records, RequestRef, RequestSummary,

@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    Authors, ChangeSet, RecordedMerges, RequestError, RequestId, RequestRef, editors, protected_tip,
+    Authors, ChangeSet, RecordedMerges, RequestError, RequestId, RequestRef, editors,
+    protected_tip, with_recorded_editors,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label, ResourceId};
@@ -26,6 +27,7 @@ use crate::outstanding::{
     is_written_after_merge,
 };
 use crate::plan::plan_follow_up;
+use crate::pull_requests::authors::fetch_push_records;
 use crate::pull_requests::merged_records::remaining_refs;
 use crate::session::{checkout, keys};
 
@@ -142,6 +144,7 @@ impl MergeJob<'_> {
         }
         let entry = self.entry_for(remainder, session)?;
         let mut request = RequestRef::read(tree, remainder.request.clone())?;
+        // A fetch during this job may have found it deleted.
         if request.commit.is_none() {
             return Ok(None);
         }
@@ -205,7 +208,7 @@ impl MergeJob<'_> {
 
     fn entry_for(
         &self,
-        Remainder { merged, editors, follows, without, .. }: &Remainder,
+        Remainder { merged, request, editors, follows, without }: &Remainder,
         session: &mut Session<'_>,
     ) -> Result<FollowUpEntry, WorkflowError> {
         let mut entry = FollowUpEntry {
@@ -220,12 +223,31 @@ impl MergeJob<'_> {
             pushers: BTreeSet::new(),
             has_unclaimed_edit: false,
         };
-        for editors in self.carried_editors(merged, session)?.iter().chain([editors]) {
-            entry.authors.extend(editors.named.iter().cloned());
-            entry.pushers.extend(editors.pushers.iter().cloned());
+        fetch_push_records(self.tree, session);
+        let mut own = editors.clone();
+        own.named.extend(merged.document().proposal.requested_by.clone());
+        let own = self.require_editors(own, std::slice::from_ref(request), &entry.commit)?;
+        for editors in self.carried_editors(merged, session)?.into_iter().chain([own]) {
+            entry.authors.extend(editors.named);
+            entry.pushers.extend(editors.pushers);
             entry.has_unclaimed_edit |= editors.has_unclaimed_edit;
         }
         Ok(entry)
+    }
+
+    /// Completes the `editors` of the merge that ends in `commit`. The check keeps whoever opens a pull
+    /// request from signing it, but no check runs for a follow-up.
+    fn require_editors(
+        &self,
+        editors: Editors,
+        requests: &[RequestId],
+        commit: &str,
+    ) -> Result<Editors, WorkflowError> {
+        let known = with_recorded_editors(editors, requests, self.tree.repository(), self.trusted)?;
+        known.ok_or_else(|| {
+            let message = format!("the author of merge {commit:.12} is unknown, and could sign it");
+            WorkflowError::new(Code::ApprovalRequired, message)
+        })
     }
 
     /// The authors of the earlier merges whose plans for the same objects were never applied. A plan has
@@ -253,17 +275,19 @@ impl MergeJob<'_> {
             if !repository.contains(&last)? || !repository.is_ancestor(&last, base)? {
                 continue;
             }
-            let find_editors = |session: &mut Session<'_>| -> Result<Editors, WorkflowError> {
-                crate::pull_requests::authors::fetch_push_records(tree, session);
+            let find_editors = |requester: Option<Label>| -> Result<Editors, WorkflowError> {
                 let authors = Authors::of_merge(repository, &start, &last, trusted)?;
-                Ok(editors(&authors, |path| tree.is_source(path, &trusted.config)))
+                let mut found = editors(&authors, |path| tree.is_source(path, &trusted.config));
+                found.named.extend(requester);
+                let requests = earlier.entry.requests.iter().filter_map(|id| RequestId::parse(id));
+                self.require_editors(found, &Vec::from_iter(requests), &earlier.entry.last)
             };
             // A module or a stack is planned from all its files, also from those of a direct push.
             if is_whole && earlier.records.documents().is_empty() {
                 let changes = ChangeSet::between(tree, &start, &last, trusted)?;
                 let mut edited = changes.modules.iter().map(|module| &module.text);
                 if edited.any(|text| (&text.environment, &text.target) == target) {
-                    carried.push(find_editors(session)?);
+                    carried.push(find_editors(None)?);
                 }
             }
             let documents = earlier.records.only(|path| path.ends_with(PLAN_FILE)).read(tree)?;
@@ -284,9 +308,7 @@ impl MergeJob<'_> {
                     }
                     continue;
                 }
-                let mut found = find_editors(session)?;
-                found.named.extend(proposal.requested_by.clone());
-                carried.push(found);
+                carried.push(find_editors(proposal.requested_by.clone())?);
             }
         }
         Ok(carried)

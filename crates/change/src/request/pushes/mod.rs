@@ -15,6 +15,7 @@ use std::collections::{BTreeSet, HashMap};
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
 use countersign_core::trust::envelope;
+use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::principal::PLANNER;
 use countersign_core::trust::sign::Sign;
 use countersign_project::trusted::Trusted;
@@ -105,11 +106,7 @@ pub fn record_push(
     loop {
         let expected = fetch_record(repository, &event.request)?;
         // Other planner keys are on people's own machines, and must not explain their edits away.
-        let stored = repository
-            .message_bodies(&name)?
-            .pop()
-            .and_then(|bytes| PushRecord::open(&bytes, &[planner.public()], &trusted.config.name));
-        let stored = stored.filter(|record| record.request == event.request.0);
+        let stored = read_record(repository, &event.request, &[planner.public()], trusted)?;
         let record = stored.clone().unwrap_or_else(|| {
             PushRecord::new(trusted.config.name.clone(), event.request.0.clone())
         });
@@ -136,6 +133,18 @@ pub fn record_push(
         let not_stored = not_stored.map(|why| format!("origin did not take {name}: {why}"));
         return Ok(RecordedPush { record, not_stored });
     }
+}
+
+/// The record of one request in this clone, if one of the keys has signed it.
+pub(super) fn read_record(
+    repository: &Repository,
+    request: &RequestId,
+    keys: &[&PublicKey],
+    trusted: &Trusted,
+) -> Result<Option<PushRecord>, GitError> {
+    let bytes = repository.message_bodies(&request.ref_name()?)?.pop();
+    let record = bytes.and_then(|bytes| PushRecord::open(&bytes, keys, &trusted.config.name));
+    Ok(record.filter(|record| record.request == request.0))
 }
 
 /// Copies the record of one request from `origin`, and returns its commit.

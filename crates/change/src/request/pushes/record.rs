@@ -22,7 +22,7 @@ pub struct PushRecord {
     project: Label,
     pub(super) request: String,
     /// The login of whoever opened the request, if the forge says so.
-    pub(super) opener: Option<String>,
+    pub(in crate::request) opener: Option<String>,
     /// The pushes that brought edits, oldest first.
     pub(in crate::request) pushes: Vec<Push>,
     /// The commits that were checked, oldest first. They lead from a merge back to its record.
