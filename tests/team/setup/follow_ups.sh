@@ -169,6 +169,13 @@ a_follow_up_counts_only_if_it_is_what_the_applier_has_left() {
   says "have changed since the merge" "countersign plan --env app --target main"
   same "$(state_of_app)" "small subnet-old"
   same "$(follow_up_files)" ""
+
+  # Once an apply has used the new trust.json, the check refuses the merged plan itself.
+  person erin
+  rules erin countersign -q trust add erin --key "$ROOT/erin/.ssh/id_ed25519.pub" --role approver
+  ! job "$MERGE" >"$ROOT/said" 2>&1 || fail "the job has passed"
+  says "countersign plan --env app --target main"
+  lacks "no follow-up plan"
 }
 
 a_follow_up_needs_a_known_author() {

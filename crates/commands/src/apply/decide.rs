@@ -1,6 +1,5 @@
 //! Decides for each plan of a merge whether its job applies it, or the follow-up that has taken its place.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use countersign_change::request::protected_config;
@@ -25,8 +24,7 @@ use super::{ApplyRequest, PlanOrigin};
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::outstanding::{
-    FollowUp, Merge, ProtectedBranch, Supersession, TargetState, is_written_after_merge,
-    new_plan_hint,
+    FollowUp, ProtectedBranch, Supersession, TargetState, is_written_after_merge, new_plan_hint,
 };
 use crate::plan_files::unapplied::{self, Progress};
 
@@ -122,9 +120,7 @@ impl MergeJob<'_> {
         let is_signed_again =
             found.changes.signed.contains(name) && !found.changes.plans.contains(name);
         let earlier = if is_signed_again { branch.merge_of(plan)? } else { None };
-        let own =
-            Merge { base: Some(self.base.clone()), last: self.head()?, requests: BTreeSet::new() };
-        let origin = earlier.unwrap_or(own);
+        let origin = earlier.unwrap_or(self.own_merge()?);
 
         let mut request = self.apply_request(signed, &merge.copies, session)?;
         let supersession = match branch.supersession(document, &origin, self.trusted, session) {

@@ -18,7 +18,10 @@ pub use super::queue::MergeApplier;
 use super::queue::{ApplyQueue, Retry};
 use crate::Session;
 use crate::check::{PullRequestCheck, check, examine_signed_again};
-use crate::outstanding::{MergeOutcome, ProtectedBranch, State, TargetOutcome, TargetState};
+use crate::outstanding::{
+    Merge, MergeOutcome, ProtectedBranch, State, TargetOutcome, TargetState,
+    is_written_after_merge, new_plan_hint,
+};
 use crate::pull_requests::{authors, merged_records};
 use crate::rules::rule_history;
 use crate::session::{checkout, masker};
@@ -165,7 +168,7 @@ impl MergeJob<'_> {
         for examined in plans() {
             match self.signed_plan(examined, &branch.recorded, session)? {
                 Some(plan) => signed.push(plan),
-                None => self.add_refused(examined, &checked, &mut merge, session),
+                None => self.add_refused(examined, &checked, &mut merge, session)?,
             }
         }
         // If the check only misses the approvals of plans that have follow-ups, those decide.
@@ -273,6 +276,10 @@ impl MergeJob<'_> {
         self.tree.repository().head()?.ok_or(RequestError::Unborn)
     }
 
+    pub(super) fn own_merge(&self) -> Result<Merge, RequestError> {
+        Ok(Merge { base: Some(self.base.clone()), last: self.head()?, requests: BTreeSet::new() })
+    }
+
     fn inputs<'i>(&'i self, place: RecordPlace<'i>) -> CheckInputs<'i> {
         let Self { tree, base, trusted, author, .. } = *self;
         CheckInputs { tree, base, trusted, stage: Stage::Merged, author, place }
@@ -333,8 +340,8 @@ impl MergeJob<'_> {
         checked: &PullRequestCheck,
         merge: &mut CheckedMerge,
         session: &mut Session<'_>,
-    ) {
-        let (name, Some(plan)) = (refused.name(), refused.plan()) else { return };
+    ) -> Result<(), WorkflowError> {
+        let (name, Some(plan)) = (refused.name(), refused.plan()) else { return Ok(()) };
         let target = target_name(&plan.document().proposal);
         let mut outcome = TargetOutcome::new(target, name, TargetState::Failed);
         if let Some(error) = checked.errors_of(refused).first() {
@@ -348,12 +355,21 @@ impl MergeJob<'_> {
                 .add_hint(format!("{ended}: see `countersign status plans/{}`", shell_quote(name)));
             outcome.causes = vec![ended];
             outcome.next = vec!["correct it in a new pull request".to_owned()];
+        } else if has_outdated_trust(refused)
+            && is_written_after_merge(plan.document(), &self.trusted.config)
+        {
+            // However often this job runs, it has the trust.json from before its merge.
+            retry = Retry::IsUseless;
+            let hint = new_plan_hint(plan.document(), &self.own_merge()?);
+            merge.add_hint(&hint);
+            outcome.next = vec![hint];
         } else if lacks_only_approvals(refused) {
             outcome.state = TargetState::Waiting;
             outcome.next = vec!["an approver approves the pull request again".to_owned()];
         }
         merge.queue.block(plan.document(), retry);
         merge.queue.report(outcome);
+        Ok(())
     }
 
     /// Checks a plan of an earlier push that has new approvals. The authors of that push still do not
@@ -374,6 +390,12 @@ impl MergeJob<'_> {
             None => Ok(Some(plan).filter(ExaminedPlan::passes)),
         }
     }
+}
+
+/// Whether an apply has used a newer trust.json than that of the check.
+fn has_outdated_trust(plan: &ExaminedPlan) -> bool {
+    let refusals = plan.checks().map(|checks| checks.refusals()).unwrap_or_default();
+    refusals.iter().any(|refusal| matches!(refusal, Refusal::TrustRolledBack { .. }))
 }
 
 fn lacks_only_approvals(plan: &ExaminedPlan) -> bool {
