@@ -1,6 +1,5 @@
 //! Decides for each plan of a merge whether its job applies it, or the follow-up that has taken its place.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use countersign_change::request::protected_config;
@@ -25,8 +24,7 @@ use super::{ApplyRequest, PlanOrigin};
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::outstanding::{
-    FollowUp, Merge, ProtectedBranch, Supersession, TargetState, is_written_after_merge,
-    new_plan_hint,
+    FollowUp, ProtectedBranch, Supersession, TargetState, is_written_after_merge, new_plan_hint,
 };
 use crate::plan_files::unapplied::{self, Progress};
 
@@ -69,6 +67,7 @@ impl MergeJob<'_> {
         let coverage = found.judgement.coverage();
         let shown = format!("plans/{}", shell_quote(name));
         let is_text = document.effect.target.source_scope().is_some();
+        let is_covering = coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name));
         let has_unplanned = coverage.uncovered.iter().any(|file| !file.planned);
         let of_follow_up = signed.follow_up().and_then(|_| self.outcome_of(checks.plan(), session));
         if passed.is_applied() || of_follow_up == Some(Outcome::Applied) {
@@ -98,19 +97,18 @@ impl MergeJob<'_> {
             unmerged_files_error(checks, config, session).filter(|_| !self.commit && !is_text)
         {
             merge.refusal.get_or_insert(error);
-        } else if !is_text
-            || coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name))
-            || !found.changes.plans.contains(name)
-        {
-            self.enqueue_unless_superseded(signed, found, branch, merge, session)?;
+        } else if !is_text || is_covering || !found.changes.plans.contains(name) {
+            self.enqueue_unless_superseded(signed, is_covering, found, branch, merge, session)?;
         }
         Ok(())
     }
 
     /// A job can run late or again. It must not write what later merges have changed or reverted.
+    /// `is_covering` says that the plan covers a file of this merge.
     fn enqueue_unless_superseded(
         &self,
         signed: &SignedPlan<'_>,
+        is_covering: bool,
         found: &RequestCheck,
         branch: &ProtectedBranch,
         merge: &mut CheckedMerge,
@@ -122,9 +120,7 @@ impl MergeJob<'_> {
         let is_signed_again =
             found.changes.signed.contains(name) && !found.changes.plans.contains(name);
         let earlier = if is_signed_again { branch.merge_of(plan)? } else { None };
-        let own =
-            Merge { base: Some(self.base.clone()), last: self.head()?, requests: BTreeSet::new() };
-        let origin = earlier.unwrap_or(own);
+        let origin = earlier.unwrap_or(self.own_merge()?);
 
         let mut request = self.apply_request(signed, &merge.copies, session)?;
         let supersession = match branch.supersession(document, &origin, self.trusted, session) {
@@ -155,8 +151,6 @@ impl MergeJob<'_> {
             return Ok(());
         }
 
-        let mut covered = found.judgement.coverage().covered.iter();
-        let is_covering = covered.any(|file| file.plan.as_deref() == Some(name));
         let is_made_of_edits = (is_covering || signed.is_followed())
             && is_written_after_merge(document, &self.trusted.config);
         let without = supersession.replaced_operations();
@@ -179,9 +173,12 @@ impl MergeJob<'_> {
         }
         // The next job makes a new plan for an auto-approval rule by itself.
         let is_signed_by_people = signed.examined.made_from().is_none();
-        if let Some(without) = without.filter(|_| is_made_of_edits && is_signed_by_people) {
+        if let Some(without) = without.filter(|_| is_made_of_edits && is_signed_by_people)
+            && let Some(request) = signed.successors.request.clone()
+        {
             ready.remainder = Some(Remainder {
                 merged: plan.clone(),
+                request,
                 editors: signed.examined.editors().clone(),
                 follows: current.plan().digest(),
                 without,

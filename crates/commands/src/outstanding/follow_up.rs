@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use countersign_change::request::has_operations;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::trust::envelope::{self, Envelope};
+use countersign_core::trust::envelope;
 use countersign_core::trust::principal::APPLIER;
 use countersign_core::trust::quorum::Editors;
 use countersign_manifest::document::proposal::{Intent, Proposal};
@@ -22,8 +22,8 @@ use crate::session::keys::Machine;
 
 /// The envelope of a [`FollowUpEntry`].
 pub(super) const ENTRY_FILE: &str = "entry.json";
-/// The planner's statement.
-pub(crate) const STATEMENT_FILE: &str = "planner.intoto.json";
+/// Every name of a follow-up has this.
+pub(super) const NAME_INFIX: &str = "-follow-up-";
 /// How much of the merged plan's name that of a follow-up has.
 const MAX_NAME_START: usize = 40;
 
@@ -58,18 +58,13 @@ pub(crate) struct FollowUpEntry {
 /// The name of the directory for what follows the plan with the digest `follows`.
 pub(super) fn name_after(merged_name: &Label, follows: Digest) -> String {
     let start: String = merged_name.as_str().chars().take(MAX_NAME_START).collect();
-    format!("{}-follow-up-{:.8}", start.trim_end_matches('-'), follows.to_string())
+    format!("{}{NAME_INFIX}{:.8}", start.trim_end_matches('-'), follows.to_string())
 }
 
 impl FollowUpEntry {
     /// The entry, if an applier has signed it for this project.
     pub(super) fn verified(envelope: &[u8], trusted: &Trusted) -> Option<Self> {
-        let root = &trusted.root;
-        let appliers =
-            root.machines().filter(|machine| machine.roles().any(|role| role.as_str() == APPLIER));
-        let keys: Vec<_> = appliers.flat_map(|applier| root.keys_of(applier.id())).collect();
-        let verified = Envelope::parse(envelope).ok()?.verify(&keys).ok()?;
-        let entry: Self = serde_json::from_slice(verified.payload()).ok()?;
+        let entry: Self = envelope::open(envelope, &trusted.root.keys_of_role(APPLIER))?;
         (entry.project == trusted.config.name).then_some(entry)
     }
 

@@ -14,6 +14,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use countersign_core::document::ids::Digest;
 use countersign_core::trust::envelope;
+use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::principal::PLANNER;
 use countersign_core::trust::sign::Sign;
 use countersign_project::trusted::Trusted;
@@ -104,11 +105,7 @@ pub fn record_push(
     loop {
         let expected = fetch_record(repository, &event.request)?;
         // Other planner keys are on people's own machines, and must not explain their edits away.
-        let stored = repository
-            .message_bodies(&name)?
-            .pop()
-            .and_then(|bytes| PushRecord::open(&bytes, &[planner.public()], &trusted.config.name));
-        let stored = stored.filter(|record| record.request == event.request.0);
+        let stored = read_record(repository, &event.request, &[planner.public()], trusted)?;
         let record = stored.clone().unwrap_or_else(|| {
             PushRecord::new(trusted.config.name.clone(), event.request.0.clone())
         });
@@ -127,6 +124,18 @@ pub fn record_push(
         };
         return Ok(RecordedPush { record, not_stored });
     }
+}
+
+/// The record of one request in this clone, if one of the keys has signed it.
+pub(super) fn read_record(
+    repository: &Repository,
+    request: &RequestId,
+    keys: &[&PublicKey],
+    trusted: &Trusted,
+) -> Result<Option<PushRecord>, GitError> {
+    let bytes = repository.message_bodies(&request.ref_name()?)?.pop();
+    let record = bytes.and_then(|bytes| PushRecord::open(&bytes, keys, &trusted.config.name));
+    Ok(record.filter(|record| record.request == request.0))
 }
 
 /// Copies the record of one request from `origin`, and returns its commit.
@@ -213,11 +222,7 @@ impl PushRecords {
         trees: impl Iterator<Item = &'t ObjectId>,
         trusted: &Trusted,
     ) -> Vec<PushRecord> {
-        let machines = trusted.root.machines();
-        let planners =
-            machines.filter(|machine| machine.roles().any(|role| role.as_str() == PLANNER));
-        let keys: Vec<_> =
-            planners.flat_map(|planner| trusted.root.keys_of(planner.id())).collect();
+        let keys = trusted.root.keys_of_role(PLANNER);
         let positions: BTreeSet<&usize> =
             trees.filter_map(|tree| self.by_tree.get(tree.as_str())).flatten().collect();
         let wanted = positions.into_iter().filter_map(|position| self.records.get(*position));
