@@ -1,6 +1,7 @@
 //! Judges one change of the branch as the required check would have.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::ops::RangeInclusive;
 
 use countersign_change::request::{
@@ -15,6 +16,7 @@ use countersign_manifest::document::effect::SourceScope;
 use countersign_project::git::{AuthoredCommit, Difference};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::history::line::undoes_skipped;
 
 use super::auditor::Auditor;
 use super::builds::Built;
@@ -194,7 +196,7 @@ impl Auditor<'_> {
         let (covering, others): (Vec<Examined>, Vec<Examined>) =
             examined.into_iter().partition(|one| names.contains(&one.name));
         let has_committed_plan = !covering.is_empty() && merge.records.plan_names().is_empty();
-        if causes.is_empty() && !self.covers_skipped_commits(steps, has_committed_plan) {
+        if causes.is_empty() && !self.covers_skipped_commits(&merge.range, has_committed_plan) {
             causes.push("no committed plan covers the commits of its first parent".to_owned());
         }
         judged.rows.extend(covering.iter().map(|one| row.clone().with_plan(one)));
@@ -246,25 +248,22 @@ impl Auditor<'_> {
         Ok(judged)
     }
 
-    /// Whether people have signed the result of the commits that the line leaves out in these steps. A later
-    /// edit of the same file could take back a push among those commits.
-    fn covers_skipped_commits(&self, steps: &[Step], has_committed_plan: bool) -> bool {
-        let prefix = self.tree.prefix();
-        let mut skipped = BTreeSet::new();
-        for step in steps {
-            let paths = step.differences.iter().map(|file| &file.path);
-            let edits = BTreeSet::from_iter(paths.filter(|path| !is_plan_record(prefix, path)));
-            if !edits.is_disjoint(&skipped) {
-                return false;
-            }
-            if self.branch.guessed.contains(step.id.as_str()) {
-                if !has_committed_plan {
-                    return false;
-                }
-                skipped.extend(edits);
-            }
-        }
-        true
+    /// Whether people have signed the result of the commits that the line leaves out in a merge.
+    fn covers_skipped_commits(
+        &self,
+        merge: &RangeInclusive<usize>,
+        has_committed_plan: bool,
+    ) -> bool {
+        let steps = merge.clone().zip(self.history.slice(merge));
+        let skips = steps.filter(|(_, step)| self.branch.guessed.contains(step.id.as_str()));
+        let skips = Vec::from_iter(skips.map(|(at, _)| at));
+        // Unlike the verifier, the audit counts every edit: a build may read a file that needs no signature.
+        let Ok(is_undone) = undoes_skipped::<Infallible>(merge, &skips, |commits| {
+            let files = self.history.slice(&commits).iter().flat_map(|step| &step.differences);
+            let edits = files.filter(|file| !is_plan_record(self.tree.prefix(), &file.path));
+            Ok(edits.map(|file| file.path.clone()).collect())
+        });
+        skips.is_empty() || (has_committed_plan && !is_undone)
     }
 
     /// Examines the plans that a change brings or signs, those that wait for its files, and those that

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::iter::successors;
+use std::ops::RangeInclusive;
 
 use countersign_core::document::ids::Label;
 use countersign_core::trust::root::TrustRoot;
@@ -93,6 +94,29 @@ pub fn find_bypassed<'e>(
             && is_valid(envelope, reader.trust(&entry.base))
     });
     left_out.map(|&(entry, _)| entry.last.as_str()).collect()
+}
+
+/// Whether a merge may take back an edit that one of its [guessed](Line::guessed) commits brings. That may be
+/// a push on the first parents and its revert, around the merge that was the second parent.
+///
+/// `skips` are the positions of those commits. `edits` gives the paths that a run of commits changes, and
+/// none for an empty run.
+///
+/// # Errors
+/// The first error of `edits`.
+pub fn undoes_skipped<E>(
+    merge: &RangeInclusive<usize>,
+    skips: &[usize],
+    mut edits: impl FnMut(RangeInclusive<usize>) -> Result<BTreeSet<String>, E>,
+) -> Result<bool, E> {
+    for &at in skips {
+        let brought = edits(at..=at)?;
+        let later = edits(at + 1..=*merge.end())?;
+        if !brought.is_subset(&edits(merge.clone())?) || !brought.is_disjoint(&later) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Whether an entry is valid under the name and the `trust.json` of a commit.

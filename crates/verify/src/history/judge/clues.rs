@@ -15,14 +15,6 @@ use crate::history::find::{Branch, Outline};
 use crate::path_change::PathChange;
 use crate::records::{CHANGE_FILE, crlf_to_lf};
 
-impl Judge<'_> {
-    fn differences(&mut self, commits: RangeInclusive<usize>) -> Vec<Difference> {
-        let base = self.commits.before(*commits.start());
-        let last = self.commits.before(commits.end() + 1);
-        self.repository.differences(&base.tree, &last.tree).unwrap_or_default()
-    }
-}
-
 impl Branch for Judge<'_> {
     fn outline(&mut self, at: usize) -> Option<Rc<Outline>> {
         if let Some(known) = self.outlines.get(&at) {
@@ -31,7 +23,7 @@ impl Branch for Judge<'_> {
         let parents = &self.commits.all.get(at)?.parents;
         let is_merge = parents.len() > 1 && parents.first() == Some(&self.commits.before(at).id);
         let mut outline = Outline { is_merge, ..Outline::default() };
-        for Difference { path, after, .. } in self.differences(at..=at) {
+        for Difference { path, after, .. } in self.differences(at..=at).unwrap_or_default() {
             let rules = &self.project.rules;
             outline.add(&path, after.is_some(), &rules.prefix);
             if let Some((_, CHANGE_FILE)) = split_path(&path, rules)
@@ -76,7 +68,7 @@ impl Branch for Judge<'_> {
         commits: RangeInclusive<usize>,
         paths: &BTreeSet<&String>,
     ) -> BTreeMap<String, PathChange> {
-        let mut files = self.differences(commits);
+        let mut files = self.differences(commits).unwrap_or_default();
         files.retain(|file| paths.contains(&file.path));
         let changes = files.iter().filter_map(|file| self.repository.read_change(file).ok());
         changes.map(|change| (change.path.clone(), change)).collect_map()

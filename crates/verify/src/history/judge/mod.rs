@@ -15,7 +15,7 @@ use super::documents::Documents;
 use super::fetched::{FetchedRecords, Recorded};
 use super::find::{Outline, Search};
 use super::project::{Project, record_path};
-use super::{HistoryError, Verifier, open_project};
+use super::{HistoryError, Verifier, line, open_project};
 use crate::approval::CLOCK_SKEW_SECONDS;
 use crate::document::Document;
 use crate::git::{Commit, Difference, GitError, Repository};
@@ -29,13 +29,18 @@ pub(super) struct Commits {
     pub(super) pinned: Commit,
     /// Oldest first.
     pub(super) all: Vec<Commit>,
-    /// See [`super::line::Line::guessed`].
+    /// See [`line::Line::guessed`].
     pub(super) guessed: HashSet<String>,
 }
 
 impl Commits {
     fn before(&self, at: usize) -> &Commit {
         at.checked_sub(1).and_then(|previous| self.all.get(previous)).unwrap_or(&self.pinned)
+    }
+
+    /// The positions of the guessed ones among some commits.
+    fn skips(&self, commits: &RangeInclusive<usize>) -> Vec<usize> {
+        commits.clone().filter(|at| self.guessed.contains(&self.before(at + 1).id)).collect()
     }
 }
 
@@ -171,27 +176,23 @@ impl<'w> Judge<'w> {
         Ok(self.is_complete(last..=last)? || self.undoes_for_free(run)?)
     }
 
-    /// Whether a skip brings an edit that the rest may take back. That may be a push on the first parents and
-    /// its revert, around the merge that was the second parent.
+    /// Asks [`line::undoes_skipped`] about the paths that need a signature.
     fn undoes_skipped(&mut self, run: &Run<'w>) -> Result<bool, GitError> {
-        let commits = self.commits;
-        for at in run.commits.clone() {
-            let (before, commit) = (commits.before(at), commits.before(at + 1));
-            if !commits.guessed.contains(&commit.id) {
-                continue;
-            }
-            let later = self.repository.differences(&commit.tree, &run.last.tree)?;
-            for Difference { path, .. } in
-                self.repository.differences(&before.tree, &commit.tree)?
-            {
-                let stays = run.changes(&path) && later.iter().all(|file| file.path != path);
-                let need = self.project.rules.need(&path);
-                if !stays && !matches!(need, Need::Nothing | Need::HarmlessContent) {
-                    return Ok(true);
-                }
-            }
-        }
-        Ok(false)
+        let skips = self.commits.skips(&run.commits);
+        line::undoes_skipped(&run.commits, &skips, |commits| {
+            let mut files = self.differences(commits)?;
+            let rules = &self.project.rules;
+            files.retain(|file| {
+                !matches!(rules.need(&file.path), Need::Nothing | Need::HarmlessContent)
+            });
+            Ok(files.into_iter().map(|file| file.path).collect())
+        })
+    }
+
+    fn differences(&mut self, commits: RangeInclusive<usize>) -> Result<Vec<Difference>, GitError> {
+        let base = self.commits.before(*commits.start());
+        let last = self.commits.before(commits.end() + 1);
+        self.repository.differences(&base.tree, &last.tree)
     }
 
     /// Whether the first commits pass without documents, and taking them back would need one. They may be
@@ -244,7 +245,7 @@ impl<'w> Judge<'w> {
         let Run { commits, base, last, differences, brought, committed } = run;
         let merged = self.commits.all.get(commits.clone()).unwrap_or_default();
         let is_beside = unrecorded || self.recorded.is_some();
-        if merged.iter().any(|commit| self.commits.guessed.contains(&commit.id))
+        if !self.commits.skips(&commits).is_empty()
             && (is_beside || verdict.as_ref().is_ok_and(|signed| !signed.uses_document()))
         {
             self.report.stop(&base.id, "no committed document signs the next merge".into());
