@@ -29,7 +29,7 @@ pub struct Outline {
     pub signs: bool,
     /// Whether it merges another branch into this one.
     pub is_merge: bool,
-    /// The diffs of the `change.json` that it writes.
+    /// The diffs of the `change.json` that it writes. Without one, the verifier takes those of its plans.
     pub diffs: Vec<SourceEdit>,
 }
 

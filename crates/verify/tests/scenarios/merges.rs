@@ -75,6 +75,19 @@ scenarios! {
         vec![]
     }
 
+    fn a_rebase_without_a_change_may_begin_under_standing_terms(history) {
+        history.merge_terms(|_| {});
+        history.replace(PROD, "web:1.0", "web:1.1");
+        history.commit();
+        history.replace(PROD, "debug: false", "debug: true");
+        history.commit();
+        let edit = diff(PROD, Some(MANIFEST), history.text(PROD));
+        let plan = history.plan("web", "mutating", &[edit]);
+        history.approve(&plan, OPERATORS);
+        history.commit();
+        vec![]
+    }
+
     fn plans_of_a_rebased_pull_request_are_approved_one_by_one(history) {
         let edits = ["prod/a.yaml", "prod/b.yaml"].map(|path| {
             let edit = history.write(path, "a: 1\n");

@@ -9,11 +9,37 @@ use countersign_core::document::source_edit::SourceEdit;
 
 use super::Judge;
 use crate::change::Change;
+use crate::document::Document;
 use crate::git::Difference;
 use crate::history::documents::split_path;
 use crate::history::find::{Branch, Outline};
 use crate::path_change::PathChange;
-use crate::records::{CHANGE_FILE, crlf_to_lf};
+use crate::records::{CHANGE_FILE, PLAN_FILE, crlf_to_lf};
+
+impl Judge<'_> {
+    /// The diffs of the change among the `files` of a commit, or else those of its plans.
+    fn read_diffs(&mut self, files: &[Difference]) -> Vec<SourceEdit> {
+        let changes = self.read_written(files, CHANGE_FILE);
+        if let Some(change) = changes.iter().rev().find_map(|bytes| Change::parse(bytes).ok()) {
+            return change.content().sources.clone();
+        }
+        let plans = self.read_written(files, PLAN_FILE);
+        let rules = &self.project.rules;
+        let plans =
+            plans.iter().filter_map(|plan| Document::of_plan("", plan, None, &[], rules).ok());
+        plans.flat_map(|plan| plan.edits).collect()
+    }
+
+    /// The new contents of those `files` that are in `plans/` and have the name `wanted`.
+    fn read_written(&mut self, files: &[Difference], wanted: &str) -> Vec<Vec<u8>> {
+        let rules = &self.project.rules;
+        let named = files
+            .iter()
+            .filter(|file| split_path(&file.path, rules).is_some_and(|(_, name)| name == wanted));
+        let written = named.filter_map(|file| self.repository.read(file.after.as_ref()?).ok());
+        written.map(|file| crlf_to_lf(file.bytes)).collect()
+    }
+}
 
 impl Branch for Judge<'_> {
     fn outline(&mut self, at: usize) -> Option<Rc<Outline>> {
@@ -22,16 +48,11 @@ impl Branch for Judge<'_> {
         }
         let parents = &self.commits.all.get(at)?.parents;
         let is_merge = parents.len() > 1 && parents.first() == Some(&self.commits.before(at).id);
-        let mut outline = Outline { is_merge, ..Outline::default() };
-        for Difference { path, after, .. } in self.differences(at..=at).unwrap_or_default() {
-            let rules = &self.project.rules;
-            outline.add(&path, after.is_some(), &rules.prefix);
-            if let Some((_, CHANGE_FILE)) = split_path(&path, rules)
-                && let Some(Ok(file)) = after.map(|entry| self.repository.read(&entry))
-                && let Ok(change) = Change::parse(&crlf_to_lf(file.bytes))
-            {
-                outline.diffs.clone_from(&change.content().sources);
-            }
+        let files = self.differences(at..=at).unwrap_or_default();
+        let mut outline =
+            Outline { is_merge, diffs: self.read_diffs(&files), ..Outline::default() };
+        for file in &files {
+            outline.add(&file.path, file.after.is_some(), &self.project.rules.prefix);
         }
         Some(Rc::clone(self.outlines.entry(at).or_insert(Rc::new(outline))))
     }
