@@ -46,6 +46,7 @@ const REPOSITORY: &str = env!("CARGO_MANIFEST_DIR");
 mod support {
     pub(crate) mod apply;
     pub(crate) mod crash;
+    pub(crate) mod exit_codes;
     pub(crate) mod git;
     pub(crate) mod in_process;
     pub(crate) mod keys;

@@ -2,6 +2,8 @@
 
 use countersign_core::document::exit_code::Code;
 
+use crate::support::exit_codes::ALL_CODES;
+
 /// Code, string, in the order of the documented table.
 const TABLE: &str = "\
 0 ok
@@ -29,6 +31,6 @@ const TABLE: &str = "\
 #[test]
 fn the_codes_are_those_of_the_documented_table() {
     let line = |code: &Code| format!("{} {}\n", code.number(), code.name());
-    let found: String = Code::ALL.iter().map(line).collect();
+    let found: String = ALL_CODES.iter().map(line).collect();
     assert_eq!(found, TABLE);
 }

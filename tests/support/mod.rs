@@ -4,6 +4,7 @@ pub(crate) mod apply;
 pub(crate) mod canary;
 pub(crate) mod cargo;
 pub(crate) mod cluster;
+pub(crate) mod exit_codes;
 pub(crate) mod git;
 pub(crate) mod git_http;
 pub(crate) mod http;

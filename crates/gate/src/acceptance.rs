@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::denial::Denial;
+use countersign_core::document::denial::{AcceptableRule, Denial};
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::trust::quorum::{
@@ -68,8 +68,24 @@ impl<'a> AcceptedDenials<'a> {
     /// Whether one of them is this denial, or a worse one.
     pub(super) fn cover(&self, denial: &Denial) -> bool {
         let mut candidates = self.0.get(denial.object.as_str()).into_iter().flatten();
-        candidates.any(|candidate| candidate.covers(denial))
+        candidates.any(|candidate| covers(candidate, denial))
     }
+}
+
+/// Whether accepting one denial also accepts another: it is the same denial, and no worse.
+fn covers(accepted: &Denial, found: &Denial) -> bool {
+    let Denial { rule, object, certainty, count } = accepted;
+    let (Ok(limit), Ok(counted)) = (count.parse::<u64>(), found.count.parse::<u64>()) else {
+        return false;
+    };
+    (rule, object) == (&found.rule, &found.object)
+        && *certainty >= found.certainty
+        && limit >= counted
+}
+
+/// Whether what a rule denies can give control over other environments than the plan's.
+fn reaches_other_environments(rule: AcceptableRule) -> bool {
+    matches!(rule, AcceptableRule::Escalation | AcceptableRule::Host | AcceptableRule::System)
 }
 
 /// Checks that an approval accepts all `denials`. A rejection needs to accept nothing.
@@ -90,7 +106,7 @@ pub(super) fn count_accepting_quorum(
 ) -> Result<QuorumStatus, QuorumError> {
     let highest = QuorumInputs { worst: Class::DataLoss, ..*question };
     let mut status = quorum::count(root, &highest)?;
-    if denials.iter().any(|denial| denial.rule.reaches_other_environments()) {
+    if denials.iter().any(|denial| reaches_other_environments(denial.rule)) {
         for environment in root.environments().filter(|other| *other != question.environment) {
             let other = quorum::count(root, &QuorumInputs { environment, raised: &[], ..highest })?;
             status = combine(status, other);
@@ -131,5 +147,35 @@ pub(super) fn combine(first: QuorumStatus, second: QuorumStatus) -> QuorumStatus
             })
             .collect(),
         rejected: rejected.into_iter().collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use countersign_core::document::class::Certainty;
+
+    use super::*;
+
+    #[test]
+    fn an_acceptance_covers_the_same_denial_unless_it_is_worse() {
+        let accepted = Denial {
+            rule: AcceptableRule::DataLoss,
+            object: "/PersistentVolumeClaim/shop/data".to_owned(),
+            certainty: Certainty::Unknown,
+            count: "2".to_owned(),
+        };
+        let same = || accepted.clone();
+        for (found, is_covered) in [
+            (same(), true),
+            (Denial { certainty: Certainty::Possible, ..same() }, true),
+            (Denial { count: "1".to_owned(), ..same() }, true),
+            (Denial { certainty: Certainty::Certain, ..same() }, false),
+            (Denial { count: "10".to_owned(), ..same() }, false),
+            (Denial { count: "many".to_owned(), ..same() }, false),
+            (Denial { object: String::new(), ..same() }, false),
+            (Denial { rule: AcceptableRule::StatefulRemoved, ..same() }, false),
+        ] {
+            assert_eq!(covers(&accepted, &found), is_covered, "{found:?}");
+        }
     }
 }

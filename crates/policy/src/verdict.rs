@@ -39,11 +39,37 @@ impl Finding {
     /// What an approval names to accept this denial; `None` if no project can accept it.
     pub fn denial(&self) -> Option<Denial> {
         Some(Denial {
-            rule: AcceptableRule::of_finding(&self.rule)?,
+            rule: acceptable_rule(&self.rule)?,
             object: self.change.clone(),
             certainty: self.certainty.unwrap_or(Certainty::Certain),
             count: self.count.unwrap_or(1).to_string(),
         })
+    }
+}
+
+/// The rule with a name such as `countersign.security.host`, if its denials can be accepted.
+pub fn acceptable_rule(name: &str) -> Option<AcceptableRule> {
+    let (package, id) = name.rsplit_once('.')?;
+    let mut rules = AcceptableRule::ALL.into_iter();
+    rules.find(|rule| package_of(*rule) == package && rule.to_string() == id)
+}
+
+/// The package of the built-in bundle that has a rule.
+fn package_of(rule: AcceptableRule) -> &'static str {
+    match rule {
+        AcceptableRule::DataLoss
+        | AcceptableRule::StatefulRemoved
+        | AcceptableRule::NamespaceInUse
+        | AcceptableRule::DefinitionInUse
+        | AcceptableRule::GuardAndGuarded => "countersign.destruction",
+        AcceptableRule::TooManyChanges
+        | AcceptableRule::TooManyDeletes
+        | AcceptableRule::TooManyOutages
+        | AcceptableRule::TooManyNamespaces => "countersign.blast_radius",
+        AcceptableRule::Escalation | AcceptableRule::Host | AcceptableRule::System => {
+            "countersign.security"
+        }
+        AcceptableRule::WillNotApply => "countersign.plan",
     }
 }
 
@@ -127,5 +153,17 @@ impl Verdict {
         union(&mut self.warn, other.warn);
         union(&mut self.require_approval, other.require_approval);
         self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_of_another_package_is_not_acceptable_under_the_same_id() {
+        let of = acceptable_rule;
+        assert_eq!(of("countersign.security.host"), Some(AcceptableRule::Host));
+        assert_eq!([of("team.host"), of("host"), of("countersign.plan.incomplete")], [None; 3]);
     }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use countersign_core::document::exit_code::Code;
 
 use crate::support::crash::{child, folder};
+use crate::support::exit_codes::ALL_CODES;
 use crate::support::project::{MANY, PLAN, Project};
 
 #[test]
@@ -117,7 +118,7 @@ fn a_full_disk_leaves_nothing_unexplained() {
         // The limit is on every file, so on a log that the tests write to as well.
         child.stderr(std::process::Stdio::null());
         let status = child.env("COUNTERSIGN_TEST_MOST", most.to_string()).status().unwrap();
-        let code = Code::ALL.into_iter().find(|code| Some(code.number().into()) == status.code());
+        let code = ALL_CODES.into_iter().find(|code| Some(code.number().into()) == status.code());
         let code = code.unwrap_or_else(|| panic!("{most}: {status}"));
         let changed = project.manifests() != before;
         match code {

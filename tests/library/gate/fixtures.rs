@@ -13,8 +13,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use countersign_core::document::exit_code::Code;
-
+use crate::support::exit_codes::ALL_CODES;
 use crate::support::project::{PLAN, Project, Snapshot, key_of, walk};
 
 fn attacks() -> Vec<PathBuf> {
@@ -45,7 +44,7 @@ fn tried(attack: &Path) -> Result<(), String> {
     let mut lines = expected.lines();
     let (command, code) = lines.next().unwrap().split_once(' ').unwrap();
     let what = lines.next().unwrap_or_default();
-    let code = Code::ALL.into_iter().find(|known| known.name() == code).unwrap();
+    let code = ALL_CODES.into_iter().find(|known| known.name() == code).unwrap();
 
     let project = Project::planned();
     project.write_approval(&key_of("alice"), project.approval("alice"));

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::exit_code::Code;
+use countersign_policy::verdict::acceptable_rule;
 use regex::Regex;
 use serde_json::{Value, json};
 
@@ -112,7 +113,7 @@ fn the_printed_option_accepts_each_denial_about_risk_or_size() {
     let will_not_apply = ("plan.will_not_apply", bad_key.to_string(), json!({}));
     let mut accepted = BTreeSet::new();
     for (rule, proposal, settings) in denied_proposals().into_iter().chain([will_not_apply]) {
-        let Some(acceptable) = AcceptableRule::of_finding(&format!("countersign.{rule}")) else {
+        let Some(acceptable) = acceptable_rule(&format!("countersign.{rule}")) else {
             continue;
         };
         let project = Project::new();

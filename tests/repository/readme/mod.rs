@@ -363,7 +363,7 @@ fn on_terminal(command: &str, home: &Path, folder: &Path) -> std::process::Outpu
 fn the_page_of_exit_codes_has_those_of_the_program() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/exit-codes.md");
     let page = std::fs::read_to_string(file).unwrap();
-    for code in countersign_core::document::exit_code::Code::ALL {
+    for code in crate::support::exit_codes::ALL_CODES {
         let row = format!("| {} | `{}` |", code.number(), code.name());
         assert!(page.contains(&row), "docs/reference/exit-codes.md lacks the row {row}");
     }

@@ -3,6 +3,7 @@
 use countersign_core::document::denial::{AcceptableRule, Denial};
 use countersign_core::document::exit_code::Code;
 use countersign_gate::OfflineChecks;
+use countersign_policy::verdict::acceptable_rule;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::{ApproveRequest, PlanUnderReview};
@@ -23,7 +24,7 @@ fn messages(rule: AcceptableRule, examined: &OfflineChecks) -> Vec<String> {
         .verdict()
         .into_iter()
         .flat_map(|verdict| verdict.deny.iter().chain(&verdict.accepted));
-    let own = findings.filter(|finding| AcceptableRule::of_finding(&finding.rule) == Some(rule));
+    let own = findings.filter(|finding| acceptable_rule(&finding.rule) == Some(rule));
     own.map(|finding| finding.message.clone()).collect()
 }
 

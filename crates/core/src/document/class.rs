@@ -35,14 +35,7 @@ impl Class {
 
 impl std::fmt::Display for Class {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::None => "none",
-            Self::Additive => "additive",
-            Self::Mutating => "mutating",
-            Self::Disruptive => "disruptive",
-            Self::Outage => "outage",
-            Self::DataLoss => "data-loss",
-        })
+        self.serialize(f)
     }
 }
 

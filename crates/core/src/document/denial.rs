@@ -56,34 +56,6 @@ impl AcceptableRule {
         Self::System,
         Self::WillNotApply,
     ];
-
-    /// The package of the built-in bundle that has the rule.
-    pub fn package(self) -> &'static str {
-        match self {
-            Self::DataLoss
-            | Self::StatefulRemoved
-            | Self::NamespaceInUse
-            | Self::DefinitionInUse
-            | Self::GuardAndGuarded => "countersign.destruction",
-            Self::TooManyChanges
-            | Self::TooManyDeletes
-            | Self::TooManyOutages
-            | Self::TooManyNamespaces => "countersign.blast_radius",
-            Self::Escalation | Self::Host | Self::System => "countersign.security",
-            Self::WillNotApply => "countersign.plan",
-        }
-    }
-
-    /// Whether what it denies can give control over other environments than the plan's.
-    pub fn reaches_other_environments(self) -> bool {
-        matches!(self, Self::Escalation | Self::Host | Self::System)
-    }
-
-    /// The rule of a finding, such as `countersign.security.host`.
-    pub fn of_finding(name: &str) -> Option<Self> {
-        let (package, id) = name.rsplit_once('.')?;
-        Self::ALL.into_iter().find(|rule| rule.package() == package && rule.to_string() == id)
-    }
 }
 
 impl std::fmt::Display for AcceptableRule {
@@ -108,17 +80,6 @@ pub struct Denial {
 }
 
 impl Denial {
-    /// Whether accepting this also accepts `other`: it is the same denial, and no worse.
-    pub fn covers(&self, other: &Self) -> bool {
-        let Self { rule, object, certainty, count } = self;
-        let (Ok(accepted), Ok(found)) = (count.parse::<u64>(), other.count.parse::<u64>()) else {
-            return false;
-        };
-        (rule, object) == (&other.rule, &other.object)
-            && *certainty >= other.certainty
-            && accepted >= found
-    }
-
     /// The rules of these denials, each once.
     pub fn rules(denials: &[Self]) -> BTreeSet<AcceptableRule> {
         denials.iter().map(|denial| denial.rule).collect()
@@ -137,40 +98,5 @@ impl std::fmt::Display for Denial {
             "" => write!(f, "{} ({})", self.rule, self.count),
             object => write!(f, "{} for {object}", self.rule),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_acceptance_covers_the_same_denial_unless_it_is_worse() {
-        let accepted = Denial {
-            rule: AcceptableRule::DataLoss,
-            object: "/PersistentVolumeClaim/shop/data".to_owned(),
-            certainty: Certainty::Unknown,
-            count: "2".to_owned(),
-        };
-        let same = || accepted.clone();
-        for (found, is_covered) in [
-            (same(), true),
-            (Denial { certainty: Certainty::Possible, ..same() }, true),
-            (Denial { count: "1".to_owned(), ..same() }, true),
-            (Denial { certainty: Certainty::Certain, ..same() }, false),
-            (Denial { count: "10".to_owned(), ..same() }, false),
-            (Denial { count: "many".to_owned(), ..same() }, false),
-            (Denial { object: String::new(), ..same() }, false),
-            (Denial { rule: AcceptableRule::StatefulRemoved, ..same() }, false),
-        ] {
-            assert_eq!(accepted.covers(&found), is_covered, "{found:?}");
-        }
-    }
-
-    #[test]
-    fn a_rule_of_another_package_is_not_acceptable_under_the_same_id() {
-        let of = AcceptableRule::of_finding;
-        assert_eq!(of("countersign.security.host"), Some(AcceptableRule::Host));
-        assert_eq!([of("team.host"), of("host"), of("countersign.plan.incomplete")], [None; 3]);
     }
 }

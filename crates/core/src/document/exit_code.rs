@@ -3,6 +3,7 @@
 use serde::{Serialize, Serializer};
 
 /// How a command ended, with the exit status of the process.
+// A new code also goes into the list in `tests/support/exit_codes.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Code {
@@ -49,30 +50,6 @@ pub enum Code {
 }
 
 impl Code {
-    /// Every code, in the order of the table.
-    pub const ALL: [Self; 20] = [
-        Self::Ok,
-        Self::Error,
-        Self::ChangesPresent,
-        Self::PolicyDenied,
-        Self::ApprovalRequired,
-        Self::ApprovalInvalid,
-        Self::PlanStale,
-        Self::PlanIntegrity,
-        Self::LockHeld,
-        Self::NotApplyable,
-        Self::TrustInvalid,
-        Self::LedgerUnusable,
-        Self::Frozen,
-        Self::ApplyFailedClean,
-        Self::ApplyPartial,
-        Self::AppliedNotReady,
-        Self::RolledBack,
-        Self::Indeterminate,
-        Self::Usage,
-        Self::Interrupted,
-    ];
-
     /// The exit status of the process.
     pub fn number(self) -> u8 {
         self as u8

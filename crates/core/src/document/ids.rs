@@ -6,7 +6,6 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use sha2::Digest as _;
 use thiserror::Error;
 
@@ -188,19 +187,6 @@ impl Pointer {
     pub fn is_within(&self, other: &Self) -> bool {
         self.0.strip_prefix(&other.0).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
-}
-
-/// Like [`Value::pointer`], but does not copy each segment if the pointer has no escapes, which is
-/// the case in the classification rules.
-pub fn at<'v>(value: &'v Value, pointer: &str) -> Option<&'v Value> {
-    if pointer.contains('~') || !pointer.starts_with('/') {
-        return value.pointer(pointer);
-    }
-    pointer.split('/').skip(1).try_fold(value, |value, segment| match value {
-        Value::Object(members) => members.get(segment),
-        Value::Array(_) => value.pointer(&format!("/{segment}")),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
-    })
 }
 
 impl FromStr for Pointer {

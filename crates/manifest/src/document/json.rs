@@ -1,8 +1,21 @@
 //! Typed JSON lookups by pointer, and the walk over a whole value. A missing or wrongly typed value
 //! yields a default, never an error.
 
-use countersign_core::document::ids::{Pointer, at};
+use countersign_core::document::ids::Pointer;
 use serde_json::Value;
+
+/// Like [`Value::pointer`], but does not copy each segment if the pointer has no escapes, which is
+/// the case in the classification rules.
+pub fn at<'v>(value: &'v Value, pointer: &str) -> Option<&'v Value> {
+    if pointer.contains('~') || !pointer.starts_with('/') {
+        return value.pointer(pointer);
+    }
+    pointer.split('/').skip(1).try_fold(value, |value, segment| match value {
+        Value::Object(members) => members.get(segment),
+        Value::Array(_) => value.pointer(&format!("/{segment}")),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
+    })
+}
 
 /// The string at a pointer; empty if there is none.
 pub fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {

@@ -1,10 +1,11 @@
 //! One requested operation: a verb and its typed body.
 
-use countersign_core::document::ids::{Digest, IdParts, Label, Pointer, ResourceId, at};
+use countersign_core::document::ids::{Digest, IdParts, Label, Pointer, ResourceId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::json::at;
 use super::tracking::Hook;
 
 /// The only key of a secret reference, `{"$secret": "name"}`.

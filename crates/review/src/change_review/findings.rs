@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file::is_unknown_effect;
-use countersign_policy::verdict::Finding;
+use countersign_policy::verdict::{Finding, acceptable_rule};
 
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
@@ -100,7 +100,7 @@ pub(crate) fn of_plan(
 
     let mut findings = Vec::new();
     for (severity, demand, finding) in all {
-        let rule = AcceptableRule::of_finding(&finding.rule);
+        let rule = acceptable_rule(&finding.rule);
         let mut id = ids.get(&finding.change).copied();
         let mut message = match id {
             Some(id) => FindingView::about("", finding, id).message,

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign_core::document::ids::{Pointer, ResourceId, at};
+use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::effect::{Certainty, Class, Flag, Preview, Step};
+use countersign_manifest::document::json::at;
 use countersign_manifest::document::operation::{Propagation, ResourceRef};
 use serde::Serialize;
 use serde_json::Value;

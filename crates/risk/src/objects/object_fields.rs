@@ -1,9 +1,9 @@
 //! Getters for the fields of Kubernetes objects. A missing or mistyped field yields a default,
 //! never an error.
 
-use countersign_core::document::ids::{IdParts, ResourceId, at};
+use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::json::{all_strings, to_text};
+use countersign_manifest::document::json::{all_strings, at, to_text};
 use countersign_manifest::document::root_module::MODULE_GROUP;
 use countersign_manifest::document::stack::STACK_GROUP;
 use countersign_manifest::image::Image;

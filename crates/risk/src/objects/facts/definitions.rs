@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::ids::at;
 use countersign_manifest::document::effect::Edge;
+use countersign_manifest::document::json::at;
 use serde_json::Value;
 
 use super::declared_links::edge;

@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_core::document::ids::{ResourceId, at};
+use countersign_core::document::ids::ResourceId;
 use countersign_manifest::diagnostic::Problem;
 use countersign_manifest::document::effect::UnreadFile;
+use countersign_manifest::document::json::at;
 use countersign_manifest::{kustomization, text};
 use countersign_risk::objects::observed::ObservedChange;
 use serde_json::Value;

@@ -1,8 +1,9 @@
 //! Reduces an object to the fields that were requested or have an effect, dropping the server's
 //! bookkeeping. Both sides of a change use the same normalizer, so equal states look equal.
 
-use countersign_core::document::ids::{Pointer, at};
+use countersign_core::document::ids::Pointer;
 use countersign_manifest::bookkeeping::{METADATA, is_annotation};
+use countersign_manifest::document::json::at;
 use countersign_manifest::document::operation::{Action, ResourceRef};
 use countersign_project::config::KubernetesTarget;
 use countersign_remote::kubernetes::{CompactObject, ManagedFields};
