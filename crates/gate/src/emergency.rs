@@ -136,7 +136,7 @@ pub fn count_reviews(
     }
     raised.retain(|one| one.count > 0);
     let count = |excluded: &BTreeSet<Label>, statements| {
-        let editors = quorum::Editors::named(excluded.clone());
+        let editors = quorum::Editors { named: excluded.clone(), ..quorum::Editors::default() };
         let question = QuorumInputs {
             by_pipeline: false,
             environment,

@@ -53,7 +53,7 @@ pub(crate) fn canonical_json() -> Target {
     let seeds = seeds.map(|seed| seed.as_bytes().to_vec()).to_vec();
     Target::new(seeds, JSON, 5_000, |input, _| {
         let Ok(value) = canonical::parse_strict(input) else {
-            assert!(canonical::check(input).is_err(), "canonical, and not read");
+            assert!(canonical::read_value(input).is_err(), "canonical, and not read");
             return false;
         };
         assert_eq!(serde_json::from_slice::<Value>(input).unwrap(), value);
@@ -61,7 +61,7 @@ pub(crate) fn canonical_json() -> Target {
         // A negative zero is written without its sign (RFC 8785, 3.2.2.3).
         let again = canonical::read_value(&bytes).unwrap();
         assert_eq!(canonical::to_bytes(&again).unwrap(), bytes);
-        assert_eq!(canonical::check(input).is_ok(), input == bytes);
+        assert_eq!(canonical::read_value(input).is_ok(), input == bytes);
         assert_eq!(canonical::read_jcs(&canonical::to_jcs(&value).unwrap()).unwrap(), again);
         true
     })

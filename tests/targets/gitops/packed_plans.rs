@@ -61,7 +61,7 @@ fn an_object_is_stored_once_and_readers_see_both_versions() {
         let stored = team.read(PLAN);
         assert_eq!(stored.matches("field399").count(), 1, "{renderer}");
         assert!(stored.len() < size * 5 / 4, "{renderer}: {} for {size}", stored.len());
-        canonical::check(stored.as_bytes()).unwrap();
+        canonical::read_value(stored.as_bytes()).unwrap();
 
         let plan = Plan::open(stored.into_bytes()).unwrap();
         let change = &plan.document().effect.changes[0];

@@ -61,9 +61,7 @@ pub enum CanonicalError {
 /// # Errors
 /// [`CanonicalError`] for an integer beyond 2^53-1 or nesting beyond the limit.
 pub fn to_bytes<T: Serialize>(value: &T) -> Result<Vec<u8>, CanonicalError> {
-    let mut bytes = to_jcs(value)?;
-    bytes.push(b'\n');
-    Ok(bytes)
+    value_to_bytes(&serde_json::to_value(value).map_err(CanonicalError::Shape)?)
 }
 
 /// As [`to_bytes`], without a copy of the value.
@@ -152,14 +150,6 @@ fn read_with_suffix(bytes: &[u8], ending: &[u8]) -> Result<Value, CanonicalError
     }
     let at = again.iter().zip(bytes).take_while(|(a, b)| a == b).count();
     Err(CanonicalError::Bytes { at })
-}
-
-/// Checks that bytes are canonical JSON.
-///
-/// # Errors
-/// As [`read_value`].
-pub fn check(bytes: &[u8]) -> Result<(), CanonicalError> {
-    read_value(bytes).map(|_| ())
 }
 
 /// Parses JSON and rejects duplicate keys. Accepts any whitespace and key order.

@@ -105,13 +105,6 @@ pub struct Editors {
     pub has_unclaimed_edit: bool,
 }
 
-impl Editors {
-    /// People for whom no forge vouches.
-    pub fn named(named: BTreeSet<Label>) -> Self {
-        Self { named, ..Self::default() }
-    }
-}
-
 /// The inputs for counting a plan's quorum.
 #[derive(Clone, Copy, Debug)]
 pub struct QuorumInputs<'a> {
