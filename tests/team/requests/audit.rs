@@ -113,6 +113,44 @@ fn pushes_past_the_check_are_uncovered() {
     assert_eq!(office.kinds(""), "approved uncovered uncovered rule-change approved");
 }
 
+/// `merge_like_a_fast_forward` merges the approved branch `one` with a merge commit, and tags that `merged`.
+/// It then pushes files after which the first parent looks like the pull request.
+const DISGUISE: &str = "merge_like_a_fast_forward() {
+    git merge -q --no-ff -m Merge one; git tag merged; mkdir -p plans/x/approvals
+    echo {} > plans/x/change.json; echo {} > plans/x/approvals/a.json; direct
+}
+";
+
+/// An office on main, whose branch `one` has an approved edit of a ConfigMap.
+fn office_with_approved_branch() -> Office {
+    let office = Office::new("", &[], "");
+    office.ok("sed -i s/one/two/ manifests/a.yaml; cs plan; approve bob; git switch -q main");
+    office
+}
+
+#[test]
+fn a_push_and_its_revert_do_not_hide_before_a_merge_commit() {
+    let office = office_with_approved_branch();
+    office.ok(&format!(
+        "{DIRECT}{DISGUISE}bump manifests 2; direct; bump manifests 1; direct; merge_like_a_fast_forward"
+    ));
+    office.says("cs audit", 11, "no committed plan covers the commits of its first parent");
+}
+
+#[test]
+fn a_push_does_not_hide_in_a_file_that_the_next_merge_edits() {
+    let office = office_with_approved_branch();
+    office.ok(&format!(
+        "{DIRECT}{DISGUISE}sed -i s/slow/fast/ manifests/web.yaml; direct; merge_like_a_fast_forward
+        git switch -qc two one; bump manifests 2; cs plan --base one; approve bob; git switch -q main
+        git checkout -q two -- manifests/web.yaml; direct; git checkout -q two -- plans; direct"
+    ));
+    let merged = office.ok("git rev-parse merged");
+    let rows = office.rows("--since start");
+    let row = rows.iter().find(|row| row["commit"] == merged.trim());
+    assert!(row.is_some_and(|row| row["kind"] == "uncovered"), "{rows:#?}");
+}
+
 #[test]
 fn squashes_rebases_and_proposals_are_approved() {
     let office = Office::new("", &[], GIT_LEDGER);
