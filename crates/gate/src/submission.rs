@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::Editors;
-use countersign_manifest::document::basis::{Basis, Merge};
+use countersign_manifest::document::basis::{Basis, PushRange};
 use countersign_project::trusted::Trusted;
 
 /// How a plan comes before the gate.
@@ -38,9 +38,9 @@ pub enum Submission {
     },
     /// This program made it from a merge. Only such a plan can have a standing approval, and it can
     /// have no other.
-    Standing(Merge),
+    Standing(PushRange),
     /// The same, for a plan that is to pass under `sign-from`.
-    Unsigned(Merge),
+    Unsigned(PushRange),
 }
 
 /// The author of a pull request, who is treated as a requester of its plans.
@@ -75,7 +75,7 @@ impl Submission {
     }
 
     /// The merge that this program has made the plan from.
-    pub fn made_from(&self) -> Option<&Merge> {
+    pub fn made_from(&self) -> Option<&PushRange> {
         if let Self::Standing(merge) | Self::Unsigned(merge) = self { Some(merge) } else { None }
     }
 

@@ -8,7 +8,7 @@ use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{CountedApproval, QuorumStatus};
 use countersign_ledger::MAX_STORED_BYTES;
-use countersign_manifest::document::basis::{Basis, Merge};
+use countersign_manifest::document::basis::{Basis, PushRange};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, PreviewState};
 use countersign_manifest::object::display_id;
@@ -132,7 +132,7 @@ fn ensure_harmless(
 /// What takes the place of the quorum, if the plan of a merge needs none.
 pub(super) fn find(
     plan: &Plan,
-    merge: &Merge,
+    merge: &PushRange,
     demands: &Demands<'_>,
     trusted: &Trusted,
     now: Instant,
@@ -161,7 +161,7 @@ pub(super) fn find(
 /// What the ledger spends for a plan that nobody has signed, so that it is applied once.
 pub(super) fn approval_of_merge(
     plan: &Plan,
-    merge: &Merge,
+    merge: &PushRange,
     principal: Label,
     trusted: &Trusted,
     now: Instant,

@@ -10,7 +10,7 @@ use countersign_core::error_chain;
 use countersign_core::trust::root::TrustRoot;
 use countersign_ledger::git::GitStore;
 use countersign_ledger::{Ledger, LedgerBackend, LedgerError, StoredPlan, parse_receipt};
-use countersign_manifest::document::basis::{Basis, Merge};
+use countersign_manifest::document::basis::{Basis, PushRange};
 use countersign_manifest::document::receipt::{Outcome, Receipt};
 use countersign_manifest::text;
 use countersign_project::config::{self, Config};
@@ -40,7 +40,7 @@ pub(super) struct Receipts {
     /// By plan, oldest first.
     pub(super) open: BTreeMap<Digest, Vec<Entry>>,
     /// The plans of standing approvals, by the commit that they were applied for.
-    pub(super) standing: BTreeMap<String, BTreeMap<Digest, Merge>>,
+    pub(super) standing: BTreeMap<String, BTreeMap<Digest, PushRange>>,
     /// The approvals of the applies that have ended, and that rows have taken.
     pub(super) spent: BTreeSet<(Digest, ApprovalId)>,
     ledgers: Vec<Ledger>,

@@ -6,7 +6,7 @@ use countersign_change::request::{
 };
 use countersign_core::document::ids::Digest;
 use countersign_core::trust::quorum::Editors;
-use countersign_manifest::document::basis::{Basis, Merge};
+use countersign_manifest::document::basis::{Basis, PushRange};
 use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
 use countersign_project::attestations::PlanFiles;
@@ -126,7 +126,7 @@ impl ExaminedPlan {
 
     /// The merge that it was made from, if it passes under a standing approval or `sign-from`. The
     /// request has no folder of such a plan.
-    pub fn made_from(&self) -> Option<&Merge> {
+    pub fn made_from(&self) -> Option<&PushRange> {
         self.checks()?.basis()?.merge()
     }
 

@@ -10,7 +10,7 @@ use countersign_change::request::{
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
 use countersign_ledger::Ledger;
-use countersign_manifest::document::basis::{Basis, Merge};
+use countersign_manifest::document::basis::{Basis, PushRange};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
@@ -50,7 +50,7 @@ pub(super) fn cover(
     let trusted = inputs.trusted;
     let open = |folder| Standing::open(folder, trusted, surroundings.now()).ok();
     let all: Vec<Standing> = trusted.standing.iter().filter_map(open).collect();
-    let merge = Merge { base: changes.before.to_string(), commit: changes.after.to_string() };
+    let merge = PushRange { base: changes.before.to_string(), commit: changes.after.to_string() };
     let brought: Vec<_> = plans.iter().filter_map(|one| Some(one.plan()?.document())).collect();
     let (mut made, mut reasons) = (Vec::new(), Vec::new());
     for (environment, name, target) in trusted.config.all_targets() {
@@ -175,7 +175,7 @@ struct Unplanned<'a> {
     target: &'a Target,
     edits: TargetEdits,
     sources: Vec<SourceChange>,
-    merge: &'a Merge,
+    merge: &'a PushRange,
     own: Vec<&'a Standing>,
     inputs: CheckInputs<'a>,
     ledger: Option<&'a Ledger>,

@@ -7,7 +7,7 @@ mod terms;
 
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{QuorumStatus, RoleRequirement};
-use countersign_manifest::document::basis::{Basis, Merge, StandingUse};
+use countersign_manifest::document::basis::{Basis, PushRange, StandingUse};
 use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 use countersign_verify::standing::SignedTerms;
@@ -93,7 +93,7 @@ pub(super) fn open_signed(
 /// plan's environment.
 pub(super) fn find(
     plan: &Plan,
-    merge: &Merge,
+    merge: &PushRange,
     trusted: &Trusted,
     raised: &[RoleRequirement],
     now: Instant,

@@ -18,12 +18,12 @@ pub enum Basis {
     /// One person approved the plan.
     Emergency(Emergency),
     /// Nobody signed: the class is below the environment's `sign-from`.
-    Unsigned(Merge),
+    Unsigned(PushRange),
 }
 
 impl Basis {
     /// The merge that the pipeline has made the plan from; `None` if a person has signed the plan.
-    pub fn merge(&self) -> Option<&Merge> {
+    pub fn merge(&self) -> Option<&PushRange> {
         match self {
             Self::Standing(StandingUse { merge, .. }) | Self::Unsigned(merge) => Some(merge),
             Self::Emergency(_) => None,
@@ -34,14 +34,15 @@ impl Basis {
 /// A push to the protected branch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Merge {
+#[schemars(rename = "Merge")]
+pub struct PushRange {
     /// The commit that the branch was at.
     pub base: String,
     /// The commit that it is at afterwards.
     pub commit: String,
 }
 
-impl Merge {
+impl PushRange {
     /// The id that the ledger spends, so that a standing approval counts once per merge and target.
     pub fn approval_id(&self, environment: &Label, target: &Label) -> ApprovalId {
         let text = format!("standing approval\0{}\0{environment}\0{target}", self.commit);
@@ -61,7 +62,7 @@ pub struct StandingUse {
     /// Everybody whose signature of it is valid.
     pub signers: BTreeSet<Label>,
     /// The merge that it was used for.
-    pub merge: Merge,
+    pub merge: PushRange,
 }
 
 /// An emergency approval, and the review that it calls for.
