@@ -4,13 +4,23 @@
 use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
 
+use countersign_change::request::{ProposalMetadata, edit_proposal};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Statement;
 use countersign_core::trust::envelope::{Envelope, seal};
 use countersign_core::trust::sign::Sign as _;
-use countersign_manifest::document::effect::ComparedSecret;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{ComparedSecret, FileChange};
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::planner::PlannerPredicate;
+use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::emit;
 use countersign_plan::Plan;
+use countersign_plan::built::records::binding_files;
+use countersign_plan::check::{FileTexts, Observed};
+use countersign_risk::objects::observed::{ObservedChange, RelatedObjects};
+use serde_json::{Value, json};
 
 use super::{BASE, FILES, OVERLAY, PROD, WEB, shop};
 use crate::support::git::git;
@@ -225,28 +235,84 @@ fn a_fork_is_built_once_somebody_has_read_its_commit() {
     request(&["--allow", head.trim()]).assert_code(Code::Ok);
 }
 
+fn open_plan(shop: &Shop) -> Plan {
+    Plan::open(shop.read(&format!("plans/{NAME}/plan.json")).into_bytes()).unwrap()
+}
+
+/// Stores another plan, which the planner signs.
+fn replace_plan(shop: &Shop, plan: &Plan) {
+    let file = |name: &str| shop.project.file(&format!("plans/{NAME}/{name}"));
+    std::fs::write(file("plan.json"), plan.bytes()).unwrap();
+    let planner = shop.project.machine_key("planner");
+    let sealed = std::fs::read(file("planner.intoto.json")).unwrap();
+    let old = Envelope::parse(&sealed).unwrap().verify(&[planner.public()]).unwrap();
+    let old = Statement::<PlannerPredicate>::from_bytes(old.payload()).unwrap();
+    let new = Statement { plan: plan.digest(), ..old }.to_bytes().unwrap();
+    std::fs::write(file("planner.intoto.json"), seal(&new, &planner).unwrap()).unwrap();
+}
+
 #[test]
 fn a_plan_that_lies_about_the_values_of_a_secret_is_refused() {
     let shop = shop(PROD, &FILES);
     shop.project.edit("base/web.yaml", "web:1", "web:2");
     plan(&shop).assert_code(Code::Ok);
-    let file = |name: &str| shop.project.file(&format!("plans/{NAME}/{name}"));
     let lie = ComparedSecret {
         before: "a".repeat(64),
         after: "b".repeat(64),
         values_differ: false,
         varying_keys: BTreeSet::new(),
     };
-    let honest = Plan::open(std::fs::read(file("plan.json")).unwrap()).unwrap();
-    let forged = honest.with_findings(Vec::new(), Vec::new(), vec![lie]).unwrap();
-    std::fs::write(file("plan.json"), forged.bytes()).unwrap();
-    let planner = shop.project.machine_key("planner");
-    let sealed = std::fs::read(file("planner.intoto.json")).unwrap();
-    let old = Envelope::parse(&sealed).unwrap().verify(&[planner.public()]).unwrap();
-    let old = Statement::<PlannerPredicate>::from_bytes(old.payload()).unwrap();
-    let new = Statement { plan: forged.digest(), ..old }.to_bytes().unwrap();
-    std::fs::write(file("planner.intoto.json"), seal(&new, &planner).unwrap()).unwrap();
+    let forged = open_plan(&shop).with_findings(Vec::new(), Vec::new(), vec![lie]).unwrap();
+    replace_plan(&shop, &forged);
     shop.approve(NAME);
     shop.commit("Forged");
     shop.verify().assert_message(Code::PlanStale, "is stale");
+}
+
+/// The same plan with one more built file, which has a new object of a kind of `countersign.invalid`.
+fn with_record(plan: &Plan, kind: &str) -> Plan {
+    let PlanDocument { proposal, effect, .. } = plan.document();
+    let record = json!({"apiVersion": "countersign.invalid/v1", "kind": kind,
+        "metadata": {"name": "chart"}, "application": "chart", "keys": ["sise"]});
+    let file = FileChange {
+        path: "_cluster/unusedvalues.countersign.invalid-chart.yaml".to_owned(),
+        before: None,
+        after: Some(emit::document(&record)),
+    };
+    let mut files = vec![file];
+    files.extend_from_slice(effect.files());
+
+    let edit = &proposal.operations[0];
+    let names = ProposalMetadata::from_proposal(proposal);
+    let operations = edit_proposal(names, &files, edit.replace).unwrap().operations;
+    let resource = ResourceRef::from_object(&record).unwrap();
+    let preview = effect.changes[0].preview.clone();
+    let mut changes = plan.observed_changes();
+    changes.push(ObservedChange::new(&edit.id, resource, (Value::Null, record), preview));
+    let observed = Observed {
+        proposal: Proposal { operations, ..proposal.clone() },
+        target: effect.target.clone(),
+        changes,
+        content: Content::Files(FileTexts::Edited(files)),
+        masking: effect.masking.clone(),
+        other_objects: RelatedObjects::default(),
+        related: None,
+    };
+    Plan::make(observed).unwrap()
+}
+
+#[test]
+fn an_open_plan_with_a_list_of_unused_values_stays_valid() {
+    let shop = shop(PROD, &FILES);
+    shop.project.edit("base/web.yaml", "web:1", "web:2");
+    plan(&shop).assert_code(Code::Ok);
+    let fresh = open_plan(&shop);
+    // Any other object in that file has to be built.
+    let other = with_record(&fresh, "BuildInputs");
+    assert_eq!(binding_files(&other.document().effect).count(), 2);
+
+    replace_plan(&shop, &with_record(&fresh, "UnusedValues"));
+    shop.approve(NAME);
+    shop.commit("Approved");
+    shop.verify().assert_code(Code::Ok);
 }

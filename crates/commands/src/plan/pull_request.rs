@@ -10,7 +10,7 @@ use countersign_core::document::ids::Digest;
 use countersign_gate::{Author, observe};
 use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_plan::built::records::is_unbinding;
+use countersign_plan::built::records::binding_files;
 use countersign_plan::{Plan, live_text, rebase};
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
@@ -277,16 +277,15 @@ impl PlanningContext<'_> {
         for (name, plan) in valid {
             let PlanDocument { proposal, effect, .. } = plan.document();
             let is_open = |file: &FileChange| {
-                is_unbinding(file)
-                    || open.get(&file.path).is_some_and(|now| {
-                        *now == file
-                            || (rebase::may_be_carried_over(plan.document())
-                                && rebase::is_same_edit(file, now))
-                    })
+                open.get(&file.path).is_some_and(|now| {
+                    *now == file
+                        || (rebase::may_be_carried_over(plan.document())
+                            && rebase::is_same_edit(file, now))
+                })
             };
             if (&proposal.environment, &proposal.target) != (&edits.environment, &edits.target)
                 || effect.target.folder().is_none()
-                || !effect.files().iter().all(is_open)
+                || !binding_files(effect).all(is_open)
             {
                 continue;
             }

@@ -2,7 +2,7 @@
 //! verifier proves that the signed diffs still fit; this checks that the objects are no riskier.
 
 use countersign_change::request::{ChangeSet, ProposalMetadata};
-use countersign_plan::built::records::is_unbinding;
+use countersign_plan::built::records::binding_files;
 use countersign_plan::{Plan, rebase};
 use countersign_project::trusted::Trusted;
 
@@ -28,8 +28,7 @@ pub(super) fn refusal(
     let names = ProposalMetadata::from_proposal(&document.proposal);
     let target = (names.environment.clone(), names.target.clone());
     let mut edits = changes.edits(&trusted.config, &|name| *name == target).ok()?.pop()?;
-    let mut planned = document.effect.files().to_vec();
-    planned.retain(|file| !is_unbinding(file));
+    let planned = Vec::from_iter(binding_files(&document.effect).cloned());
     edits.files.retain(|file| planned.iter().any(|own| own.path == file.path));
     let is_same = edits.files.len() == planned.len()
         && std::iter::zip(&planned, &edits.files).all(|(own, now)| rebase::is_same_edit(own, now));

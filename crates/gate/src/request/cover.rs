@@ -12,7 +12,7 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::{kustomization, object};
-use countersign_plan::built::records::{Record, is_unbinding};
+use countersign_plan::built::records::{Record, binding_files};
 use countersign_plan::{Plan, rebase};
 use countersign_project::config::Config;
 use countersign_project::secrets::manifest_files;
@@ -202,11 +202,7 @@ fn candidate<'p>(
     }
     let path = document.effect.target.folder()?;
     let prefix = if path == "." { String::new() } else { format!("{path}/") };
-    let files: BTreeMap<String, &FileChange> = document
-        .effect
-        .files()
-        .iter()
-        .filter(|file| !(built && is_unbinding(file)))
+    let files: BTreeMap<String, &FileChange> = binding_files(&document.effect)
         .map(|file| (format!("{prefix}{}", file.path), file))
         .collect_map();
     let as_planned = |(path, planned): &(&String, &&FileChange)| {

@@ -4,7 +4,7 @@ use countersign_core::document::ids::ResourceId;
 use countersign_manifest::Limits;
 use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Certainty, Class, FileChange, Flag};
+use countersign_manifest::document::effect::{Certainty, Class, Effect, FileChange, Flag};
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::read::{self, Document};
 use countersign_risk::objects::assessment::{Assessment, ChangeView};
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{assessment, reason};
+use crate::check;
 use crate::check::source::effect_unknown;
 
 /// The member of an `Ownership` with the object, if that is a role, a binding or a ServiceAccount.
@@ -44,6 +45,12 @@ impl Record {
             _ => None,
         }
     }
+}
+
+/// The files of a plan that the edits of a pull request must match.
+pub fn binding_files(effect: &Effect) -> impl Iterator<Item = &FileChange> {
+    let is_built = check::of(&effect.target).has_built_files(&effect.target);
+    effect.files().iter().filter(move |file| !(is_built && is_unbinding(file)))
 }
 
 /// Whether a built file is an `UnusedValues`. It lists ignored values of a chart for a warning, and binds
