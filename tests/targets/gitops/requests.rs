@@ -266,6 +266,18 @@ fn every_input_of_what_cannot_be_built_is_gated() {
 }
 
 #[test]
+fn an_application_that_cannot_be_built_is_gated_in_any_spelling_of_its_path() {
+    for path in [".", "./apps/base"] {
+        let source = format!("source: {{path: '{path}', plugin: {{name: own}}}}");
+        let shop = shop(&[object("Application", "plugin", &source)], "", &[]);
+        shop.project.edit("apps/base/web.yaml", "web:1", "web:2");
+        shop.commit("Edited");
+        let uncovered = "the unknown effect application.argocd.plugin";
+        shop.verify().assert_message(Code::ApprovalRequired, uncovered);
+    }
+}
+
+#[test]
 fn an_edit_that_only_the_cluster_would_render_needs_a_plan() {
     let path = "charts/echo/templates/claim.yaml";
     let template =
