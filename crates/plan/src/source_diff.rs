@@ -68,13 +68,8 @@ pub fn beyond_whole_texts(plan: &PlanDocument) -> Vec<&SourceEdit> {
     if check::of(target).has_built_files(target) {
         return edits;
     }
-    let directory = target.folder().filter(|folder| *folder != ".");
-    let files: HashMap<String, &FileChange> = (plan.effect.files().iter())
-        .map(|file| match directory {
-            Some(directory) => (format!("{directory}/{}", file.path), file),
-            None => (file.path.clone(), file),
-        })
-        .collect();
+    let files: HashMap<String, &FileChange> =
+        plan.effect.files().iter().map(|file| (target.path_in_project(&file.path), file)).collect();
     let file_of = |edit: &SourceEdit| {
         // The project may be in a directory of the repository, which the plan does not name.
         let below =

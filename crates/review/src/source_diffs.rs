@@ -8,6 +8,7 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::object::is_manifest_name;
 use countersign_plan::{check, source_diff};
+use countersign_verify::place::depth;
 
 use super::Detail;
 use super::masking::PageMasker;
@@ -44,10 +45,7 @@ pub(super) fn of_whole_file(
     detail: Detail,
     masker: Option<&PageMasker>,
 ) -> (String, FileDiff) {
-    let path = match plan.effect.target.folder() {
-        None | Some("" | ".") => file.path.clone(),
-        Some(folder) => format!("{folder}/{}", file.path),
-    };
+    let path = plan.effect.target.path_in_project(&file.path);
     let masked = masker.map(|masker| masker.file(file));
     let diff = text_diff::diff_file(masked.as_ref().unwrap_or(file), Span::name(&path), detail);
     (path, diff)
@@ -139,15 +137,6 @@ fn place_line(edit: &SourceEdit, hunk: Hunk<'_>, masker: Option<&PageMasker>) ->
     let steps: Vec<&str> = text.lines().map(|line| line.trim().trim_end_matches(':')).collect();
     let header = format!("@@ {}", steps.join(" > "));
     sanitize(header.trim_end(), TextKind::Source, MAX_PLACE_LENGTH)
-}
-
-/// How deeply a line of YAML is nested; `None` for a blank line or a comment. An item of a list may be
-/// indented like its key, so it counts as half a step deeper.
-fn depth(line: &str) -> Option<usize> {
-    let content = line.trim_start();
-    let indentation = line.len() - content.len();
-    let is_code = !content.is_empty() && !content.starts_with('#');
-    is_code.then(|| 2 * indentation + usize::from(content.starts_with("- ")))
 }
 
 /// A digest of one line would let readers of a comment guess its secret, so none is shown.

@@ -1,6 +1,7 @@
 //! What happens to an object.
 
 use countersign_manifest::document::effect::Step;
+use countersign_risk::objects::class::change_kind::ChangeKind;
 
 /// What a review says that a change does to its object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -30,12 +31,12 @@ pub(crate) enum Verb {
 impl Verb {
     /// What the steps of a change alone tell.
     pub(crate) fn of(steps: &[Step]) -> Self {
-        match steps {
-            [] => Self::Keep,
-            [Step::Create] => Self::Create,
-            [Step::Update] => Self::Update,
-            [Step::Delete] => Self::Delete,
-            _ => Self::Replace,
+        match ChangeKind::from_steps(steps) {
+            ChangeKind::NoOp => Self::Keep,
+            ChangeKind::Create => Self::Create,
+            ChangeKind::Update => Self::Update,
+            ChangeKind::Delete => Self::Delete,
+            ChangeKind::Replace => Self::Replace,
         }
     }
 

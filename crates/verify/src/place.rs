@@ -58,7 +58,7 @@ impl<'l, 't> Places<'l, 't> {
 
 /// How deeply a line is nested; `None` for a blank line or a comment, which enclose nothing. An item
 /// of a YAML list may be indented like its key, so it counts as half a step deeper.
-fn depth(line: &str) -> Option<usize> {
+pub fn depth(line: &str) -> Option<usize> {
     let content = line.trim_start_matches([' ', '\t']);
     if is_blank_or_comment(content) {
         return None;

@@ -42,7 +42,7 @@ pub use input_files::{GatherError, Input, gather};
 pub use locate::locate;
 pub use reasoning::strip_reasoning;
 pub use shortened::{PATCH_FORMS, ensure_complete, shortened_lines};
-pub use stack::{StackOptions, is_template};
+pub use stack::{StackOptions, is_template, template_stem};
 pub use typography::undo_typography;
 
 use document::Header;

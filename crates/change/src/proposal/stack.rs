@@ -91,6 +91,12 @@ pub(super) fn from_template(
     Some(into_action(StackBody { name: name?, template, parameters, tags, capabilities }))
 }
 
+/// A path without its extension; `None` if no template has that extension.
+pub fn template_stem(path: &str) -> Option<&str> {
+    let (stem, extension) = path.rsplit_once('.')?;
+    matches!(extension, "json" | "template" | "yaml" | "yml").then_some(stem)
+}
+
 /// Whether the text unambiguously looks like a template.
 pub fn is_template(text: &str) -> bool {
     let begins =

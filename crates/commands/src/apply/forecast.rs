@@ -1,6 +1,6 @@
 //! Tells the readers of a pull request what its merge will not apply as it is shown.
 
-use countersign_change::proposal::is_template;
+use countersign_change::proposal::{is_template, template_stem};
 use countersign_change::request::{ChangeSet, WorkTree};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::root_module::OUTPUT;
@@ -11,8 +11,6 @@ use crate::Session;
 use crate::check::PullRequestCheck;
 use crate::targets::kinds::deploys_templates;
 use crate::targets::order::{ApplyOrder, target_name};
-
-const TEMPLATE_EXTENSIONS: [&str; 4] = [".json", ".template", ".yaml", ".yml"];
 
 /// Sentences for the comment of a check. They have untrusted text.
 pub fn notices(
@@ -69,7 +67,7 @@ fn unapplied_templates(changes: &ChangeSet, tree: &WorkTree, config: &Config) ->
     }
     let mut notices = Vec::new();
     for path in changes.source_differences(tree, config).map(|difference| &difference.path) {
-        if !TEMPLATE_EXTENSIONS.iter().any(|extension| path.ends_with(extension))
+        if template_stem(path).is_none()
             || changes.modules.iter().any(|module| module.text.paths.contains(path))
         {
             continue;

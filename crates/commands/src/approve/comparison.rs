@@ -8,11 +8,12 @@ use countersign_core::document::ids::{Label, ResourceId};
 use countersign_core::document::source_edit::{SourceEdit, SourceLine};
 use countersign_gate::OfflineChecks;
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Change as ObjectChange, FileChange, Step};
+use countersign_manifest::document::effect::{Change as ObjectChange, FileChange};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::object::display_id;
 use countersign_plan::diff::{self, FieldChange, Side};
 use countersign_plan::{Plan, check};
+use countersign_risk::objects::class::change_kind::ChangeKind;
 use countersign_verify::change::Change;
 use serde_json::Value;
 
@@ -95,10 +96,7 @@ impl Edits {
             return;
         }
         for file in effect.files() {
-            let path = match effect.target.folder() {
-                None | Some("" | ".") => file.path.clone(),
-                Some(folder) => format!("{folder}/{}", file.path),
-            };
+            let path = effect.target.path_in_project(&file.path);
             let edit = FileEdit { lines: edited_lines(file), diffs: Vec::new() };
             self.files.entry(path).or_insert(edit);
         }
@@ -199,12 +197,12 @@ fn compare_objects(signed: Option<&ObjectChange>, current: Option<&ObjectChange>
 }
 
 fn action(change: &ObjectChange) -> &'static str {
-    match change.actions.as_slice() {
-        [] => "affected",
-        [Step::Create] => "created",
-        [Step::Update] => "changed",
-        [Step::Delete] => "deleted",
-        _ => "replaced",
+    match ChangeKind::from_steps(&change.actions) {
+        ChangeKind::NoOp => "affected",
+        ChangeKind::Create => "created",
+        ChangeKind::Update => "changed",
+        ChangeKind::Delete => "deleted",
+        ChangeKind::Replace => "replaced",
     }
 }
 

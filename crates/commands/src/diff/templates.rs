@@ -1,5 +1,6 @@
 //! Reviews the change of a CloudFormation template, without an AWS account.
 
+use countersign_change::proposal::template_stem;
 use countersign_change::request::{ReadState, WorkTree};
 use countersign_core::document::ids::Label;
 use countersign_manifest::cloudformation_tags::Dialect;
@@ -37,9 +38,7 @@ pub(super) fn review_changed_templates(
 ) -> Result<(), WorkflowError> {
     let limit = rules.config().limits.max_read_bytes();
     for path in diff.not_understood() {
-        let Some((stem, "yaml" | "yml" | "json" | "template")) = path.rsplit_once('.') else {
-            continue;
-        };
+        let Some(stem) = template_stem(&path) else { continue };
         let read_side = |commit| match tree.repository().file(commit, &path, limit).ok()? {
             Some(bytes) => read_template(&bytes),
             None => Some(Value::Null),

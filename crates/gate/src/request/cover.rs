@@ -200,10 +200,10 @@ fn candidate<'p>(
         let differs = if same { None } else { files.first().cloned() };
         return Some(Candidate { name, approved, files, differs, contested: BTreeSet::new() });
     }
-    let path = document.effect.target.folder()?;
-    let prefix = if path == "." { String::new() } else { format!("{path}/") };
+    // Only a plan of a directory can cover its files.
+    document.effect.target.folder()?;
     let files: BTreeMap<String, &FileChange> = binding_files(&document.effect)
-        .map(|file| (format!("{prefix}{}", file.path), file))
+        .map(|file| (document.effect.target.path_in_project(&file.path), file))
         .collect_map();
     let as_planned = |(path, planned): &(&String, &&FileChange)| {
         let fits = |file: &&ChangedFile| {

@@ -148,17 +148,9 @@ fn has_texts_of(
             .is_ok_and(|text| text.has_files_of(plan));
     }
     effect.files().iter().all(|planned| {
-        let path = path_in_project(plan, &planned.path);
+        let path = effect.target.path_in_project(&planned.path);
         changes.files.iter().any(|file| file.path == path && matches_plan(file, planned))
     })
-}
-
-/// The path of a file in the directory that a plan is about.
-fn path_in_project(plan: &PlanDocument, file: &str) -> String {
-    match plan.effect.target.folder() {
-        None | Some(".") => file.to_owned(),
-        Some(folder) => format!("{folder}/{file}"),
-    }
 }
 
 /// What the verifier gets besides the change and the rules.
@@ -247,7 +239,7 @@ pub fn whole_paths(plan: &Plan, prefix: &str, config: &Config) -> BTreeSet<Strin
         paths.extend(effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)));
     } else if effect.target.folder().is_some() && has_files_of_git {
         for file in effect.files() {
-            paths.insert(format!("{prefix}{}", path_in_project(plan.document(), &file.path)));
+            paths.insert(format!("{prefix}{}", effect.target.path_in_project(&file.path)));
         }
     }
     for edit in &proposal.sources {

@@ -176,4 +176,12 @@ impl TargetIdentity {
     pub fn folder(&self) -> Option<&str> {
         if let Self::Directory { path, .. } = self { Some(path) } else { None }
     }
+
+    /// The path of one of a plan's files, with the target's directory before it.
+    pub fn path_in_project(&self, file: &str) -> String {
+        match self.folder() {
+            None | Some(".") => file.to_owned(),
+            Some(folder) => format!("{folder}/{file}"),
+        }
+    }
 }

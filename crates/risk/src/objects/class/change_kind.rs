@@ -4,17 +4,22 @@ use countersign_manifest::document::effect::Step;
 
 /// What a change does to the object as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ChangeKind {
+pub enum ChangeKind {
+    /// The object is new.
     Create,
+    /// It is changed in place.
     Update,
+    /// It is deleted for good.
     Delete,
+    /// It is deleted and created.
     Replace,
+    /// It stays as it is.
     NoOp,
 }
 
 impl ChangeKind {
     /// Any unrecognized sequence of steps counts as a replacement, the worst case.
-    pub(crate) fn from_steps(actions: &[Step]) -> Self {
+    pub fn from_steps(actions: &[Step]) -> Self {
         match actions {
             [] => Self::NoOp,
             [Step::Create] => Self::Create,

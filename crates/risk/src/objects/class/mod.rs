@@ -8,7 +8,7 @@ pub mod rule_context;
 mod net_effect;
 pub(crate) mod rules;
 pub(crate) mod aliases;
-pub(crate) mod change_kind;
+pub mod change_kind;
 
 use std::sync::Arc;
 

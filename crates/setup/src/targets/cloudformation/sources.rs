@@ -1,13 +1,11 @@
 //! Finds the templates and parameter files that stacks are deployed from, by their names.
 
-use countersign_change::proposal::is_template;
+use countersign_change::proposal::{is_template, template_stem};
 use countersign_core::document::ids::Label;
 use countersign_manifest::kustomization::split;
 use countersign_render::discovery::repository::RepositoryFiles;
 
 use crate::usual_order::is_usual_environment;
-
-const EXTENSIONS: [&str; 4] = ["json", "template", "yaml", "yml"];
 
 /// A stack with its files, by their paths in the project.
 pub(super) struct FoundStack {
@@ -28,8 +26,7 @@ impl StackFiles {
     pub(super) fn read(files: &RepositoryFiles) -> Self {
         let mut found = Self { templates: Vec::new(), parameters: Vec::new() };
         for path in files.project_paths() {
-            let extension = path.rsplit('.').next().unwrap_or_default();
-            if !EXTENSIONS.contains(&extension) || path.starts_with("plans/") {
+            if template_stem(path).is_none() || path.starts_with("plans/") {
                 continue;
             }
             let text = files.text(&format!("{}{path}", files.prefix())).unwrap_or_default();
