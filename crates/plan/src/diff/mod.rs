@@ -5,7 +5,6 @@ mod list_items;
 mod structure;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use countersign_core::document::ids::Pointer;
 use serde_json::{Map, Value};
@@ -213,58 +212,4 @@ fn hunk<'a>(group: &[DiffOp], old: &[&'a str], new: &[&'a str]) -> Hunk<'a> {
     let removed = range(first.map(|o| o.old_range().start), last.map(|o| o.old_range().end));
     let added = range(first.map(|o| o.new_range().start), last.map(|o| o.new_range().end));
     Hunk { header: format!("@@ -{removed} +{added} @@"), lines }
-}
-
-/// The two lines above the hunks of a file. An absent text is `/dev/null`. A path with anything
-/// but plain characters is quoted as Git does, so that it stays one line.
-fn header(before: bool, after: bool, path: &str) -> [String; 2] {
-    let side = |present: bool, letter: char| match present {
-        true => quote_path(&format!("{letter}/{path}")),
-        false => "/dev/null".to_owned(),
-    };
-    [format!("--- {}", side(before, 'a')), format!("+++ {}", side(after, 'b'))]
-}
-
-fn quote_path(path: &str) -> String {
-    let plain = |c: u8| (c.is_ascii_graphic() || c == b' ') && c != b'"' && c != b'\\';
-    if path.bytes().all(plain) {
-        return path.to_owned();
-    }
-    let mut out = String::from("\"");
-    for byte in path.bytes() {
-        if plain(byte) {
-            out.push(char::from(byte));
-        } else {
-            // Writing to a string cannot fail.
-            let _ = write!(out, "\\{byte:03o}");
-        }
-    }
-    out + "\""
-}
-
-/// The unified diff of one file, as `diff -u` writes it and `patch -p1` reads it; empty if the
-/// texts are equal. `None` is a file that does not exist. The texts are not sanitized: use `review`
-/// to show them to a person.
-pub fn unified(before: Option<&str>, after: Option<&str>, path: &str) -> String {
-    if before == after {
-        return String::new();
-    }
-    let mut out = String::new();
-    for line in header(before.is_some(), after.is_some(), path) {
-        out.push_str(&line);
-        out.push('\n');
-    }
-    for hunk in hunks(before.unwrap_or_default(), after.unwrap_or_default()) {
-        out.push_str(&hunk.header);
-        out.push('\n');
-        for line in hunk.lines {
-            out.push(line.side.sign());
-            out.push_str(line.text);
-            out.push('\n');
-            if line.missing_newline {
-                out.push_str("\\ No newline at end of file\n");
-            }
-        }
-    }
-    out
 }

@@ -17,7 +17,7 @@ use serde_json::Value;
 use super::stack_walk;
 use crate::objects::assessment::{Assessment, ChangeView};
 use crate::objects::facts::edge_types;
-use crate::objects::object_fields::{Workload, declared_pods, is_stateful};
+use crate::objects::object_fields::is_stateful;
 
 /// The maximum number of edges to follow from a change.
 pub const MAX_DEPTH: usize = 8;
@@ -272,56 +272,4 @@ fn stateful_objects(
     let reached = reached.iter().filter(|id| !changed.contains(id));
     let reached = reached.filter(|id| declared.contains(id) || is_stateful(id, &Value::Null));
     own.map(|case| &case.id).chain(reached).cloned().collect()
-}
-
-/// Summary counts of a blast radius, for display and tests. Never stored.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RadiusStats {
-    /// Objects reached and not changed.
-    pub dependents: u64,
-    /// Workloads changed or reached.
-    pub workloads: u64,
-    /// Their declared replicas, or the autoscaler's maximum if there is one.
-    pub replicas: u64,
-    /// Objects changed or reached that hold or mount persistent data.
-    pub stateful: u64,
-}
-
-/// Counts what the given changes reach, regardless of class. `facts` must cover them: a plan's
-/// facts cover disruptive or worse changes, and those from `extract_all` cover every change.
-pub fn radius_stats(
-    cases: &[ChangeView<'_>],
-    of: &BTreeSet<ResourceId>,
-    facts: &Facts,
-) -> RadiusStats {
-    let chosen: Vec<&ChangeView<'_>> = cases.iter().filter(|case| of.contains(&case.id)).collect();
-    let starts = chosen.iter().map(|case| (case.id.clone(), deletes_object(case))).collect_map();
-    let changed: BTreeSet<&ResourceId> = cases.iter().map(|case| &case.id).collect();
-    let walk = walk_from(&changed, &starts, facts);
-    let ids: BTreeSet<&ResourceId> = walk.reached.iter().chain(starts.keys()).collect();
-    let declared: BTreeMap<&ResourceId, u64> = facts
-        .declared
-        .iter()
-        .map(|fact| (&fact.workload, fact.max.unwrap_or(0).max(fact.n)))
-        .collect_map();
-    let own: BTreeMap<&ResourceId, u64> = cases
-        .iter()
-        .map(|case| {
-            let [before, after] = both_sides(case).map(|object| declared_pods(&case.id, object));
-            (&case.id, before.max(after))
-        })
-        .collect_map();
-    let workloads = ids.iter().filter(|id| Workload::is_workload(id));
-    let replicas = workloads.clone().map(|id| {
-        let written = own.get(id).copied().unwrap_or(0);
-        written.max(declared.get(id).copied().unwrap_or(0))
-    });
-    let count = |n: usize| u64::try_from(n).unwrap_or(u64::MAX);
-    let stateful = stateful_objects(cases, &changed, &walk.reached, facts);
-    RadiusStats {
-        dependents: count(walk.reached.iter().filter(|id| !changed.contains(id)).count()),
-        workloads: count(workloads.count()),
-        replicas: replicas.fold(0, u64::saturating_add),
-        stateful: count(stateful.iter().filter(|id| ids.contains(id)).count()),
-    }
 }

@@ -127,7 +127,7 @@ impl Workload {
 }
 
 /// The declared number of pods of a workload, or 0 if it does not exist.
-pub(crate) fn declared_pods(id: &ResourceId, object: &Value) -> u64 {
+pub fn declared_pods(id: &ResourceId, object: &Value) -> u64 {
     match Workload::from_kind(&id.group, &id.kind) {
         Some(workload) if !object.is_null() => workload.declared_pods(object),
         Some(_) | None => 0,

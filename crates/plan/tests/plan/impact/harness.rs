@@ -10,9 +10,10 @@ use countersign_manifest::document::effect::{
 use countersign_manifest::document::operation::{Propagation, ResourceRef};
 use countersign_manifest::{Limits, read};
 use countersign_risk::objects::assessment::{Assessment, ChangeView};
-use countersign_risk::objects::blast_radius::{RadiusStats, impact, radius_stats};
+use countersign_risk::objects::blast_radius::impact;
 use countersign_risk::objects::class::{ObjectDiff, classify};
 use countersign_risk::objects::facts::{Coverage, extract, extract_all, fetch_related};
+use countersign_risk::objects::object_fields::{declared_pods, is_workload};
 use countersign_risk::objects::observed::{RelatedObjects, ResourceList};
 use countersign_risk::rules::RuleSet;
 use serde_json::{Value, json};
@@ -49,7 +50,6 @@ pub(crate) struct Outcome {
     pub(crate) judged: BTreeMap<ResourceId, Assessment>,
     pub(crate) facts: Facts,
     pub(crate) impact: Impact,
-    pub(crate) figures: RadiusStats,
 }
 
 pub(crate) fn id(text: &str) -> ResourceId {
@@ -247,11 +247,33 @@ impl Trial {
         let cases = self.cases();
         let judgements = classify(&cases, &facts);
         let impact = impact(&cases, &judgements, &facts, &BTreeSet::new());
-        let all = cases.iter().map(|case| case.id.clone()).collect();
-        let far = extract_all(&cases, &self.surroundings(), self.coverage);
-        let figures = radius_stats(&cases, &all, &far);
         let judged = cases.iter().map(|case| case.id.clone()).zip(judgements).collect();
-        Outcome { judged, facts, impact, figures }
+        Outcome { judged, facts, impact }
+    }
+
+    /// What the changes reach, whatever their class: dependents/workloads/replicas/stateful.
+    fn reach(&self) -> String {
+        let cases = self.cases();
+        let facts = extract_all(&cases, &self.surroundings(), self.coverage);
+        let mut judgements = classify(&cases, &facts);
+        for judgement in &mut judgements {
+            judgement.class = Class::Disruptive;
+        }
+        let Impact { dependents, stateful, .. } =
+            impact(&cases, &judgements, &facts, &BTreeSet::new());
+
+        let all = dependents.iter().chain(cases.iter().map(|case| &case.id));
+        let workloads: BTreeSet<&ResourceId> = all.filter(|id| is_workload(id)).collect();
+        let mut replicas = 0;
+        for id in workloads.iter().copied() {
+            let declared = facts.declared.iter().filter(|fact| fact.workload == *id);
+            let declared = declared.map(|fact| fact.max.unwrap_or(0).max(fact.n));
+            let own = cases.iter().filter(|case| case.id == *id);
+            let written =
+                own.map(|case| declared_pods(id, case.before).max(declared_pods(id, case.after)));
+            replicas += declared.chain(written).max().unwrap_or(0);
+        }
+        format!("{}/{}/{replicas}/{}", dependents.len(), workloads.len(), stateful.len())
     }
 }
 
@@ -303,11 +325,6 @@ fn flags(judgement: &Assessment) -> String {
 impl Outcome {
     pub(crate) fn of(&self, name: &str) -> &Assessment {
         &self.judged[&id(name)]
-    }
-
-    fn reach(&self) -> String {
-        let RadiusStats { dependents, workloads, replicas, stateful } = self.figures;
-        format!("{dependents}/{workloads}/{replicas}/{stateful}")
     }
 }
 
@@ -364,14 +381,11 @@ impl Table {
         reach: &str,
     ) {
         self.row(case, trial, class, flags);
-        let outcome = trial.run();
-        if outcome.reach() != reach {
+        let found = trial.reach();
+        if found != reach {
             let far = extract_all(&trial.cases(), &trial.surroundings(), trial.coverage);
             let names: BTreeSet<String> = far.edges.iter().map(|e| e.from.to_string()).collect();
-            self.0.push(format!(
-                "{case}: wanted r={reach}, found r={}\n  {names:?}",
-                outcome.reach()
-            ));
+            self.0.push(format!("{case}: wanted r={reach}, found r={found}\n  {names:?}"));
         }
     }
 

@@ -67,7 +67,8 @@ pub fn extract(cases: &[ChangeView<'_>], surroundings: &RelatedObjects, target: 
     gather(&graph::Graph::new(cases, surroundings, target), cases, Follow::Disruptive)
 }
 
-/// Like [`extract`], but includes the dependents of changes of every class. For display only.
+/// Like [`extract`], but includes the dependents of changes of every class. No plan has those;
+/// the tests use them to check each kind of edge.
 pub fn extract_all(
     cases: &[ChangeView<'_>],
     surroundings: &RelatedObjects,
