@@ -7,6 +7,7 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::{Change, Class, Effect};
+use countersign_manifest::document::json::text;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::built::marks::{self, Cause};
 use countersign_plan::built::records::{Record, UnknownCause, downloads_only_in};
@@ -59,10 +60,6 @@ pub(super) fn has_no_text(effect: &Effect, change: &Change) -> bool {
     record_of(effect, change).is_some()
         || (effect.target.is_entry_point()
             && Cause::of(&change.before).is_some_and(Cause::lacks_build))
-}
-
-fn text<'v>(record: &'v Value, member: &str) -> &'v str {
-    record.get(member).and_then(Value::as_str).unwrap_or_default()
 }
 
 fn id_of(kind: &str, namespace: &str, name: &str) -> ResourceId {
@@ -133,13 +130,14 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
             }
         }
         (Some(Record::Ownership), _) => {
-            item.id = match text(record, "leftBehind").split(' ').collect::<Vec<_>>().as_slice() {
+            item.id = match text(record, "/leftBehind").split(' ').collect::<Vec<_>>().as_slice() {
                 [kind, name] => id_of(kind, "", name),
                 [kind, namespace, name] => id_of(kind, namespace, name),
                 _ => change.id.clone(),
             };
             (item.story, item.verb) = (Some(Story::LeftBehind), Verb::Leave);
-            item.notes.push(vec![Span::text("Kept because "), Span::prose(text(record, "reason"))]);
+            item.notes
+                .push(vec![Span::text("Kept because "), Span::prose(text(record, "/reason"))]);
         }
         (None, Some(cause)) => {
             let [owner, new_owner] =
@@ -295,7 +293,7 @@ pub(super) fn notes(effect: &Effect, detail: Detail) -> Vec<Line> {
     let mut users: BTreeMap<(&String, &str), Vec<Span>> = BTreeMap::new();
     for change in changes_of(effect, Record::RemoteSources) {
         for (name, download) in downloads_only_in(&change.after, &change.before) {
-            let download = (name, text(download, "digest"));
+            let download = (name, text(download, "/digest"));
             users.entry(download).or_default().push(application_of(&change.id));
         }
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Change, Step};
+use countersign_manifest::document::json::is_blank;
 use countersign_manifest::document::root_module::MODULE_GROUP;
 use countersign_manifest::emit;
 use countersign_manifest::mask::{self, is_masked};
@@ -121,7 +122,7 @@ pub(super) fn changed_fields(change: &Change) -> Vec<FieldView> {
     let is_computed = |one: &Difference| {
         unknown.contains(&one.path) && !change.replace_paths.iter().any(|at| one.path.is_within(at))
     };
-    found.retain(|one| !(is_computed(one) && is_blank(one.before.as_ref())));
+    found.retain(|one| !(is_computed(one) && one.before.as_ref().is_none_or(is_blank)));
     if is_replaced && found.iter().filter(|one| is_computed(one)).count() > MAX_UNKNOWN_FIELDS {
         found.retain(|one| !is_computed(one));
     }
@@ -163,16 +164,6 @@ pub(super) fn with_unknown(change: &Change) -> Value {
     after
 }
 
-pub(super) fn is_blank(value: Option<&Value>) -> bool {
-    match value {
-        None | Some(Value::Null) => true,
-        Some(Value::String(text)) => text.is_empty(),
-        Some(Value::Array(items)) => items.is_empty(),
-        Some(Value::Object(members)) => members.is_empty(),
-        Some(Value::Bool(_) | Value::Number(_)) => false,
-    }
-}
-
 /// A provider repeats `tags` in `tags_all`, lists every unset attribute of a block, and writes
 /// those of a new object in another way than those of a stored one.
 fn drop_provider_noise(found: &mut Vec<Difference>, change: &Change) {
@@ -187,8 +178,8 @@ fn drop_provider_noise(found: &mut Vec<Difference>, change: &Change) {
     let tags: BTreeSet<String> = found.iter().filter_map(|one| key(one, "/tags")).collect();
     found.retain(|one| {
         let is_unset = one.aspect == Aspect::Value
-            && is_blank(one.before.as_ref())
-            && is_blank(one.after.as_ref());
+            && one.before.as_ref().is_none_or(is_blank)
+            && one.after.as_ref().is_none_or(is_blank);
         !(is_unset && change.actions.len() > 1)
             && key(one, "/tags_all").is_none_or(|key| !tags.contains(&key))
     });
@@ -202,7 +193,7 @@ fn drop_provider_noise(found: &mut Vec<Difference>, change: &Change) {
             (&mut one.before, &mut one.after, is_block)
             && matches!(one.segments.last(), Some(Segment::Item(_)))
         {
-            members.retain(|_, value| !is_blank(Some(value)));
+            members.retain(|_, value| !is_blank(value));
         }
     }
 }

@@ -3,6 +3,7 @@
 use countersign_commands::plan::write::{EDITS_FILE, has_waiting_edits};
 use countersign_commands::{PlanStatus, Session};
 use countersign_core::document::ids::Digest;
+use countersign_manifest::document::json::walk_mut;
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::workflow_error::WorkflowError;
 use rmcp::model::{CallToolResult, ContentBlock};
@@ -64,14 +65,11 @@ impl Reply {
 }
 
 fn rewrite_strings(value: &mut Value, rewrite: &dyn Fn(&str) -> String) {
-    match value {
-        Value::String(text) => *text = rewrite(text),
-        Value::Array(items) => items.iter_mut().for_each(|item| rewrite_strings(item, rewrite)),
-        Value::Object(members) => {
-            members.values_mut().for_each(|member| rewrite_strings(member, rewrite));
+    walk_mut(value, |inner| {
+        if let Value::String(text) = inner {
+            *text = rewrite(text);
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
-    }
+    });
 }
 
 fn plan_name(status: &PlanStatus) -> &str {

@@ -9,11 +9,11 @@ use std::collections::BTreeSet;
 use countersign_change::request::{ChangeSet, SourceChange, TargetEdits, changed_files};
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::json::scalar_to_string;
 use countersign_plan::check::directory::edited_objects;
 use countersign_plan::diff;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::replaced_values::{Replacement, replacements, unquoted};
-use serde_json::Value;
 
 use super::check::CheckInputs;
 use super::standing::not_standing;
@@ -115,23 +115,14 @@ impl ChangedField {
             let download = path.segments().last().unwrap_or_default();
             return after.is_some() && download.ends_with(&format!(" {new}"));
         }
-        let (Some(before), Some(after)) = (scalar(before.as_ref()), scalar(after.as_ref())) else {
-            return false;
-        };
+        let Some(before) = before.as_ref().and_then(scalar_to_string) else { return false };
+        let Some(after) = after.as_ref().and_then(scalar_to_string) else { return false };
         let is_replaced_at = |start: usize| {
             let parts = before.get(..start).zip(before.get(start + old.len()..));
             parts.is_some_and(|(head, tail)| after == format!("{head}{new}{tail}"))
         };
         before.replace(old, new) == after
             || before.match_indices(old).any(|(start, _)| is_replaced_at(start))
-    }
-}
-
-fn scalar(value: Option<&Value>) -> Option<String> {
-    match value? {
-        Value::String(text) => Some(text.clone()),
-        value @ (Value::Bool(_) | Value::Number(_)) => Some(value.to_string()),
-        Value::Null | Value::Array(_) | Value::Object(_) => None,
     }
 }
 

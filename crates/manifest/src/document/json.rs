@@ -48,6 +48,27 @@ pub fn to_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+/// A string, a number or a truth value as text; `None` for any other value.
+pub fn scalar_to_string(value: &Value) -> Option<String> {
+    (value.is_string() || value.is_number() || value.is_boolean()).then(|| to_text(value))
+}
+
+/// Whether a value is null or empty, such as `caBundle: ""` before a controller fills it in.
+pub fn is_blank(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(members) => members.is_empty(),
+        Value::Bool(_) | Value::Number(_) => false,
+    }
+}
+
+/// The `name` of a list item, which is how Kubernetes tells most of them apart.
+pub fn item_name(item: &Value) -> Option<&str> {
+    item.get("name")?.as_str()
+}
+
 /// A value and all values in it, each before its own members or items.
 pub fn walk(value: &Value) -> impl Iterator<Item = &Value> {
     let mut open = vec![value];

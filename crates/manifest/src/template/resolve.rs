@@ -10,6 +10,7 @@ use serde_json::{Map, Value};
 use super::references::as_intrinsic;
 use super::{nested, partition};
 use crate::document::effect::TargetIdentity;
+use crate::document::json::scalar_to_string;
 
 /// The maximum nesting depth of conditions.
 const MAX_CONDITION_DEPTH: usize = 32;
@@ -260,15 +261,6 @@ impl<'t> TemplateResolver<'t> {
             }
             _ => None,
         }
-    }
-}
-
-/// Converts a scalar to a string, as CloudFormation does; `None` for other or unresolved values.
-fn scalar_to_string(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
-        Value::Null | Value::Array(_) | Value::Object(_) => None,
     }
 }
 

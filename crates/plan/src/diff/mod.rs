@@ -7,6 +7,7 @@ mod structure;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::json::item_name;
 use serde_json::{Map, Value};
 use similar::{Algorithm, DiffOp, capture_diff_slices, group_diff_ops};
 
@@ -105,11 +106,6 @@ fn compare_arrays(path: &Pointer, old: &[Value], new: &[Value], found: &mut Vec<
             after: Some(new.into()),
         });
     }
-}
-
-/// The `name` of a list item, which is how Kubernetes tells most of them apart.
-fn item_name(item: &Value) -> Option<&str> {
-    item.get("name").and_then(Value::as_str)
 }
 
 /// Index by name; `None` if an item has no name or two share one.

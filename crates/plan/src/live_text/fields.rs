@@ -1,6 +1,7 @@
 //! Finds the free text that both sides of a change have. Where it is decides that, never how it looks.
 
 use countersign_manifest::document::effect::Change;
+use countersign_manifest::document::json::item_name;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_manifest::object::is_builtin;
 use serde_json::{Map, Value};
@@ -72,17 +73,14 @@ pub(super) fn counterparts(items: &[Value], others: &[Value]) -> Vec<Option<usiz
         return (0..items.len()).map(Some).collect();
     }
     let counterpart = |(position, item): (usize, &Value)| {
-        let Some(name) = name_of(item) else { return others.get(position).map(|_| position) };
+        let Some(name) = item_name(item) else { return others.get(position).map(|_| position) };
         // A variable can be given twice.
-        let earlier = items.iter().take(position).filter(|one| name_of(one) == Some(name)).count();
-        let namesakes = others.iter().enumerate().filter(|(_, one)| name_of(one) == Some(name));
+        let earlier =
+            items.iter().take(position).filter(|one| item_name(one) == Some(name)).count();
+        let namesakes = others.iter().enumerate().filter(|(_, one)| item_name(one) == Some(name));
         namesakes.map(|(position, _)| position).nth(earlier)
     };
     items.iter().enumerate().map(counterpart).collect()
-}
-
-fn name_of(item: &Value) -> Option<&str> {
-    item.get("name")?.as_str()
 }
 
 /// The same field on both sides of a change.
@@ -131,15 +129,15 @@ impl<'v> Finder<'v> {
         new: &'v Map<String, Value>,
     ) {
         let is_item = matches!(self.path.last(), Some(Step::Item { .. }));
-        let item_name = name_of(outer.after).filter(|_| is_item);
+        let own_name = item_name(outer.after).filter(|_| is_item);
         for (key, after) in new {
             let Some(before) = old.get(key) else { continue };
             let key = key.as_str();
             // Items are paired by their names, so those must stay.
-            if (key == "name" && item_name.is_some()) || self.stays(outer, key, after) {
+            if (key == "name" && own_name.is_some()) || self.stays(outer, key, after) {
                 continue;
             }
-            let variable = item_name.filter(|_| key == "value");
+            let variable = own_name.filter(|_| key == "value");
             let is_free = outer.is_free
                 || variable.is_some()
                 || FREE_TEXT.contains(&key)

@@ -2,6 +2,7 @@
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Change;
+use countersign_manifest::document::json::is_blank;
 use countersign_manifest::document::json::{list, text};
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_risk::objects::class::dangerous_parts;
@@ -30,7 +31,7 @@ pub(super) fn metadata_fields(change: &Change) -> (Vec<FieldView>, bool) {
     for (name, value) in metadata.and_then(Value::as_object).into_iter().flatten() {
         match (name.as_str(), value.as_object()) {
             ("name" | "namespace", _) => {}
-            _ if field_change::is_blank(Some(value)) => {}
+            _ if is_blank(value) => {}
             ("labels" | "annotations", Some(map)) => {
                 for (key, value) in map {
                     let prefix = key.split('/').next().unwrap_or_default();
@@ -69,7 +70,7 @@ pub(super) fn body_fields(change: &Change, causes: &[Pointer]) -> Vec<FieldView>
     let mut body = object.as_object().cloned().unwrap_or_default();
     body.retain(|name, value| {
         let is_identity = is_manifest && IDENTITY.contains(&name.as_str());
-        !is_identity && !field_change::is_blank(Some(value))
+        !is_identity && !is_blank(value)
     });
     if is_secret(change) {
         return fields_of_secret(&body);

@@ -2,11 +2,11 @@
 
 use countersign_core::document::canonical;
 use countersign_core::document::ids::{Digest, Pointer};
-pub use countersign_manifest::document::json::to_text;
+pub use countersign_manifest::document::json::{is_blank, to_text};
 use countersign_manifest::mask::PREFIX;
 use countersign_risk::objects::observed::ObservedChange;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub use countersign_project::files::join_path;
 
@@ -31,11 +31,6 @@ pub fn entries<'v>(
     name: &str,
 ) -> impl Iterator<Item = (&'v String, &'v Value)> + use<'v> {
     member(value, name).as_object().into_iter().flatten()
-}
-
-/// Whether a value is null or empty, such as `caBundle: ""` before a controller fills it in.
-pub fn is_blank(value: &Value) -> bool {
-    [Value::Null, json!(""), json!([]), json!({})].contains(value)
 }
 
 /// Digest of an object as a plan has it; `None` if it is null or has no canonical form.

@@ -2,6 +2,7 @@
 //! otherwise by its index.
 
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::json::item_name;
 use countersign_manifest::document::operation::{Action, Patch};
 use serde_json::Value;
 
@@ -16,11 +17,6 @@ pub(super) enum PathStep {
 
 /// A path from the root of an object.
 pub(super) type ManagedPath = Vec<PathStep>;
-
-/// The name of a list item.
-pub(super) fn item_name(item: &Value) -> Option<&str> {
-    item.get("name").and_then(Value::as_str)
-}
 
 /// What identifies a list item: its name or, because a volume can be mounted twice, its mount path.
 pub(super) fn item_key(item: &Value) -> Option<&str> {

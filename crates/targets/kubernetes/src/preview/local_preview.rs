@@ -2,6 +2,7 @@
 //! the fields that we alone owned and no longer set. This keeps server defaults from looking like
 //! removals.
 
+use countersign_manifest::document::json::item_name;
 use countersign_manifest::document::json::walk_mut;
 use countersign_manifest::document::operation::{Action, Patch};
 use countersign_manifest::subset;
@@ -65,7 +66,7 @@ pub(super) fn compact_lists(object: &mut Value) {
 /// Merges a body into a value: maps by key, and lists by item name or, if they have the same
 /// length, by index.
 fn merge_into(body: &Value, over: &mut Value) {
-    let named = |items: &[Value]| items.iter().all(|item| field_path::item_name(item).is_some());
+    let named = |items: &[Value]| items.iter().all(|item| item_name(item).is_some());
     let maps = |items: &[Value]| items.iter().all(Value::is_object);
     match (over, body) {
         (Value::Object(there), Value::Object(body)) => {
@@ -75,13 +76,12 @@ fn merge_into(body: &Value, over: &mut Value) {
         }
         (Value::Array(there), Value::Array(body)) if named(there) && named(body) => {
             for item in body {
-                let name = field_path::item_name(item);
-                let repeats = |items: &[Value]| {
-                    items.iter().filter(|one| field_path::item_name(one) == name).count() > 1
-                };
+                let name = item_name(item);
+                let repeats =
+                    |items: &[Value]| items.iter().filter(|one| item_name(one) == name).count() > 1;
                 let key = match repeats(there) || repeats(body) {
                     true => field_path::item_key,
-                    false => field_path::item_name,
+                    false => item_name,
                 };
                 match there.iter_mut().find(|old| key(old) == key(item)) {
                     Some(old) => merge_into(item, old),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_manifest::document::json::walk_with_pointers;
 use countersign_manifest::{Limits, read};
 use countersign_project::custody::known::KnownSecrets;
 use countersign_project::custody::vault::{self, PlanMasker, Vault, VaultError};
@@ -43,8 +44,7 @@ impl<'m> SecretCollector<'m> {
         Detector::new(self.plain).for_each_secret(&Field::at("", name), value, |_, secret| {
             self.texts.insert(secret.trim().to_owned());
         });
-        let mut marked = BTreeSet::new();
-        collect_marked_paths(mark, &Pointer::default(), &mut marked);
+        let marked = marked_paths(mark);
         // The kubectl provider marks every manifest, and repeats here what of it is no secret.
         let public = value.get("yaml_body_parsed").and_then(Value::as_str).unwrap_or_default();
         for value in marked.iter().filter_map(|at| value.pointer(at.as_str())) {
@@ -260,24 +260,10 @@ pub(crate) fn merge_marks(a: &Value, b: &Value) -> Value {
     }
 }
 
-/// Collects every marked path.
-pub(crate) fn collect_marked_paths(mark: &Value, at: &Pointer, found: &mut BTreeSet<Pointer>) {
-    match mark {
-        Value::Bool(true) => {
-            found.insert(at.clone());
-        }
-        Value::Array(items) => {
-            for (index, item) in items.iter().enumerate() {
-                collect_marked_paths(item, &at.join(&index.to_string()), found);
-            }
-        }
-        Value::Object(members) => {
-            members
-                .iter()
-                .for_each(|(name, item)| collect_marked_paths(item, &at.join(name), found));
-        }
-        Value::Null | Value::Bool(false) | Value::Number(_) | Value::String(_) => {}
-    }
+/// The paths at which a mark is `true`.
+pub(crate) fn marked_paths(mark: &Value) -> BTreeSet<Pointer> {
+    let marked = walk_with_pointers(mark).filter(|(_, inner)| matches!(inner, Value::Bool(true)));
+    marked.map(|(at, _)| at).collect()
 }
 
 #[cfg(test)]
@@ -291,8 +277,7 @@ mod tests {
         let (a, b) =
             (json!({"a": true, "b": {"c": false}}), json!({"b": {"c": true}, "d": [false, true]}));
         let both = merge_marks(&a, &b);
-        let mut found = BTreeSet::new();
-        collect_marked_paths(&both, &Pointer::default(), &mut found);
+        let found = marked_paths(&both);
         let found: Vec<&str> = found.iter().map(Pointer::as_str).collect();
         assert_eq!(found, ["/a", "/b/c", "/d/1"]);
     }

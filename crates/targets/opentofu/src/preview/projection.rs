@@ -19,9 +19,7 @@ use serde_json::{Value, json};
 
 use super::configuration::Configuration;
 use super::error::{ModuleRefusal, ObserveError};
-use super::mask::{
-    ModuleMasker, ValueLocation, collect_marked_paths, marks_from_paths, merge_marks,
-};
+use super::mask::{ModuleMasker, ValueLocation, marked_paths, marks_from_paths, merge_marks};
 use super::{outside_changes, policy_documents};
 use crate::remaining::DEPOSED;
 
@@ -175,8 +173,7 @@ impl PlanJsonReader<'_> {
                 _ => before = Value::Null,
             }
         }
-        let mut unknown = BTreeSet::new();
-        collect_marked_paths(part("after_unknown"), &Pointer::default(), &mut unknown);
+        let unknown = marked_paths(part("after_unknown"));
         let paths: BTreeSet<Pointer> = items(change, "replace_paths").filter_map(pointer).collect();
         let unmarked = no_longer_sensitive(change, &unknown);
         let seen = ObservedChange {
@@ -217,13 +214,7 @@ impl PlanJsonReader<'_> {
         };
         let before = side(part("before"), actions != ["create"])?;
         let after = side(part("after"), actions != ["delete"])?;
-        let mut unknown = BTreeSet::new();
-        collect_marked_paths(
-            part("after_unknown"),
-            &Pointer::default().join("value"),
-            &mut unknown,
-        );
-        let unknown = unknown.into_iter().collect();
+        let unknown = marked_paths(&json!({"value": part("after_unknown")})).into_iter().collect();
         let seen = ObservedChange { unknown, ..self.change(reference, (before, after)) };
         found.add(seen, planned_change(&actions));
         Ok(())
@@ -282,12 +273,8 @@ pub(super) fn pointer(path: &Value) -> Option<Pointer> {
 
 /// The paths of values that remain but are no longer marked sensitive.
 fn no_longer_sensitive(change: &Value, unknown: &BTreeSet<Pointer>) -> Vec<Pointer> {
-    let sides = ["before_sensitive", "after_sensitive"].map(|name| {
-        let mut found = BTreeSet::new();
-        collect_marked_paths(member(change, name), &Pointer::default(), &mut found);
-        found
-    });
-    let [before, after] = sides;
+    let before = marked_paths(member(change, "before_sensitive"));
+    let after = marked_paths(member(change, "after_sensitive"));
     let stays = |at: &Pointer| {
         let value = change.get("after").and_then(|after| after.pointer(at.as_str()));
         value.is_some_and(|value| !value.is_null()) && !unknown.contains(at)
