@@ -248,8 +248,7 @@ pub fn server_owned(value: &Value) -> impl Iterator<Item = Pointer> + '_ {
 /// and plan placeholders do not.
 pub fn holds_secret_values(value: &Value) -> bool {
     let text = |member| value.get(member).and_then(Value::as_str).unwrap_or_default();
-    let group = text("apiVersion").split_once('/').map_or("", |(group, _)| group);
-    let secret = is_secret_kind(group, text("kind"));
+    let secret = is_secret_kind(group_of(text("apiVersion")), text("kind"));
     let filled = |member: &str| match value.get(member) {
         Some(Value::Object(map)) => map.values().any(is_literal),
         Some(Value::Null) | None => false,
@@ -294,6 +293,11 @@ pub fn default_path(resource: &ResourceRef) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_' | '@' | '+');
     let file = name.chars().take(MAX_STEM_CHARS).map(|c| if plain(c) { c } else { '_' });
     format!("{folder}/{}.yaml", file.collect::<String>())
+}
+
+/// The group of an `apiVersion`: empty for the core API.
+pub fn group_of(api_version: &str) -> &str {
+    api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
 #[cfg(test)]

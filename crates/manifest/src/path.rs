@@ -251,3 +251,19 @@ fn item_keys<'v>(list: Option<&'v Value>, key: &str) -> Option<Vec<&'v Value>> {
     let distinct: BTreeSet<String> = ids.iter().map(ToString::to_string).collect();
     (distinct.len() == ids.len()).then_some(ids)
 }
+
+/// Splits the text after a `[` at its closing bracket, ignoring brackets inside quotes.
+pub fn split_at_bracket(inner: &str) -> Option<(&str, &str)> {
+    let mut quoted = false;
+    let mut escaped = false;
+    for (at, letter) in inner.char_indices() {
+        match letter {
+            _ if escaped => escaped = false,
+            '\\' if quoted => escaped = true,
+            '"' => quoted = !quoted,
+            ']' if !quoted => return Some((inner.get(..at)?, inner.get(at + 1..)?)),
+            _ => {}
+        }
+    }
+    None
+}

@@ -91,8 +91,7 @@ fn generators(value: &Value) -> &[Value] {
 /// Namespace and name of an object that is a Secret.
 fn secret_name(value: &Value) -> Option<String> {
     let text = |pointer| value.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-    let group = text("/apiVersion").split_once('/').map_or("", |(group, _)| group);
-    let secret = is_secret_kind(group, text("/kind"));
+    let secret = is_secret_kind(object::group_of(text("/apiVersion")), text("/kind"));
     secret.then(|| format!("{}/{}", text("/metadata/namespace"), text("/metadata/name")))
 }
 

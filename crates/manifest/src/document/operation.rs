@@ -27,7 +27,7 @@ pub struct ResourceRef {
 impl ResourceRef {
     /// The API group: empty for the core API.
     pub fn group(&self) -> &str {
-        self.api_version.split_once('/').map_or("", |(group, _)| group)
+        crate::object::group_of(&self.api_version)
     }
 
     /// Identity without the version: two versions of one object are one object.

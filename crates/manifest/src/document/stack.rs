@@ -15,7 +15,7 @@ pub const STACK_GROUP: &str = "cloudformation";
 pub const STACK_API: &str = "cloudformation/2010-05-15";
 
 /// The desired state of a stack, and the changes that lead to it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Stack {
     /// The template; null to delete.
@@ -68,7 +68,7 @@ impl Stack {
 }
 
 /// The currently deployed state of a stack.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Deployed {
     /// Its template, as JSON.

@@ -2,6 +2,7 @@
 //! object.
 
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::path::split_at_bracket;
 use serde_json::{Map, Value};
 
 /// Who owns which fields of one object, from its `metadata.managedFields`.
@@ -215,22 +216,6 @@ fn resolve_segments(field: &str, value: &Value, segments: &mut Vec<String>) -> b
         segments.truncate(before);
     }
     found
-}
-
-/// Splits at the closing bracket, ignoring brackets inside quotes.
-fn split_at_bracket(inner: &str) -> Option<(&str, &str)> {
-    let mut quoted = false;
-    let mut escaped = false;
-    for (at, letter) in inner.char_indices() {
-        match letter {
-            _ if escaped => escaped = false,
-            '\\' if quoted => escaped = true,
-            '"' => quoted = !quoted,
-            ']' if !quoted => return Some((inner.get(..at)?, inner.get(at + 1..)?)),
-            _ => {}
-        }
-    }
-    None
 }
 
 /// The item of a list that `name="web",port=80`, `="value"` or `3` names.

@@ -15,6 +15,10 @@ use crate::rules::{module_types, stack_types};
 pub use countersign_manifest::document::json::{
     is_on, is_true_at, list, members, number, strings, text,
 };
+pub(crate) use countersign_manifest::object::group_of;
+
+/// The API group of roles and bindings.
+pub(crate) const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// The labels of an object, or of a pod template.
 pub(crate) fn labels(object: &Value) -> Option<&Map<String, Value>> {
@@ -37,11 +41,6 @@ pub(crate) fn label<'a>(object: &'a Value, key: &str) -> &'a str {
 /// The owner that controls an object.
 pub(crate) fn controller(object: &Value) -> Option<&Value> {
     list(object, "/metadata/ownerReferences").iter().find(|owner| is_true_at(owner, "/controller"))
-}
-
-/// The group of an `apiVersion`: empty for the core API.
-pub(crate) fn group_of(api_version: &str) -> &str {
-    api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
 /// Builds an ID from its parts.
@@ -88,10 +87,6 @@ impl Workload {
             ("", "Pod") => Self::Pod,
             _ => return None,
         })
-    }
-
-    pub(crate) fn is_workload(id: &ResourceId) -> bool {
-        Self::from_kind(&id.group, &id.kind).is_some()
     }
 
     /// The pointer to its pod template. A Pod is its own template.

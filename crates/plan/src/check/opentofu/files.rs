@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::root_module::{ModuleSource, RootModule};
+use countersign_manifest::path::split_at_bracket;
 
 /// The names of the modules in an address, outermost first. For
 /// `module.web["a"].module.db.aws_instance.x` they are the root module, whose name is empty, `web`
@@ -25,17 +26,7 @@ pub(super) fn enclosing_modules(address: &str) -> Vec<String> {
 /// Skips a leading instance key, which may contain any character in quotes.
 fn skip_instance_key(text: &str) -> &str {
     let Some(inner) = text.strip_prefix('[') else { return text };
-    let (mut quoted, mut escaped) = (false, false);
-    for (at, letter) in inner.char_indices() {
-        match letter {
-            _ if escaped => escaped = false,
-            '\\' if quoted => escaped = true,
-            '"' => quoted = !quoted,
-            ']' if !quoted => return inner.get(at + 1..).unwrap_or_default(),
-            _ => {}
-        }
-    }
-    ""
+    split_at_bracket(inner).map_or("", |(_, rest)| rest)
 }
 
 /// Strips instance keys, giving the address as written in the configuration.

@@ -3,6 +3,7 @@
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::json::text;
 use countersign_manifest::nearest::nearest;
+use countersign_manifest::object::group_of;
 use serde_json::Value;
 
 use crate::schema::types::all_kinds;
@@ -83,10 +84,6 @@ pub(in crate::schema) fn unserved_version(object: &Value) -> Option<Mismatch> {
     let of_version = all_kinds().filter(|(version, _)| *version == api_version);
     let near = nearest(kind, of_version.map(|(_, known)| known))?;
     Some(Mismatch::new(Pointer::default().join("kind"), message, format!("did you mean `{near}`?")))
-}
-
-fn group_of(api_version: &str) -> &str {
-    api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
 fn is_stable(api_version: &str) -> bool {

@@ -15,7 +15,7 @@ use super::{
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::object_fields::{
-    Workload, containers, declared_pods, is_stateful, labels, list, number, template, text,
+    containers, declared_pods, is_stateful, is_workload, labels, list, number, template, text,
 };
 
 /// The fields of a ConfigMap or Secret that contain values.
@@ -107,7 +107,7 @@ pub(super) fn rule_edges(
     if let Some(node) = graph.node(id).filter(|_| verb != ChangeKind::Create) {
         edges.extend(graph.lost_link(node));
     }
-    if Workload::is_workload(id) {
+    if is_workload(id) {
         collect_workload_edges(
             graph,
             change,
@@ -243,7 +243,7 @@ pub(super) fn properties(
     facts.owners.dedup();
     facts.contents.sort();
     let scaled = cases.iter().filter(|case| {
-        Workload::is_workload(&case.id)
+        is_workload(&case.id)
             && case.before.pointer("/spec/replicas") != case.after.pointer("/spec/replicas")
             && ChangeKind::from_steps(case.actions) == ChangeKind::Update
     });
@@ -257,8 +257,7 @@ pub(super) fn declared_sizes<'g>(
     graph: &'g Graph<'_>,
     ids: impl Iterator<Item = &'g ResourceId>,
 ) -> impl Iterator<Item = DeclaredFact> {
-    ids.filter(|id| Workload::is_workload(id))
-        .filter_map(|id| Some(declared_size(graph, graph.node(id)?)))
+    ids.filter(|id| is_workload(id)).filter_map(|id| Some(declared_size(graph, graph.node(id)?)))
 }
 
 fn declared_size(graph: &Graph<'_>, node: &Node<'_>) -> DeclaredFact {

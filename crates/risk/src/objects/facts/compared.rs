@@ -14,11 +14,9 @@ use super::properties::binding_subjects;
 use super::{definitions, references, required_lists};
 use crate::objects::assessment::ChangeView;
 use crate::objects::object_fields::{
-    container_ports, containers, isolates, list, members, number, target_port, template, text,
-    updated_account,
+    RBAC, container_ports, containers, isolates, list, members, number, target_port, template,
+    text, updated_account,
 };
-
-const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// Collects these facts for all changes.
 pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut BTreeSet<Edge>) {

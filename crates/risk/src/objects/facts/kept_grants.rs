@@ -10,9 +10,8 @@ use super::graph::{Graph, Node};
 use super::properties::{binding_subjects, bound_role, role_fact};
 use super::{compared, required_lists};
 use crate::objects::assessment::ChangeView;
-use crate::objects::object_fields::list;
+use crate::objects::object_fields::{RBAC, list};
 
-const RBAC: &str = "rbac.authorization.k8s.io";
 const BINDINGS: [&str; 2] = ["RoleBinding", "ClusterRoleBinding"];
 
 /// Adds an edge from each such binding to its role.

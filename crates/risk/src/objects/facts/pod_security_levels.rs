@@ -14,7 +14,7 @@ use super::required_lists;
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::has_host_access;
 use crate::objects::object_fields::{
-    Workload, containers, id, label, list, members, security_setting, strings, template, text,
+    containers, id, is_workload, label, list, members, security_setting, strings, template, text,
 };
 
 const ENFORCE: &str = "pod-security.kubernetes.io/enforce";
@@ -34,7 +34,7 @@ const RESTRICTED_VOLUMES: [&str; 9] = [
 
 /// For an update: a workload whose pods are refused from now on, or the evidence that none is.
 pub(super) fn compare(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
-    if Workload::is_workload(&change.id) {
+    if is_workload(&change.id) {
         return edited_workload(graph, change);
     }
     let [old_level, level] = [change.before, change.after].map(|side| label(side, ENFORCE));

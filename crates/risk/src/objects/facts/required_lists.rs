@@ -7,7 +7,9 @@ use countersign_manifest::object::{is_builtin, is_cluster_scoped};
 
 use super::graph::{Graph, Node};
 use super::{Coverage, edge_types, references};
-use crate::objects::object_fields::{Workload, claim_templates, controller, group_of, list, text};
+use crate::objects::object_fields::{
+    claim_templates, controller, group_of, is_workload, list, text,
+};
 use crate::objects::observed::ResourceList;
 
 /// A set of requested lists.
@@ -241,9 +243,7 @@ pub(super) fn dependents(node: &Node<'_>, row: &str, lists: &mut Lists) {
             add_kinds(lists, &[ROLE_BINDING, CLUSTER_ROLE_BINDING], ALL_NAMESPACES);
         }
         edge_types::AGGREGATES if is(CLUSTER_ROLE) => add_kind(lists, CLUSTER_ROLE, ALL_NAMESPACES),
-        edge_types::SELECTS | edge_types::PORT if Workload::is_workload(id) => {
-            add_kind(lists, SERVICE, ns)
-        }
+        edge_types::SELECTS | edge_types::PORT if is_workload(id) => add_kind(lists, SERVICE, ns),
         edge_types::SLICE if is(SERVICE) => {
             add_kind(lists, ("discovery.k8s.io", "EndpointSlice"), ns)
         }
@@ -265,7 +265,7 @@ pub(super) fn dependents(node: &Node<'_>, row: &str, lists: &mut Lists) {
         }
         edge_types::PARENT if is(GATEWAY) => add_kinds(lists, &ROUTES, ALL_NAMESPACES),
         edge_types::SCALED if SCALERS.contains(&(group, kind)) => scale_targets(node, lists),
-        edge_types::SCALES if Workload::is_workload(id) || !is_builtin(group) && !ns.is_empty() => {
+        edge_types::SCALES if is_workload(id) || !is_builtin(group) && !ns.is_empty() => {
             add_kinds(lists, &SCALERS, ns);
         }
         edge_types::BUDGET if is(BUDGET) => workloads(lists, ns),
@@ -307,7 +307,7 @@ pub(super) fn dependencies(node: &Node<'_>, row: &str, lists: &mut Lists) {
             }
         }
         edge_types::BUDGET if node.workload.is_some() => add_kind(lists, BUDGET, ns),
-        edge_types::SCALED if Workload::is_workload(node.id) => scalers(lists, ns),
+        edge_types::SCALED if is_workload(node.id) => scalers(lists, ns),
         edge_types::VOLUME if of == PVC => volumes(lists),
         edge_types::SNAPSHOT if of == SNAPSHOT => snapshot_contents(lists),
         edge_types::BACKEND | edge_types::BACKEND_PORT | edge_types::CALLBACK => {

@@ -122,30 +122,14 @@ fn masked_stack(
     let deployed = Deployed {
         parameters: default_parameters(&before, &secrets),
         template: before,
-        role: String::new(),
-        notifications: Vec::new(),
-        rollback: Value::Null,
-        tags: BTreeMap::new(),
-        capabilities: Vec::new(),
-        protected: false,
+        ..Deployed::default()
     };
     Ok(Stack {
         parameters: default_parameters(&after, &secrets),
         template: after,
-        resolved: BTreeMap::new(),
-        role: String::new(),
-        notifications: Vec::new(),
-        rollback: Value::Null,
-        on_failure: String::new(),
-        deployment_mode: String::new(),
-        import_existing: false,
-        tags: BTreeMap::new(),
-        capabilities: Vec::new(),
         not_secret: not_secret.clone(),
         deployed: Some(deployed).filter(|deployed| !deployed.template.is_null()),
-        said: Vec::new(),
-        exports: Vec::new(),
-        nested: BTreeMap::new(),
+        ..Stack::default()
     })
 }
 

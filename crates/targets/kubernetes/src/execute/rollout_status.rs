@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use countersign_manifest::document::json::{is_true_at, list, number, text};
-use countersign_manifest::object::is_builtin;
+use countersign_manifest::object::{group_of, is_builtin};
 use serde_json::Value;
 
 /// A pod that still cannot start after this long has failed.
@@ -54,7 +54,7 @@ pub fn readiness(object: &Value, waited: Duration) -> Readiness {
         Some(_) => found,
         None => Waiting("its controller has not seen it yet".to_owned()),
     };
-    let group = text("/apiVersion").split_once('/').map_or("", |(group, _)| group);
+    let group = group_of(text("/apiVersion"));
     match (group, text("/kind")) {
         ("apps", "Deployment") => once_observed(look.deployment()),
         ("apps", "StatefulSet") => once_observed(look.stateful_set()),

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::IdParts;
 use countersign_manifest::document::json::text;
-use countersign_manifest::object::display_id;
+use countersign_manifest::object::{display_id, group_of};
 use countersign_remote::kubernetes::{
     CompactObject, Kind, ObjectRef, Permission, ServedKinds, StatusReason,
 };
@@ -166,7 +166,7 @@ async fn detect_autoscalers(
             };
             let (Some(kind), Some(name)) = (text("kind"), text("name")) else { continue };
             let version = text("apiVersion").unwrap_or_default();
-            let group = version.split_once('/').map_or("", |(group, _)| group).to_owned();
+            let group = group_of(&version).to_owned();
             let key = (namespace.clone(), group, kind, name);
             let words = describe_autoscaler(&autoscaler);
             for subject in doubtful.get_mut(&key).into_iter().flatten() {

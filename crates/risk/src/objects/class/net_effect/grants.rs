@@ -12,9 +12,7 @@ use crate::objects::class::rule_context::RuleContext;
 use crate::objects::class::rules::rbac_diff::{AddedPermissions, added_permissions};
 use crate::objects::facts::properties::{binding_subjects, bound_role};
 use crate::objects::facts::{Side, edge_types};
-use crate::objects::object_fields::{id, labels, list, updated_account};
-
-const RBAC: &str = "rbac.authorization.k8s.io";
+use crate::objects::object_fields::{RBAC, id, labels, list, updated_account};
 
 /// A subject with more bindings is judged by each change alone, which keeps the work linear.
 const MAX_BINDINGS: usize = 64;

@@ -11,10 +11,8 @@ use crate::objects::assessment::ChangeView;
 use crate::objects::class::rule_context::RuleContext;
 use crate::objects::facts::properties::{binding_subjects, bound_role};
 use crate::objects::facts::{Side, edge_types};
-use crate::objects::object_fields::{list, members};
+use crate::objects::object_fields::{RBAC, list, members};
 use crate::rules::references::type_name;
-
-const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// The ids of such roles and bindings, under their old and new names.
 pub(super) struct RenamedAccess(BTreeSet<ResourceId>);

@@ -18,7 +18,7 @@ use super::required_lists;
 use crate::objects::assessment::ChangeView;
 use crate::objects::label_selector;
 use crate::objects::object_fields::{
-    Workload, containers, declared_pods, labels, list, members, number, resolve_int_or_percent,
+    containers, declared_pods, is_workload, labels, list, members, number, resolve_int_or_percent,
     strings, template, text,
 };
 
@@ -62,7 +62,7 @@ pub(super) fn new_conflicts(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<
 /// Whether a change alters anything that is compared here. A new image does not.
 fn may_conflict(change: &ChangeView<'_>) -> bool {
     let id = &change.id;
-    if id.namespace.is_empty() || !Workload::is_workload(id) {
+    if id.namespace.is_empty() || !is_workload(id) {
         let kind = (id.group.as_str(), id.kind.as_str());
         return !id.namespace.is_empty() && NEIGHBORS.contains(&kind) && change.differs("/spec");
     }
