@@ -2,8 +2,7 @@
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Change;
-use countersign_manifest::document::json::is_blank;
-use countersign_manifest::document::json::{list, text};
+use countersign_manifest::document::json::{is_blank, list, text};
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_risk::objects::class::dangerous_parts;
 use countersign_risk::objects::object_fields::annotation;

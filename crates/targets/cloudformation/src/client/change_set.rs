@@ -18,8 +18,6 @@ pub struct ChangeSet {
     pub status: String,
     /// The status reason; may be empty.
     pub reason: String,
-    /// `AVAILABLE`, `OBSOLETE` ...
-    pub execution: String,
     /// `STANDARD`, or `EXPRESS`: complete once its resources are configured.
     pub mode: String,
     /// Whether an express deployment skips rollback on failure.
@@ -122,10 +120,6 @@ pub(super) fn convert_page(
         stack_id: page.stack_id.unwrap_or_default(),
         status: page.status.map(|status| status.as_str().to_owned()).unwrap_or_default(),
         reason: page.status_reason.unwrap_or_default(),
-        execution: page
-            .execution_status
-            .map(|status| status.as_str().to_owned())
-            .unwrap_or_default(),
         mode: mode.map_or("STANDARD", |mode| mode.as_str()).to_owned(),
         disable_rollback: keeps.unwrap_or_default(),
         imports: page.import_existing_resources.unwrap_or_default(),

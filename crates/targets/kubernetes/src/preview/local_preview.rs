@@ -2,8 +2,7 @@
 //! the fields that we alone owned and no longer set. This keeps server defaults from looking like
 //! removals.
 
-use countersign_manifest::document::json::item_name;
-use countersign_manifest::document::json::walk_mut;
+use countersign_manifest::document::json::{item_name, walk_mut};
 use countersign_manifest::document::operation::{Action, Patch};
 use countersign_manifest::subset;
 use countersign_plan::check::directory::{PatchBudget, evaluate_action};
