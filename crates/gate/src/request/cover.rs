@@ -12,7 +12,7 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::{kustomization, object};
-use countersign_plan::built::records::{Record, is_unbinding};
+use countersign_plan::built::records::{Record, binding_files};
 use countersign_plan::{Plan, rebase};
 use countersign_project::config::Config;
 use countersign_project::secrets::manifest_files;
@@ -200,14 +200,10 @@ fn candidate<'p>(
         let differs = if same { None } else { files.first().cloned() };
         return Some(Candidate { name, approved, files, differs, contested: BTreeSet::new() });
     }
-    let path = document.effect.target.folder()?;
-    let prefix = if path == "." { String::new() } else { format!("{path}/") };
-    let files: BTreeMap<String, &FileChange> = document
-        .effect
-        .files()
-        .iter()
-        .filter(|file| !(built && is_unbinding(file)))
-        .map(|file| (format!("{prefix}{}", file.path), file))
+    // Only a plan of a directory can cover its files.
+    document.effect.target.folder()?;
+    let files: BTreeMap<String, &FileChange> = binding_files(&document.effect)
+        .map(|file| (document.effect.target.path_in_project(&file.path), file))
         .collect_map();
     let as_planned = |(path, planned): &(&String, &&FileChange)| {
         let fits = |file: &&ChangedFile| {

@@ -15,6 +15,10 @@ use crate::rules::{module_types, stack_types};
 pub use countersign_manifest::document::json::{
     is_on, is_true_at, list, members, number, strings, text,
 };
+pub(crate) use countersign_manifest::object::group_of;
+
+/// The API group of roles and bindings.
+pub(crate) const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// The labels of an object, or of a pod template.
 pub(crate) fn labels(object: &Value) -> Option<&Map<String, Value>> {
@@ -37,11 +41,6 @@ pub(crate) fn label<'a>(object: &'a Value, key: &str) -> &'a str {
 /// The owner that controls an object.
 pub(crate) fn controller(object: &Value) -> Option<&Value> {
     list(object, "/metadata/ownerReferences").iter().find(|owner| is_true_at(owner, "/controller"))
-}
-
-/// The group of an `apiVersion`: empty for the core API.
-pub(crate) fn group_of(api_version: &str) -> &str {
-    api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
 /// Builds an ID from its parts.
@@ -90,10 +89,6 @@ impl Workload {
         })
     }
 
-    pub(crate) fn is_workload(id: &ResourceId) -> bool {
-        Self::from_kind(&id.group, &id.kind).is_some()
-    }
-
     /// The pointer to its pod template. A Pod is its own template.
     pub(crate) fn template_pointer(self) -> &'static str {
         match self {
@@ -127,7 +122,7 @@ impl Workload {
 }
 
 /// The declared number of pods of a workload, or 0 if it does not exist.
-pub(crate) fn declared_pods(id: &ResourceId, object: &Value) -> u64 {
+pub fn declared_pods(id: &ResourceId, object: &Value) -> u64 {
     match Workload::from_kind(&id.group, &id.kind) {
         Some(workload) if !object.is_null() => workload.declared_pods(object),
         Some(_) | None => 0,
