@@ -42,9 +42,7 @@ pub(super) fn record(
     };
     let (opener, protected) = (event.author.clone(), step.base.clone());
     let read_log = || match (Api::of_job(session.context()), event.number, &event.branch) {
-        (Some(api), Some(number), Some(branch)) => {
-            api.pushes_to(number, branch, event.author.as_deref())
-        }
+        (Some(api), Some(number), Some(branch)) => api.pushes_to(number, branch),
         _ => Vec::new(),
     };
     let event = RequestEvent { request, opener, sender, trigger, head, protected };

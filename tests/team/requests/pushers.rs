@@ -173,6 +173,12 @@ fn on_github_an_edit_whose_job_never_ran_waits_for_its_author() {
 }
 
 #[test]
+fn an_edit_that_a_workflow_has_pushed_waits_for_its_author() {
+    let by_workflow = "edit; push; run 'github-actions[bot]'";
+    Request::new("github").says(by_workflow, 11, "No job has recorded who pushed");
+}
+
+#[test]
 fn running_a_cancelled_job_again_records_its_pusher() {
     let request = Request::new("github");
     request.ok("edit; own_plan; push; cp ../before ../first; edited=$(git rev-parse HEAD)

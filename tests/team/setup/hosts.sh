@@ -284,11 +284,11 @@ edits_that_no_job_has_seen_belong_to_the_pushers_that_github_has_logged() {
   exits 0 reopened_by carol carol
   same "$(pushers)" "updater[bot] bob"
 
-  # Anybody may be behind a workflow's token or a deploy key, which has no login.
+  # Anybody may be behind a workflow's token, or behind an entry without a login.
   as carol
   for pusher in 'github-actions[bot]' ""; do
     before=$(tip one)
-    edit a "by ${pusher:-a key}" && push
+    edit a "by ${pusher:-nobody}" && push
     logged push "$pusher" "$before" "$(tip one)"
     exits 11 reopened_by alice
     says "No job has recorded who pushed"

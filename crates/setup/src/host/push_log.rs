@@ -10,12 +10,9 @@ use serde_json::Value;
 use super::{Api, at, encode, items};
 use crate::pipeline::Forge;
 
-/// Who pushes with the token of a workflow.
-const WORKFLOW_LOGINS: [&str; 3] = ["github-actions[bot]", "gitea-actions", "forgejo-actions"];
-
 impl Api {
     /// The pushes to the branch of a pull request, oldest first, as far as the Git host knows them.
-    pub fn pushes_to(&self, number: u64, branch: &str, opener: Option<&str>) -> Vec<LoggedPush> {
+    pub fn pushes_to(&self, number: u64, branch: &str) -> Vec<LoggedPush> {
         let pushes = match self.forge {
             Forge::Github => {
                 let name = encode(&format!("refs/heads/{branch}"));
@@ -28,18 +25,11 @@ impl Api {
             }
             Forge::Gitlab => None,
         };
-        let mut pushes = pushes.unwrap_or_default();
-        // Anybody can let a workflow push their edit to the pull request of somebody else.
-        pushes.retain(|push| {
-            let pusher = push.pusher.as_str();
-            opener == Some(pusher) || !WORKFLOW_LOGINS.contains(&pusher)
-        });
-        pushes
+        pushes.unwrap_or_default()
     }
 }
 
-/// Reads GitHub's log, which has the newest entry first. `None` if an entry names nobody, as for a
-/// deploy key.
+/// Reads GitHub's log, which has the newest entry first. `None` if an entry names nobody.
 fn read_activity(log: &Value) -> Option<Vec<LoggedPush>> {
     let mut pushes = Vec::new();
     let mut entries = items(log).peekable();

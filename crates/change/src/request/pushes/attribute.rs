@@ -13,6 +13,9 @@ use super::record::{Edits, Head, Push, PushRecord};
 use super::versions::Version;
 use crate::request::{RequestError, WorkTree};
 
+/// Who pushes with the token of a workflow.
+const WORKFLOW_LOGINS: [&str; 3] = ["github-actions[bot]", "gitea-actions", "forgejo-actions"];
+
 /// What a forge tells a job about a pull request.
 #[derive(Clone, Debug)]
 pub struct RequestEvent {
@@ -145,6 +148,11 @@ impl PushRecord {
     ) -> Result<(), RequestError> {
         let (repository, is_person) = (tree.repository(), !settings.is_bot(&event.sender));
         if is_person && self.is_opener(&event.sender) {
+            return Ok(());
+        }
+        // Anybody can let a workflow push their edit to the pull request of somebody else.
+        if WORKFLOW_LOGINS.contains(&event.sender.as_str()) && !self.is_opener(&event.sender) {
+            edits.clear();
             return Ok(());
         }
         let before = match &event.trigger {
