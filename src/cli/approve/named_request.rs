@@ -45,7 +45,7 @@ impl NamedRequest {
         session: &mut Session<'_, '_>,
     ) -> Result<(), WorkflowError> {
         let address = self.url.as_ref().map(|url| url.repository.to_string());
-        if let Some(next) = start_check(outcome, address, session.context())?
+        if let Some(next) = start_check(outcome, address, Arc::clone(&self.context))?
             && !session.json()
         {
             session.print_line(&format!("Pushed. {next}"));

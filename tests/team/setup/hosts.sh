@@ -33,8 +33,10 @@ a_link_is_reached_by_the_transport_that_works_now() {
   same "$(grep -c ' git@git.example ' "$ROOT/connections")" "$(wc -l <"$ROOT/connections")"
   exits 0 check one carol
 
-  # In a clone, its own remote comes first.
+  # In a clone, its own remote comes first, with its own settings.
   as bob
+  git config core.sshCommand "$GIT_SSH_COMMAND"
+  unset GIT_SSH_COMMAND
   git remote set-url origin work:team/shop.git
   rm "$ROOT/connections"
   exits 0 by_link
@@ -44,13 +46,9 @@ a_link_is_reached_by_the_transport_that_works_now() {
   touch "$ROOT/closed"
   exits 1 by_link
   says "cannot be fetched" insteadOf
-  # Before its key is accepted, a host can choose the words of its reason for hanging up.
   export GIT_SSH_COMMAND="echo 'git@git.example: Permission denied (publickey).' >&2; false"
   exits 1 by_link
   says ssh-add
-  export GIT_SSH_COMMAND="echo 'Received disconnect from 127.0.0.1 port 22:2: Permission denied (publickey).' >&2; false"
-  exits 1 by_link
-  lacks ssh-add
 }
 
 # serve_ssh PUBLIC_KEY: OpenSSH lets that key in as `git`, on port 2222. Its own key is in the file `known`.
@@ -83,6 +81,13 @@ a_key_with_a_passphrase_approves_over_a_real_sshd() {
   exits 0 at_a_terminal approve --pr 1 --digest "$digest"
   says "Enter passphrase"
   exits 0 check one carol
+
+  # A host that SSH knows may get the user's token, so a link adds none.
+  cd /
+  export GIT_SSH_COMMAND="ssh -F none -p 2222 -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=$ROOT/accepted"
+  exits 1 countersign approve https://127.0.0.1/team/shop/pull/1
+  says "Host key verification failed" insteadOf
+  [ ! -e "$ROOT/accepted" ]
 }
 
 no_token_goes_to_a_host_that_only_a_link_names() {

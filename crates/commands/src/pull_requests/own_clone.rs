@@ -12,7 +12,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
 use countersign_project::files::{self, Mode};
-use countersign_project::git::{GitError, ObjectId, RefName, Repository};
+use countersign_project::git::{GitEnvironment, GitError, ObjectId, RefName, Repository};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
@@ -82,11 +82,17 @@ pub fn open(url: &RequestUrl, session: &mut Session<'_>) -> Result<Arc<Context>,
     );
     let clone =
         session.ensure_state(Code::Error)?.folder().ensure_folder(&format!("clones/{name}"))?;
-    let mut repository =
-        Repository::create_in(clone.path(), git_environment(GIT_TIMEOUT, session))?;
+    let users_clone = clone_of_user(url, session);
+    let mut context = session.with_empty_cache();
+    if let Some(users_clone) = &users_clone {
+        context.environment = users_clone.variables_for_other_clone()?;
+    }
+    let environment = context.environment.clone();
+    let git = GitEnvironment { environment, ..git_environment(GIT_TIMEOUT, session) };
+    let mut repository = Repository::create_in(clone.path(), git)?;
     let trusted_ref: RefName = TRUSTED_REF.parse()?;
     let remembered = repository.resolve(&trusted_ref)?;
-    let addresses = addresses_to_try(&repository, url, session)?;
+    let addresses = addresses_to_try(&repository, url, users_clone.as_ref())?;
     let mut fetched = fetch_from_any(&repository, &addresses, url.number);
     // Only a fetch shows whether the repository uses SHA-1 or SHA-256.
     if remembered.is_none()
@@ -110,7 +116,7 @@ pub fn open(url: &RequestUrl, session: &mut Session<'_>) -> Result<Arc<Context>,
     let rules = checkout::extract_rules(&tree, &tip, session)?;
     let config = files::read_path(&rules.path().join(CONFIG_FILE), u64::MAX)?;
     project.replace(CONFIG_FILE, &config, Mode::Private)?;
-    let context = Arc::new(session.with_empty_cache().in_folder(project.path().to_owned()));
+    let context = Arc::new(context.in_folder(project.path().to_owned()));
     match &remembered {
         Some(earlier) => {
             ensure_trust_follows(&tree, earlier, &tip, &mut Session::new(&context, session.user()))?
@@ -131,36 +137,45 @@ pub fn open(url: &RequestUrl, session: &mut Session<'_>) -> Result<Arc<Context>,
     Ok(context)
 }
 
+/// The clone that the user is in, if it is one of the same repository.
+fn clone_of_user(url: &RequestUrl, session: &Session<'_>) -> Option<Repository> {
+    let environment = git_environment(checkout::LOCAL_TIMEOUT, session);
+    let clone = Repository::open(&session.directory, environment).ok()?;
+    let remote = clone.default_remote_url().ok()??;
+    (web_address(&remote, &clone)? == url.repository.as_str()).then_some(clone)
+}
+
+/// A way to reach the repository.
+enum Address {
+    Web(String),
+    /// The remote of the user's clone. It may have an alias or a port that no web address shows.
+    SshOfUser(String),
+    /// Made from the link, which anybody can write.
+    SshOfLink(String),
+}
+
 /// The ways in which this user may reach the repository, the likeliest first. They are chosen anew on
 /// each run, because networks and logins change.
 fn addresses_to_try(
     repository: &Repository,
     url: &RequestUrl,
-    session: &Session<'_>,
-) -> Result<Vec<String>, GitError> {
+    users_clone: Option<&Repository>,
+) -> Result<Vec<Address>, GitError> {
+    let remote = users_clone.map(Repository::default_remote_url).transpose()?.flatten();
+    let of_user = remote.filter(|remote| !is_web(remote));
+    let of_link = usual_ssh_address(&url.repository).filter(|ssh| of_user.as_ref() != Some(ssh));
+    let mut addresses = Vec::from_iter(of_user.map(Address::SshOfUser));
     let web = format!("{}.git", url.repository);
-    let mut addresses = Vec::from_iter(ssh_address_of_checkout(url, session));
     // HTTPS would read a public repository without a password, and then fail to push.
     let has_password = repository.knows_url(&web)?;
     if has_password {
-        addresses.push(web.clone());
+        addresses.push(Address::Web(web.clone()));
     }
-    addresses.extend(usual_ssh_address(&url.repository).filter(|ssh| !addresses.contains(ssh)));
+    addresses.extend(of_link.map(Address::SshOfLink));
     if !has_password {
-        addresses.push(web);
+        addresses.push(Address::Web(web));
     }
     Ok(addresses)
-}
-
-/// The remote of the checkout that the user is in, if that is the same repository. It may have an alias
-/// or a port that no web address shows.
-fn ssh_address_of_checkout(url: &RequestUrl, session: &Session<'_>) -> Option<String> {
-    let environment = git_environment(checkout::LOCAL_TIMEOUT, session);
-    let checkout = Repository::open(&session.directory, environment).ok()?;
-    let remote = checkout.default_remote_url().ok()??;
-    let is_same =
-        || web_address(&remote, &checkout).is_some_and(|web| web == url.repository.as_str());
-    (!is_web(&remote) && is_same()).then_some(remote)
 }
 
 fn usual_ssh_address(repository: &Url) -> Option<String> {
@@ -177,7 +192,7 @@ fn is_web(address: &str) -> bool {
 /// Leaves the first address that works as the clone's remote. The error has the failure of each.
 fn fetch_from_any(
     repository: &Repository,
-    addresses: &[String],
+    addresses: &[Address],
     number: u64,
 ) -> Result<NumberedRequest, Vec<RequestError>> {
     let mut failures = Vec::new();
@@ -192,18 +207,14 @@ fn fetch_from_any(
 
 fn fetch_from(
     repository: &Repository,
-    address: &str,
+    address: &Address,
     number: u64,
 ) -> Result<NumberedRequest, RequestError> {
-    let has_worked = repository.default_remote_url()?.is_some_and(|last| last == address)
-        && repository.resolve(&TRUSTED_REF.parse()?)?.is_some();
-    repository.set_default_remote_url(address)?;
-    // A host that SSH knows may get the user's token. So a link must not make SSH ask to accept one.
-    if repository.environment().may_prompt && !is_web(address) && !has_worked {
-        match NumberedRequest::fetch(&repository.without_prompts(), number) {
-            Err(error) if is_git_error(&error, GitError::is_ssh_login_refused) => {}
-            result => return result,
-        }
+    let (Address::Web(url) | Address::SshOfUser(url) | Address::SshOfLink(url)) = address;
+    repository.set_default_remote_url(url)?;
+    // A host that SSH knows may get the user's token. So a link must not make SSH accept one.
+    if matches!(address, Address::SshOfLink(_)) {
+        return NumberedRequest::fetch(&repository.with_known_hosts_only()?, number);
     }
     NumberedRequest::fetch(repository, number)
 }
@@ -221,7 +232,7 @@ fn unreachable_error(url: &RequestUrl, failures: &[RequestError]) -> WorkflowErr
         .hint(if is_refused { about_agent } else { "" })
         .because_all(failures.iter().map(|failure| error_chain::to_line(failure)))
         .hint("give Git a login for this host, as `gh auth setup-git` does, or run this in a clone that you can push from")
-        .hint(format!("or name its SSH address: `git config --global url.ssh://git@HOST:PORT/.insteadOf {origin}/`"))
+        .hint(format!("or, if SSH does not know this host or needs another port, name its address: `git config --global url.ssh://git@HOST:PORT/.insteadOf {origin}/`"))
 }
 
 /// The repository's project. Of several, it is the one that has planned the pull request.

@@ -108,6 +108,12 @@ impl GitEnvironment {
         value.to_str().filter(|value| !value.is_empty())
     }
 
+    /// Replaces one of the user's variables.
+    pub(super) fn set_variable(&mut self, name: &str, value: &str) {
+        self.environment.retain(|(known, _)| known != name);
+        self.environment.push((name.into(), value.into()));
+    }
+
     /// The environment variables to pass to git, which may or may not use the terminal.
     pub(super) fn child_env(&self, has_terminal: bool) -> Vec<(OsString, OsString)> {
         let mut found = Vec::new();

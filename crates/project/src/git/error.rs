@@ -82,15 +82,15 @@ impl GitError {
         self.says("does not support --atomic")
     }
 
-    /// Whether SSH has accepted the host's key, and could not sign in.
+    /// Whether SSH could not sign in. A host can fake these words, so they only choose a hint.
     pub fn is_ssh_login_refused(&self) -> bool {
-        // A host that is not accepted yet can put any text into its reason for hanging up.
-        self.says("Permission denied (") && !self.says("Received disconnect")
+        self.says("Permission denied (")
     }
 
     /// Whether one of the clone and the remote uses SHA-1, and the other SHA-256.
     pub fn is_other_object_format(&self) -> bool {
-        self.says("mismatched algorithms")
+        // The words of version 2 of Git's protocol, and of version 0.
+        self.says("mismatched algorithms") || self.says("support this repository's object format")
     }
 
     /// The status with which an HTTP server refused a request.

@@ -114,13 +114,6 @@ impl Repository {
         Self { environment: surroundings, ..self.clone() }
     }
 
-    /// A handle that fails where Git or SSH would ask something.
-    #[must_use]
-    pub fn without_prompts(&self) -> Self {
-        let environment = GitEnvironment { may_prompt: false, ..self.environment.clone() };
-        Self { environment, ..self.clone() }
-    }
-
     /// The same repository, with another time limit for each run.
     #[must_use]
     pub fn with_timeout(mut self, timeout: std::time::Duration) -> Self {

@@ -1,13 +1,29 @@
-//! Asks Git and SSH how they reach a host, so that our own requests go the same way.
+//! Asks Git and SSH how they reach a host, so that our own requests and clones go the same way.
 //!
-//! Sources: git-config(1), under `http.*` and `core.sshCommand`; ssh(1), under `-G`.
+//! Sources: git-config(1), under `http.*`, `core.sshCommand` and `GIT_CONFIG_COUNT`; ssh(1), under `-G`;
+//! ssh_config(5), under `StrictHostKeyChecking`.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use super::run::GitCommand;
 use super::{GitEnvironment, GitError, Repository};
 use crate::subprocess::{self, Limits};
+
+/// How the names of the settings begin that say how a person reaches a host, and who makes their commits.
+const PERSONAL_SETTINGS: [&str; 10] = [
+    "core.sshcommand",
+    "ssh.",
+    "url.",
+    "http.",
+    "credential.",
+    "user.",
+    "author.",
+    "committer.",
+    "commit.gpgsign",
+    "gpg.",
+];
 
 /// Git's proxy and certificates for one address. The proxy may have a password in it.
 #[derive(Clone, Default)]
@@ -57,14 +73,11 @@ impl Repository {
     /// The host that Git's SSH connects to for a name in a remote's address, which may be an alias.
     /// `None` if that program does not say. Nothing is connected to.
     pub fn ssh_host_name(&self, alias: &str) -> Option<String> {
-        const SETTING: &str = "core.sshcommand";
         if alias.starts_with('-') {
             return None;
         }
         let environment = &self.environment;
-        let configured = self.config_values(&[SETTING]).ok()?.remove(SETTING);
-        let ssh = environment.variable("GIT_SSH_COMMAND").or(configured.as_deref());
-        let script = format!("{} -G \"$1\"", ssh.unwrap_or("\"${GIT_SSH:-ssh}\""));
+        let script = format!("{} -G \"$1\"", self.ssh_command().ok()?);
         let mut command = subprocess::command("/bin/sh", &environment.child_env(false));
         command.args(["-c", &script, "sh", alias]).current_dir(&self.folder);
         let interrupted = &*environment.interrupted;
@@ -72,5 +85,59 @@ impl Repository {
         let output = subprocess::run(&mut command, &[], limits).ok()?;
         let text = String::from_utf8_lossy(&output.stdout);
         text.lines().find_map(|line| line.strip_prefix("hostname ")).map(str::to_owned)
+    }
+
+    /// A handle whose SSH refuses a host that it does not know yet. It neither asks about that host
+    /// nor adds it to the known ones.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn with_known_hosts_only(&self) -> Result<Self, GitError> {
+        let command = with_strict_host_check(&self.ssh_command()?);
+        let mut repository = self.clone();
+        repository.environment.set_variable("GIT_SSH_COMMAND", &command);
+        Ok(repository)
+    }
+
+    /// The user's variables, and those that give another clone the login, identity and signing key of
+    /// this one. Its own settings, and those under `includeIf`, do not apply there.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn variables_for_other_clone(&self) -> Result<Vec<(OsString, OsString)>, GitError> {
+        const COUNT: &str = "GIT_CONFIG_COUNT";
+        let mut git = self.environment.clone();
+        let mut count: usize = git.variable(COUNT).and_then(|text| text.parse().ok()).unwrap_or(0);
+        for (name, value) in self.config_entries()? {
+            let is_personal = PERSONAL_SETTINGS.iter().any(|start| name.starts_with(start));
+            // The other clone reads the global settings too, and would send such a header twice.
+            if is_personal && !name.ends_with(".extraheader") {
+                git.set_variable(&format!("GIT_CONFIG_KEY_{count}"), &name);
+                git.set_variable(&format!("GIT_CONFIG_VALUE_{count}"), &value);
+                count += 1;
+            }
+        }
+        git.set_variable(COUNT, &count.to_string());
+        Ok(git.environment)
+    }
+
+    /// The shell command with which Git starts SSH.
+    fn ssh_command(&self) -> Result<String, GitError> {
+        const SETTING: &str = "core.sshcommand";
+        let configured = self.config_values(&[SETTING])?.remove(SETTING);
+        let command = self.environment.variable("GIT_SSH_COMMAND").or(configured.as_deref());
+        let program = self.environment.variable("GIT_SSH").map_or("ssh", |_| "\"$GIT_SSH\"");
+        Ok(command.unwrap_or(program).to_owned())
+    }
+}
+
+fn with_strict_host_check(command: &str) -> String {
+    const OPTION: &str = "-o StrictHostKeyChecking=yes";
+    match command.split_once(' ') {
+        // SSH takes the first value that it is given.
+        Some((program, options)) if Path::new(program).ends_with("ssh") => {
+            format!("{program} {OPTION} {options}")
+        }
+        _ => format!("{command} {OPTION}"),
     }
 }

@@ -114,6 +114,21 @@ fn a_commit_has_the_identity_and_the_signature_of_git_commit() {
 }
 
 #[test]
+fn another_clone_gets_the_personal_settings_and_no_others() {
+    let server = Server::new();
+    let folder = server.clone("one", &[]);
+    git(&folder, &["config", "user.email", "erin@shop.test"]);
+    git(&folder, &["config", "core.editor", "ed"]);
+    git(&folder, &["config", "http.extraHeader", "Team: shop"]);
+    let mut environment = server.git_environment();
+    let own = Repository::open(&folder, environment.clone()).unwrap();
+    environment.environment = own.variables_for_other_clone().unwrap();
+    let other = Repository::open(&server.clone("two", &[]), environment).unwrap();
+    let values = other.config_values(&["user.email", "core.editor", "http.extraheader"]).unwrap();
+    assert_eq!(Vec::from_iter(values.into_values()), ["erin@shop.test"]);
+}
+
+#[test]
 fn a_path_that_leads_out_of_a_tree_is_refused() {
     let server = Server::new();
     let repository = server.open_clone("one");
