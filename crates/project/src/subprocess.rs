@@ -95,6 +95,16 @@ pub fn share_terminal(command: &mut Command) {
     command.process_group(getpgrp().as_raw_nonzero().get());
 }
 
+/// The variable that makes `ssh-keygen` ask at the terminal, unless the user has chosen how it asks. If
+/// its input is a pipe and there is a display, it would start a dialog that may not be installed.
+pub(crate) fn ssh_prompt_variable(
+    environment: &[(OsString, OsString)],
+) -> Option<(&'static str, OsString)> {
+    const REQUIRE: &str = "SSH_ASKPASS_REQUIRE";
+    let has_chosen = environment.iter().any(|(name, _)| name == "SSH_ASKPASS" || name == REQUIRE);
+    (!has_chosen).then(|| (REQUIRE, "never".into()))
+}
+
 /// Runs a [`command`] with these parts as its input. An exit status other than 0 is no error here.
 pub fn run(command: &mut Command, input: &[&[u8]], limits: Limits<'_>) -> Result<Output, RunError> {
     let deadline = Deadline::after(limits.timeout);

@@ -54,6 +54,9 @@ fn sign_with_ssh_keygen(
             scratch.path().join("key.pub")
         }
     };
+    if session.can_prompt() {
+        security_key::prompt_at_terminal(key, &file, &mut environment);
+    }
     security_key::sign(statement, key, &file, &environment)
         .map_err(|error| WorkflowError::from_error(Code::Error, &error).hint(error.hint()))
 }

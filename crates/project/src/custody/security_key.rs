@@ -10,6 +10,8 @@ use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::sshsig::{self, NAMESPACE, SshsigError};
 use thiserror::Error;
 
+use crate::subprocess;
+
 /// Why a security key did not sign.
 #[derive(Debug, Error)]
 pub enum SecurityKeyError {
@@ -33,12 +35,33 @@ impl SecurityKeyError {
                 "Apple's OpenSSH cannot use security keys: run `brew install openssh`; then run this at a terminal, and touch the key when it blinks"
             }
             Self::Refused(_) => {
-                "run this at a terminal; plug a security key in, and touch it when it blinks"
+                "run this at a terminal; plug a security key in, and touch it when it blinks; to sign through the agent, give `--key` the `.pub` file"
             }
             Self::Signature(_) => {
                 "a key that was made with `no-touch-required` signs without a person; make one without it"
             }
         }
+    }
+}
+
+/// Whether `file` is the private half of a security key. With it, `ssh-keygen` asks for the touch and
+/// the PIN itself. An agent may be unable to.
+pub(super) fn is_handle(key: &PublicKey, file: &Path) -> bool {
+    key.is_security_key() && file.is_file() && file.extension().is_none_or(|end| end != "pub")
+}
+
+/// Changes the environment for [`sign`], so that `ssh-keygen` asks the person at the terminal.
+pub fn prompt_at_terminal(
+    key: &PublicKey,
+    file: &Path,
+    environment: &mut Vec<(OsString, OsString)>,
+) {
+    // `ssh-keygen` prefers an agent that has the key to the file.
+    if is_handle(key, file) {
+        environment.retain(|(name, _)| name != "SSH_AUTH_SOCK");
+    }
+    if let Some((name, value)) = subprocess::ssh_prompt_variable(environment) {
+        environment.push((name.into(), value));
     }
 }
 

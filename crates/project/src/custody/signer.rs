@@ -16,7 +16,7 @@ use super::agent::{Agent, AgentError};
 use super::env_key::{self, EnvKeyError};
 use super::key_file::{self, KeyFileError, SecretKey};
 use super::passphrase::PassphrasePrompt;
-use super::ssh_config;
+use super::{security_key, ssh_config};
 use crate::files::{self, FileError};
 
 /// Locations to search for keys.
@@ -313,9 +313,8 @@ fn search_folder(path: &Path, found: &mut KeySearch) -> Result<(), SignerError> 
 }
 
 fn add_candidate(found: &mut KeySearch, candidate: Candidate) {
-    // With its file, `ssh-keygen` asks for the touch and the PIN itself. An agent may be unable to.
-    let is_handle = candidate.public.is_security_key()
-        && matches!(&candidate.location, KeySpec::File(path) if path.is_file());
+    let is_handle = matches!(&candidate.location, KeySpec::File(path)
+        if security_key::is_handle(&candidate.public, path));
     match found.candidates.iter_mut().find(|known| known.public == candidate.public) {
         Some(known) if is_handle => *known = candidate,
         Some(_) => {}

@@ -191,7 +191,7 @@ impl Repository {
 
         call = call.argument("commit-tree");
         if signs {
-            call = call.argument("--gpg-sign").with_login();
+            call = call.argument("--gpg-sign").with_signing(&self.environment);
         }
         for parent in header.parents {
             call = call.argument("-p").argument(parent.as_str());

@@ -84,6 +84,14 @@ impl GitCommand {
         self
     }
 
+    /// Like [`Self::with_login`], for a command that may sign with `ssh-keygen`.
+    pub(super) fn with_signing(mut self, git: &GitEnvironment) -> Self {
+        if git.may_prompt {
+            self.variables.extend(subprocess::ssh_prompt_variable(&git.environment));
+        }
+        self.with_login()
+    }
+
     /// Sets the address of a new commit's author and committer.
     pub(super) fn with_address(mut self, address: &str) -> Self {
         for name in ["GIT_AUTHOR_EMAIL", "GIT_COMMITTER_EMAIL"] {

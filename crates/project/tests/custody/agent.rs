@@ -1,5 +1,6 @@
 //! A real `ssh-agent`, and untrustworthy sockets.
 
+use std::ffi::OsString;
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixListener;
@@ -11,6 +12,7 @@ use countersign_core::trust::envelope::{Envelope, SealError, seal};
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::sign::Sign as _;
 use countersign_project::custody::agent::{Agent, AgentError};
+use countersign_project::custody::security_key::prompt_at_terminal;
 use countersign_project::custody::signer::{KeySearchPaths, KeySpec, find_keys};
 use countersign_project::files::FileError;
 
@@ -144,7 +146,18 @@ fn a_security_key_is_found_in_the_agent_unless_it_has_a_file() {
     assert_eq!(location(), KeySpec::Agent(key.fingerprint()));
     assert_eq!(places.agent_with(&key), Some(socket.clone()));
     std::fs::write(&handle, "").unwrap();
-    assert_eq!(location(), KeySpec::File(handle));
+    assert_eq!(location(), KeySpec::File(handle.clone()));
+
+    // At a terminal, the handle signs without the agent. A dialog that the user has chosen stays.
+    let variables = |key: &PublicKey, file: &Path, given: &str| -> Vec<OsString> {
+        let mut environment = vec![(given.into(), "set".into())];
+        prompt_at_terminal(key, file, &mut environment);
+        environment.into_iter().map(|(name, _)| name).collect()
+    };
+    assert_eq!(variables(&key, &handle, "SSH_AUTH_SOCK"), ["SSH_ASKPASS_REQUIRE"]);
+    assert_eq!(variables(&key, &handle, "SSH_ASKPASS"), ["SSH_ASKPASS"]);
+    assert_eq!(variables(&key, &handle.with_extension("pub"), "SSH_AUTH_SOCK")[0], "SSH_AUTH_SOCK");
+    assert_eq!(variables(&public(1), &handle, "SSH_AUTH_SOCK")[0], "SSH_AUTH_SOCK");
 }
 
 #[test]
