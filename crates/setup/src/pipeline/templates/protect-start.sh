@@ -30,6 +30,7 @@ mark_start() {
   local mark=$tip
   ! git ls-remote --exit-code "$remote" @MARK@ >/dev/null || return 0
 #if !gitlab
+  affects "a workflow with 'on: create' runs once for each new branch countersign-*."
   # The push of the merge itself would start your workflows again.
   local sign=--no-gpg-sign
   [ "$(git config --bool commit.gpgsign)" != true ] || sign=--gpg-sign
