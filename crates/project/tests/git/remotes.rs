@@ -194,3 +194,17 @@ fn a_password_in_an_address_is_never_shown() {
     assert!(matches!(error, PushError::NotSent(_)), "{error:?}");
     assert!(!format!("{error:?}").contains("secret"), "{error:?}");
 }
+
+#[test]
+fn another_object_format_is_recognized_under_both_protocols() {
+    let (server, other) = (Server::new(), Server::with_object_format("sha256"));
+    let repository = server.open_clone("one");
+    repository.set_default_remote_url(&other.address()).unwrap();
+    let refspecs = ["+HEAD:refs/fetched".to_owned()];
+    for version in ["0", "2"] {
+        git(repository.folder(), &["config", "protocol.version", version]);
+        let remote = repository.default_remote().unwrap();
+        let error = repository.mirror_refs(&remote, &refspecs).unwrap_err();
+        assert!(error.is_other_object_format(), "{error}");
+    }
+}
