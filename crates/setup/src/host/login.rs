@@ -101,6 +101,9 @@ fn of_gh(host: &str, named_by: NamedBy, context: &Context) -> Option<Login> {
 fn of_glab(host: &str, named_by: NamedBy, context: &Context) -> Option<Login> {
     let glab = Tool::new("glab", Forge::Gitlab, host, context)
         .without(&GLAB_TOKENS)
+        // Its host would count instead of GITLAB_HOST.
+        .without(&["GITLAB_REPO"])
+        .with_variable("GLAB_COLOR", "never")
         .with_variable("GLAB_CHECK_UPDATE", "false");
     if let Some(token) = first_variable(&GLAB_TOKENS, context) {
         let meant = first_variable(&GLAB_HOSTS, context)
