@@ -31,7 +31,7 @@ pub(super) struct CiEvent {
     pub(super) merges_into: Option<String>,
     /// The pull request's web address.
     pub(super) url: Option<String>,
-    /// The pull request's number.
+    /// The pull request's number, if it belongs to the job's repository.
     pub(super) number: Option<u64>,
     /// The pull request's branch.
     pub(super) branch: Option<String>,
@@ -174,8 +174,12 @@ impl CiEvent {
         };
         let target = variable("CI_MERGE_REQUEST_TARGET_BRANCH_NAME").filter(|_| base.is_none());
         let pusher = variable("GITLAB_USER_LOGIN").filter(|_| of_request);
+        let upstream_project = variable("CI_MERGE_REQUEST_PROJECT_PATH")
+            .filter(|project| Some(project) != variable("CI_PROJECT_PATH").as_ref());
+        // In a fork, the same number is that of another merge request.
+        let number = variable("CI_MERGE_REQUEST_IID").filter(|_| upstream_project.is_none());
         Self {
-            number: variable("CI_MERGE_REQUEST_IID").and_then(|number| number.parse().ok()),
+            number: number.and_then(|number| number.parse().ok()),
             // `CI_COMMIT_BEFORE_SHA` is always zero in the pipeline of a merge request.
             sender: pusher.clone().map(|login| (login, Trigger::Push { before: None })),
             base,
@@ -187,8 +191,7 @@ impl CiEvent {
             branch: variable("CI_MERGE_REQUEST_SOURCE_BRANCH_NAME"),
             head: first(&["CI_MERGE_REQUEST_SOURCE_BRANCH_SHA", "CI_COMMIT_SHA"]),
             pusher,
-            upstream_project: variable("CI_MERGE_REQUEST_PROJECT_PATH")
-                .filter(|project| Some(project) != variable("CI_PROJECT_PATH").as_ref()),
+            upstream_project,
             is_fork: of_request && source != variable("CI_PROJECT_PATH"),
             ..Self::default()
         }

@@ -137,7 +137,7 @@ glab_sends_the_requests_unless_a_variable_has_a_token_for_that_host() {
   cat >"$ROOT/bin/glab" <<'END'
 #!/bin/sh
 case $* in "config get token"*) exec echo expired ;; config*) exit 1 ;; esac
-echo "$GITLAB_HOST ${GITLAB_TOKEN:-stored}" >>"$ROOT/calls"
+echo "${GITLAB_REPO:-$GITLAB_HOST} ${GITLAB_TOKEN:-stored} $GLAB_COLOR" >>"$ROOT/calls"
 printf 'HTTP/1.1 200 OK\r\n\r\n'
 case $* in
 */jobs\?*) echo '[{"id": 5, "name": "countersign", "status": "failed"}]' ;;
@@ -145,10 +145,10 @@ case $* in
 esac
 END
   chmod +x "$ROOT/bin/glab"
-  export GITLAB_TOKEN=mine
+  export GITLAB_TOKEN=mine GITLAB_REPO=git.example/other/shop GLAB_COLOR=always
   exits 0 countersign approve --pr 1 --digest "$digest"
   says "The check is running again"
-  same "$(sort -u "$ROOT/calls")" "${URL#https://} stored"
+  same "$(sort -u "$ROOT/calls")" "${URL#https://} stored never"
   GITLAB_URI=$URL exits 0 countersign approve --pr 1 --digest "$digest"
   says "answers 404"
 }
@@ -226,6 +226,12 @@ a_comment_has_only_the_change_of_its_request_and_of_its_newest_commit() {
   exits 0 countersign diff
   says "ConfigMap shop/a"
   lacks shop/b
+  # Nor is the merge request of that number the same.
+  CI_MERGE_REQUEST_SOURCE_BRANCH_SHA=$(tip other) exits 0 countersign ci comment
+  lacks "an older commit"
+  exits 0 countersign ci comment
+  exits 0 gitlab /merge_requests/1/notes
+  says "ConfigMap shop/a"
 }
 
 # logged TYPE LOGIN BEFORE AFTER: GitHub's log of the branch `one` gets an entry.

@@ -1,4 +1,5 @@
-//! Asks GitHub or Gitea who has pushed to a pull request. GitLab tells a job no such log.
+//! Asks GitHub or Gitea who has pushed to a pull request. GitLab is not asked: a job's own token cannot
+//! read its events.
 //!
 //! Sources: GitHub's OpenAPI description, "List repository activities"; `services/pull/comment.go` and
 //! `pull.go` of Gitea 1.25. Gitea's activity feed would not do: a job's token sees none of a private
