@@ -40,7 +40,7 @@ impl OutcomeComment<'_> {
             && self.is_news()
             && let Ok(commit) = self.outcome.commit.parse()
         {
-            numbers = api.merged_requests_of(&commit).unwrap_or_default();
+            numbers = api.requests_merged_as(&commit);
         }
         let masker = masker::for_context(session);
         for number in numbers {

@@ -1,6 +1,7 @@
 //! What jobs ask of a forge about pull requests, and tell it.
 //!
-//! Sources: GitHub's OpenAPI description; `lib/api/notes.rb` and `commits.rb` of GitLab.
+//! Sources: GitHub's OpenAPI description; `lib/api/notes.rb` and `commits.rb` of GitLab;
+//! `routers/api/v1/repo/commits.go` of Gitea.
 
 use std::collections::BTreeSet;
 
@@ -94,7 +95,17 @@ impl Api {
         Ok(items(&comments).filter(is_own).filter_map(|comment| at(comment, "/id").as_u64()).max())
     }
 
-    /// The numbers of the merged pull requests that brought a commit; none for a direct push.
+    /// The numbers of the pull requests whose merge ends in this commit, if the forge says.
+    pub fn requests_merged_as(&self, commit: &ObjectId) -> BTreeSet<u64> {
+        if self.forge != Forge::Gitea {
+            return self.merged_requests_of(commit).unwrap_or_default();
+        }
+        let request = self.get_existing(&format!("/commits/{commit}/pull")).unwrap_or_default();
+        at(&request, "/number").as_u64().into_iter().collect()
+    }
+
+    /// The numbers of the merged pull requests that brought a commit, which tell what was rebased
+    /// together; none for a direct push.
     ///
     /// # Errors
     /// [`ApiError`].
@@ -102,7 +113,7 @@ impl Api {
         let (list, number) = match self.forge {
             Forge::Github => ("pulls", "/number"),
             Forge::Gitlab => ("merge_requests", "/iid"),
-            // The set-up allows only merges that make one commit, so nobody needs to know.
+            // The set-up allows only merges that make one commit.
             Forge::Gitea => return Ok(BTreeSet::new()),
         };
         let commits = if self.forge == Forge::Gitlab { "/repository/commits" } else { "/commits" };

@@ -84,7 +84,7 @@ printf %s "$address" | secret "$applier" COUNTERSIGN_REPOSITORY
 # The token of a job cannot comment in another repository.
 [ -z "${COUNTERSIGN_API_TOKEN:-}" ] || printf %s "$COUNTERSIGN_API_TOKEN" | secret "$applier" COUNTERSIGN_API_TOKEN
 api GET "repos/$applier/actions/secrets?limit=50" | jq --exit-status 'any(.name == "COUNTERSIGN_API_TOKEN")' >/dev/null ||
-  echo "For a comment with the outcome of each merge, give $applier the secret COUNTERSIGN_API_TOKEN: a token that reads its user and writes issues."
+  echo "For a comment with the outcome of each merge, give $applier the secret COUNTERSIGN_API_TOKEN: a token with the scopes read:user, read:repository and write:issue."
 for repository in "$project" "$applier"; do
   [ ! -f "$keys/ci-planner" ] || line <"$keys/ci-planner" | secret "$repository" COUNTERSIGN_PLANNER_KEY
 #if masking
