@@ -43,7 +43,8 @@ jobs:
   # Plans root modules and stacks again that the job above has found stale. Their code is signed and merged.
   follow-up:
     needs: merged
-    if: always() && needs.merged.result == 'failure'
+    # Also after a success: this run may have cancelled the job of the run before, while that waited for a runner.
+    if: always()
     @RUNNER@
     permissions:
       contents: read
