@@ -62,12 +62,15 @@ pub(crate) fn start_check(
     context: Arc<Context>,
 ) -> Result<Option<String>, WorkflowError> {
     let Some(to_check) = &outcome.to_check else { return Ok(None) };
+    // Whoever has signed before, or only withdraws a rejection, signs nothing and needs the job too.
+    let is_only_review = !outcome.signed.is_empty()
+        && outcome.signed.iter().all(|signed| signed.purpose == Purpose::Review);
     let next = if to_check.request.merged_onto.is_none() {
         match rerun_check(to_check, address, context)? {
             Rerun::Started => "The check is running again.".to_owned(),
             Rerun::NoHost => "Run the check again, so that it sees your decision.".to_owned(),
         }
-    } else if outcome.signed.iter().all(|signed| signed.purpose == Purpose::Review) {
+    } else if is_only_review {
         "The job of the next merge records your signature.".to_owned()
     } else {
         start_merged_job(to_check, address, context)?

@@ -36,7 +36,7 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
     let host = Api::of_job(session.context()).map(ask_host);
     let finder = LandingFinder { tree: &tree, host, now: session.context().now() };
     if let Some(name) = &args.retry {
-        if let Err(error) = remove_retry_refs(name, tree.repository()) {
+        if let Err(error) = take_retry_refs(tree.repository(), |commit| commit.as_str() == name) {
             session.warn(&format!("This merge may be tried once more: {}", error.message()));
         }
         return try_merge(&finder.named(name, &tip)?, &tree, args, session);
@@ -48,16 +48,21 @@ pub(super) fn run(args: &MergedArgs, session: &mut Session<'_, '_>) -> Result<Co
     }
 }
 
-/// Deletes the refs that have asked for this retry. That comes first, so that a job which fails is not
-/// started again and again.
-fn remove_retry_refs(commit: &str, repository: &Repository) -> Result<(), WorkflowError> {
+/// Deletes the refs that ask for the retry of a wanted commit, and returns those commits. That comes
+/// before the retry, so that a job which fails is not started again and again.
+fn take_retry_refs(
+    repository: &Repository,
+    is_wanted: impl Fn(&ObjectId) -> bool,
+) -> Result<Vec<ObjectId>, WorkflowError> {
     let remote = repository.default_remote()?;
-    for (name, value) in repository.remote_refs(&remote, &[&format!("{RETRY_REFS}/*")])?.refs {
-        if name.starts_with(RETRY_REFS) && value.as_str() == commit {
-            repository.delete_remote_ref(&remote, &name.parse()?, &value)?;
+    let mut commits = Vec::new();
+    for (name, commit) in repository.remote_refs(&remote, &[&format!("{RETRY_REFS}/*")])?.refs {
+        if name.starts_with(RETRY_REFS) && is_wanted(&commit) {
+            repository.delete_remote_ref(&remote, &name.parse()?, &commit)?;
+            commits.push(commit);
         }
     }
-    Ok(())
+    Ok(commits)
 }
 
 fn try_merge(
@@ -112,8 +117,12 @@ impl Job<'_> {
             }
             merges.push(self.finder.named(self.tip.as_str(), &self.tip)?);
         }
+        let retries = self.find_retries(&merges).unwrap_or_else(|error| {
+            failures.push(error.because("so no merge that was signed afterwards is tried again"));
+            Vec::new()
+        });
 
-        for merge in &merges {
+        for merge in retries.iter().chain(&merges) {
             let result = try_merge(merge, self.tree, self.args, session);
             if session.is_interrupted() {
                 let message = "interrupted; the next job goes on from this merge";
@@ -163,6 +172,24 @@ impl Job<'_> {
         };
         let merges = start.map(|start| self.finder.between(&start, end)).transpose()?;
         Ok((Some(mark), merges.unwrap_or_default()))
+    }
+
+    /// The merges that refs ask to try again, apart from the `waiting` ones.
+    fn find_retries(&self, waiting: &[Landing]) -> Result<Vec<Landing>, WorkflowError> {
+        // A published repository takes no orders from the first one.
+        if self.applier.mark.is_none() {
+            return Ok(Vec::new());
+        }
+        let repository = self.tree.repository();
+        // The job of an older commit leaves the ref of a newer merge to a later job.
+        let commits = take_retry_refs(repository, |commit| {
+            repository.is_ancestor(commit, &self.tip).unwrap_or(false)
+        })?;
+        commits
+            .iter()
+            .filter(|commit| waiting.iter().all(|merge| merge.last != **commit))
+            .map(|commit| self.finder.named(commit.as_str(), &self.tip))
+            .collect()
     }
 
     fn has_pipeline(&self, commit: &ObjectId) -> Result<bool, WorkflowError> {

@@ -258,6 +258,43 @@ the_authors_of_all_that_a_follow_up_carries_cannot_sign_it() {
   exits 1 approve alice both 2
 }
 
+retry_refs() { remote for-each-ref --format='%(objectname)' refs/countersign-retry; }
+# MERGE becomes a merge that waits until alice takes her rejection back.
+merge_rejected() {
+  change carol one a 2
+  sign one
+  reject alice 1
+  squash one
+  MERGE=$(tip main)
+}
+
+a_signature_after_the_merge_asks_the_applier_of_gitea_by_a_ref() {
+  team gitea
+  merge_rejected
+  exits 12 merged
+  exits 0 approve alice one 1
+  says "starts within five minutes"
+  same "$(retry_refs)" "$MERGE"
+}
+
+a_signature_after_the_merge_retries_the_newest_job_of_gitlab() {
+  serve_gitlab
+  team gitlab
+  newest_job() (runner && GITLAB_CI=true CI_COMMIT_BEFORE_SHA=$(git rev-parse HEAD^) COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier countersign ci merged)
+  merge_rejected
+  exits 12 newest_job
+  (as alice && branch main && push)
+  exits 0 approve alice one 1
+  says "The next job" "may merge into" "has no pipeline"
+  facts "{\"with_job\": \"$(tip main)\"}"
+  exits 0 approve alice one 1
+  says "is running again"
+  grep -x "POST /jobs/7/retry" "$ROOT/writes"
+  exits 0 newest_job
+  says "Merge $MERGE" "Applied plans/pr-1-one"
+  same "$(retry_refs)" ""
+}
+
 a_template_is_applied_only_as_the_source_of_a_stack() {
   serve aws.py
   export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test AWS_EC2_METADATA_DISABLED=true

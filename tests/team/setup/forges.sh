@@ -109,6 +109,13 @@ a_team_works_on_a_real_gitea() {
   exits 0 gitea work watch
   same "$(gitea api alice-dev GET repos/team/shop-applier/actions/runs | jq '[.body.workflow_runs[] | select(.path | startswith("merged"))] | length')" 1
   git pull -q
+  # As `approve` does after a merge.
+  git push -q origin "HEAD:refs/countersign-retry/$(tip main)"
+  dispatch shop-applier watch.yml
+  exits 0 gitea work watch
+  exits 0 gitea work merged
+  says "applied already"
+  same "$(git ls-remote origin 'refs/countersign-retry/*')" ""
   countersign audit -o json >"$ROOT/audit"
   same "$(jq -c '.rows[] | select(.kind == "approved") | [.requester, .approvers, .result]' "$ROOT/audit")" '["carol",["alice"],"applied"]'
   dispatch shop-applier drift.yml
@@ -152,6 +159,7 @@ gitea_plans_a_root_module_with_a_key_that_only_reads() {
   same "$(gitea api alice-dev GET repos/team/shop/keys | jq -c '[.body[] | [.title, .read_only]] | sort')" '[["countersign",false],["countersign-read",true]]'
   jobs=.gitea/countersign/applier
   same "$(grep -l LEDGER_KEY "$jobs"/* | xargs)" "$jobs/merged.yml $jobs/modules.yml"
+  grep -x '    if: always()' "$jobs/merged.yml"
   same "$(sed '/name: Push the plans/,$d' "$jobs/modules.yml" | grep -c LEDGER_KEY)" 0
   branch one
   echo 'resource "terraform_data" "web" {}' >infra/main.tf
@@ -206,6 +214,24 @@ gitea_names_the_pushers_that_no_job_has_seen() {
   exits 1 gitea work request
   says "No job has recorded who pushed"
   same "$(pushers)" ""
+}
+
+gitea_names_the_pull_request_of_a_merge_without_records() {
+  serve_gitea
+  countersign -q init
+  enrol
+  set_up -q gitea
+  push
+  change carol one a 2
+  same "$(status carol-dev POST repos/team/shop/pulls '{"head": "one", "base": "main", "title": "One"}')" 201
+  exits 0 try_merge carol-dev false 1
+  says '"status": 200'
+  git pull -q
+  token=$(gitea api bot-dev POST users/bot-dev/tokens '{"name": "comments", "scopes": ["read:user", "read:repository", "write:issue"]}' | jq -r .body.sha1)
+  export GITHUB_SERVER_URL=$URL GITHUB_API_URL=$URL/api/v1 GITHUB_REPOSITORY=team/shop-applier COUNTERSIGN_PROJECT=team/shop
+  COUNTERSIGN_API_TOKEN=$token COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 11 countersign ci merged --base HEAD^
+  exits 0 gitea api carol-dev GET repos/team/shop/issues/1/comments
+  says "Not everything is applied"
 }
 
 github_request() {

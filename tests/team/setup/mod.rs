@@ -111,6 +111,8 @@ scripts! {
         a_follow_up_has_the_author_of_a_direct_push_that_it_carries,
         apply_refuses_a_follow_up_whose_merge_is_reverted,
         the_authors_of_all_that_a_follow_up_carries_cannot_sign_it,
+        a_signature_after_the_merge_asks_the_applier_of_gitea_by_a_ref,
+        a_signature_after_the_merge_retries_the_newest_job_of_gitlab,
         a_template_is_applied_only_as_the_source_of_a_stack,
         init_finds_the_backend_that_terragrunt_generates,
     ]
@@ -118,6 +120,7 @@ scripts! {
         a_team_works_on_a_real_gitea,
         gitea_plans_a_root_module_with_a_key_that_only_reads,
         gitea_names_the_pushers_that_no_job_has_seen,
+        gitea_names_the_pull_request_of_a_merge_without_records,
         the_workflows_of_github_run,
         github_applies_waiting_merges_one_by_one,
         a_comment_needs_no_project_and_no_secret,

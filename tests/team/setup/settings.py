@@ -40,6 +40,8 @@ FACTS = {
     "can_rerun": True,
     # GitLab: who has caused the newest pipeline.
     "pusher": None,
+    # GitLab: the only commit whose pipeline has the job `merged`.
+    "with_job": None,
     # GitHub: the pushes to each ref, newest first.
     "activity": {},
     # For each commit of a merged pull request, its number.
@@ -211,6 +213,10 @@ def gitlab(method, path, query, body):
             LISTS.setdefault("groups", [{"key": "countersign", "process_mode": "unordered"}])
             return collection("groups", method, name, body, "key")
         # lib/api/ci/pipelines.rb, app/finders/ci/pipelines_finder.rb
+        case ["pipelines"], "GET" if "sha" in query:
+            return [{"id": 3}] if query["sha"] == FACTS["with_job"] else []
+        case ["pipelines", "3", "jobs"], "GET":
+            return [{"id": 7, "name": "countersign merged"}]
         case ["pipelines"], "GET":
             of_request = {"id": 1, "source": "merge_request_event", "status": "success" if FACTS["passed"] else "failed"}
             return matching([{"id": 2, "source": "push", "status": "success"}, of_request], query, "source", "status")
@@ -221,7 +227,7 @@ def gitlab(method, path, query, body):
         case ["merge_requests", _], "GET":
             return {"head_pipeline": {"id": 1}} | FACTS["pull"]
         # lib/api/ci/jobs.rb
-        case ["jobs", "5", "retry"], "POST":
+        case ["jobs", "5" | "7", "retry"], "POST":
             return {"id": 6}
         # doc/api/merge_request_approvals.md: only the paid editions have these.
         case ["approval_rules", *key], _ if not FACTS["free"]:

@@ -1,6 +1,7 @@
 //! Starts the job `merged` of a merge again, and posts its outcome.
 //!
-//! Sources: GitHub, "Create a workflow dispatch event"; `lib/api/ci/pipelines.rb` and `jobs.rb` of GitLab.
+//! Sources: GitHub, "Create a workflow dispatch event"; `lib/api/ci/pipelines.rb`, `lib/api/ci/jobs.rb`,
+//! `app/policies/ci/build_policy.rb` and `app/models/concerns/ci/deployable.rb` of GitLab.
 
 use std::sync::Arc;
 
@@ -17,12 +18,14 @@ use super::http::Method;
 use super::login::NamedBy;
 use super::rerun::is_known_host;
 use super::{Api, ApiError, at, encode, items};
-use crate::pipeline::{Forge, RETRY_REFS, find_committed};
+use crate::pipeline::{Forge, GITLAB_FILE, RETRY_REFS, find_committed};
 
 /// Begins the comment with the outcome of a merge, so that the next run finds it.
 pub const OUTCOME_MARK: &str = "<!-- countersign merged -->";
 /// The name of the job on GitLab.
 const GITLAB_JOB: &str = "countersign merged";
+/// What to do on GitLab once a ref asks for the retry.
+const RETRY_NEWEST: &str = "The next job `merged` applies the change. To have that now, somebody who may merge into the protected branch retries the newest such job once it has ended.";
 
 /// Starts the job of a merged pull request with the user's login, and returns a sentence that says so,
 /// or how to do that by hand. `address` is the repository's web address, if the user gave it.
@@ -35,24 +38,29 @@ pub fn start_merged_job(
     context: Arc<Context>,
 ) -> Result<String, WorkflowError> {
     let repository = tree.repository();
-    let by_hand = format!("To apply the change, run the job `merged` of {} again.", request.head);
-    let Some(forge) = find_committed(repository, tip) else { return Ok(by_hand) };
-    if forge == Forge::Gitea {
-        if !is_watched(tree, tip)? {
-            return Ok(by_hand);
-        }
+    let forge = find_committed(repository, tip);
+    let by_hand = how_to_retry(forge, &request.head);
+    let Some(forge) = forge else { return Ok(by_hand) };
+    let is_asked_by_ref = takes_retry_refs(forge, tree, tip)?;
+    if is_asked_by_ref {
         let name = format!("{RETRY_REFS}/{}", request.head).parse()?;
         let update = RefUpdate { name, expected: None, new: request.head.clone() };
-        return Ok(match repository.update_remote_ref(&repository.default_remote()?, update) {
+        match repository.update_remote_ref(&repository.default_remote()?, update) {
             // A ref that is there already asks for the same job.
-            Ok(()) | Err(UpdateError::Moved) => {
-                "The job `merged` starts within five minutes.".to_owned()
-            }
+            Ok(()) | Err(UpdateError::Moved) => {}
             Err(UpdateError::Contended(why) | UpdateError::Failed(why)) => {
-                format!("{by_hand} It could not be started from here: {}.", Untrusted::value(why))
+                let why = Untrusted::value(why);
+                return Ok(format!("{by_hand} It could not be started from here: {why}."));
             }
-        });
+        }
     }
+    if forge == Forge::Gitea {
+        let soon = "The job `merged` starts within five minutes.";
+        return Ok(if is_asked_by_ref { soon.to_owned() } else { by_hand });
+    }
+    // On GitLab a merge may have no job, or one that a later deployment has outdated.
+    let (commit, by_hand) =
+        if is_asked_by_ref { (tip, RETRY_NEWEST.to_owned()) } else { (&request.head, by_hand) };
 
     let is_known = address.as_ref().is_none_or(|typed| is_known_host(typed, repository, &context));
     let remote = repository.address(&repository.default_remote()?)?;
@@ -66,7 +74,7 @@ pub fn start_merged_job(
     let branch = protected_name(tree)?;
     let started = Api::at_address(forge, &address, named_by, context).and_then(|api| {
         let applier = published.map(|path| api.of_repository(&path)).unwrap_or(api);
-        applier.start_job_of(&request.head, &branch)
+        applier.start_job_of(commit, &branch)
     });
     Ok(match started {
         Ok(()) => "The job `merged` is running again.".to_owned(),
@@ -74,11 +82,29 @@ pub fn start_merged_job(
     })
 }
 
-/// Whether the workflows of `tip` look for refs that ask for a retry. Those of earlier releases do not.
-fn is_watched(tree: &WorkTree, tip: &ObjectId) -> Result<bool, WorkflowError> {
-    for directory in [".gitea", ".forgejo"] {
-        let path = format!("{directory}/countersign/applier/watch.yml");
-        if let Some(workflow) = tree.repository().file(tip, &path, 1 << 20)? {
+/// How a person runs the job of this merge again.
+fn how_to_retry(forge: Option<Forge>, merge: &ObjectId) -> String {
+    let step = format!("To apply the change, run the job `merged` of {merge} again.");
+    if forge != Some(Forge::Gitlab) {
+        return step;
+    }
+    format!(
+        "{step} That takes somebody who may merge into its branch, and after a later merge it may need the setting “Prevent outdated deployment jobs” turned off."
+    )
+}
+
+/// Whether the workflows of `tip` look for refs that ask for a retry. Those of earlier releases do not,
+/// and neither does the job of a published project.
+fn takes_retry_refs(forge: Forge, tree: &WorkTree, tip: &ObjectId) -> Result<bool, WorkflowError> {
+    let paths: &[&str] = match forge {
+        Forge::Github => &[],
+        Forge::Gitlab => &[GITLAB_FILE],
+        Forge::Gitea => {
+            &[".gitea/countersign/applier/watch.yml", ".forgejo/countersign/applier/watch.yml"]
+        }
+    };
+    for path in paths {
+        if let Some(workflow) = tree.repository().file(tip, path, 1 << 20)? {
             return Ok(String::from_utf8_lossy(&workflow).contains(RETRY_REFS));
         }
     }
@@ -118,14 +144,14 @@ impl Api {
         Some(format!("{}/{path}/{list}/{number}", self.server.trim_end_matches('/')))
     }
 
-    fn start_job_of(&self, merge: &ObjectId, branch: &str) -> Result<(), ApiError> {
+    fn start_job_of(&self, commit: &ObjectId, branch: &str) -> Result<(), ApiError> {
         if self.forge != Forge::Gitlab {
-            let run = json!({"ref": branch, "inputs": {"commit": merge.as_str()}});
+            let run = json!({"ref": branch, "inputs": {"commit": commit.as_str()}});
             let path = "/actions/workflows/countersign-merged.yml/dispatches";
             return self.write(Method::Post(&run), path);
         }
-        let missing = || ApiError::NoAnswer("its merge has no pipeline with that job".to_owned());
-        let query = format!("/pipelines?sha={merge}&ref={}&source=push", encode(branch));
+        let missing = || ApiError::NoAnswer(format!("{commit} has no pipeline with that job"));
+        let query = format!("/pipelines?sha={commit}&ref={}&source=push", encode(branch));
         let pipeline = at(&self.get_newest(&query)?, "/0/id").as_u64().ok_or_else(missing)?;
         let jobs = self.get_existing(&format!("/pipelines/{pipeline}/jobs?per_page=100"))?;
         let job = items(&jobs).find(|job| at(job, "/name") == GITLAB_JOB);

@@ -36,6 +36,6 @@ pub(crate) use sign_in::{GITLAB_READ_AUDIENCE, chart_secret, has_roles, words_of
 pub(crate) const PLANNER_NAME: &str = "ci-planner";
 pub(crate) const APPLIER_NAME: &str = "ci-applier";
 
-/// On Gitea, a ref below this asks the applier's repository to try its merge again. Approvers cannot
-/// start workflows there.
+/// A ref below this asks the applier to try its merge again. On Gitea approvers cannot start the
+/// applier's workflows, and on GitLab they cannot name a merge to a job.
 pub const RETRY_REFS: &str = "refs/countersign-retry";

@@ -64,7 +64,7 @@ countersign:
     expose_as: what the request changes
 
 #if !published
-# It also applies earlier merges whose pipelines were cancelled or skipped.
+# It also applies earlier merges whose pipelines were cancelled or skipped, and those that @RETRY_REFS@/* name.
 #end
 countersign merged:
   extends: .countersign
