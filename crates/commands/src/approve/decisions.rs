@@ -27,9 +27,11 @@ pub struct ListedDecision {
     /// Whether it counts, and why not.
     pub state: DecisionState,
     signed_at: Option<Instant>,
+    /// Whether it is an approval that has ended for some plans, and still counts for others.
+    is_partial: bool,
 }
 
-/// What has become of a decision. If the plans of a pull request differ in that, the first state holds.
+/// What has become of a decision. Of two that were signed at once, the one with the first state is listed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DecisionState {
     /// It counts.
@@ -46,7 +48,7 @@ pub enum DecisionState {
     Removed,
     /// The key of a rejection is revoked, or trust.json lacks it.
     KeyRevoked,
-    /// The gate refuses it, as when it has expired. This says why.
+    /// The gate refuses it, as when it has expired, or would refuse it. This says why.
     Invalid(String),
 }
 
@@ -58,16 +60,29 @@ impl ListedDecision {
             reason: statement.reason.trim().to_owned(),
             state,
             signed_at: Some(statement.approved_at),
+            is_partial: false,
         }
     }
 
     fn anonymous(decision: Decision, state: DecisionState) -> Self {
-        Self { person: None, decision, reason: String::new(), state, signed_at: None }
+        Self {
+            person: None,
+            decision,
+            reason: String::new(),
+            state,
+            signed_at: None,
+            is_partial: false,
+        }
     }
 
     /// Whether it is an approval that helps the pull request to pass.
     pub fn is_valid_approval(&self) -> bool {
         self.decision == Decision::Approve && self.state <= DecisionState::Emergency
+    }
+
+    /// Whether it was edited away, deleted or refused, and not just replaced or never asked for.
+    fn has_ended(&self) -> bool {
+        self.state > DecisionState::NotEligible
     }
 
     /// Whether it is a rejection that is no veto, and that signers have to confirm having seen.
@@ -79,6 +94,9 @@ impl ListedDecision {
     pub fn summary(&self) -> String {
         let person = self.person.as_ref().map_or("an unknown signer", Label::as_str);
         let (done, subject) = match self.decision {
+            Decision::Approve if self.is_partial => {
+                ("Approved", format!("Part of the approval by {person}"))
+            }
             Decision::Approve => ("Approved", format!("The approval by {person}")),
             Decision::Reject => ("Rejected", format!("The rejection by {person}")),
         };
@@ -133,19 +151,19 @@ pub(super) fn list(
         });
     }
     for checks in &facts.plans {
-        all.extend(checks.approvals().iter().map(|file| of_plan(file, checks, facts)));
-        if let Some(Basis::Emergency(emergency)) = checks.basis() {
-            let own = checks.spendable().filter(|approval| approval.principal == emergency.signer);
-            all.extend(own.last().map(|own| ListedDecision::new(own, DecisionState::Emergency)));
-        }
+        all.extend(list_for_plan(checks, facts));
     }
     // The newest come first, so only a person's latest approval is compared.
     for decision in earlier.all() {
         let listed = ListedDecision::new(&decision.statement, DecisionState::Removed);
         // A file may only have moved, from the ref to the branch.
         let is_current = facts.plans.iter().any(|checks| decision.is_about(checks));
+        // An approval of one plan does not make up for that of another.
+        let is_missed =
+            listed.decision == Decision::Approve && decision.is_renewed(facts) == Some(false);
         let is_replaced = all.iter().any(|other| {
             is_same_entry(other, &listed)
+                && (other.has_ended() || !is_missed)
                 && (is_current
                     || other.signed_at > listed.signed_at
                     || other.state <= DecisionState::Removed)
@@ -156,6 +174,28 @@ pub(super) fn list(
         }
     }
 
+    let mut entries = without_replaced(all.clone());
+    for approval in entries.iter_mut().filter(|entry| entry.is_valid_approval()) {
+        let ended = all.iter().find(|other| is_same_entry(other, approval) && other.has_ended());
+        if let Some(ended) = ended {
+            *approval = ListedDecision { is_partial: true, ..ended.clone() };
+        }
+    }
+    entries
+}
+
+fn list_for_plan(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Vec<ListedDecision> {
+    let mut all =
+        Vec::from_iter(checks.approvals().iter().map(|file| of_plan(file, checks, facts)));
+    if let Some(Basis::Emergency(emergency)) = checks.basis() {
+        let own = checks.spendable().filter(|approval| approval.principal == emergency.signer);
+        all.extend(own.last().map(|own| ListedDecision::new(own, DecisionState::Emergency)));
+    }
+    without_replaced(all)
+}
+
+/// Sorts decisions, and keeps one for each entry: one that counts, or else the newest.
+fn without_replaced(mut all: Vec<ListedDecision>) -> Vec<ListedDecision> {
     // Anybody can add files, so what nobody has signed must not push the rest out of a comment.
     all.sort_by_cached_key(|listed| {
         let is_void = listed.state > DecisionState::Emergency;
@@ -239,8 +279,10 @@ fn state_of_earlier(
     if facts.plans.iter().any(|checks| decision.is_about(checks)) {
         return DecisionState::Removed;
     }
-    let signed = earlier.signed_edits(decision, facts.trusted);
-    let differences = signed.map(|signed| Edits::of_checks(&facts.plans).compare_with(&signed));
-    let subjects = differences.and_then(|differences| differences.subjects());
+    let Some(signed) = earlier.signed_edits(decision, facts) else {
+        let why = "it is about other plans, of this or another pull request";
+        return DecisionState::Invalid(why.to_owned());
+    };
+    let subjects = Edits::of_checks(&facts.plans).compare_with(&signed).subjects();
     DecisionState::Edited(subjects.unwrap_or_else(|| "the plans".to_owned()))
 }

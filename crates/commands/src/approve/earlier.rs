@@ -1,21 +1,25 @@
 //! Finds the decisions that only the history of a pull request has, and the documents that they sign.
 //!
 //! Anybody with push access can write that history. So it only informs, signatures are verified, a document
-//! is taken only by the digest that a signature names, and a history that cannot be read is empty.
+//! is taken only by the digest that a signature names, and a history that cannot be read is empty. No
+//! signature names a pull request, so the name in the signed document has to show whose it is.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use countersign_change::request::{Records, RequestError, RequestRef, WorkTree, split_plan_path};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::{Approval, Decision};
-use countersign_gate::OfflineChecks;
+use countersign_core::instant::Instant;
 use countersign_gate::approval::{authenticate, read_for_audit};
+use countersign_gate::{CheckedApproval, OfflineChecks};
 use countersign_plan::Plan;
 use countersign_project::git::{Commit, Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_verify::beside::{REQUESTS, request_subject};
 use countersign_verify::records::{PLANS, crlf_to_lf};
 
+use super::briefing::RequestFacts;
 use super::comparison::Edits;
 
 /// Each of these commits takes two runs of Git.
@@ -42,18 +46,45 @@ impl EarlierDecision {
         checks.plan().digest() == self.subject
             || checks.change().is_some_and(|change| change.digest() == self.subject)
     }
+
+    /// Whether its signer has decided the same about the current version of its plan. `None` if the pull
+    /// request has no plan of that name.
+    pub(super) fn is_renewed(&self, facts: &RequestFacts<'_>) -> Option<bool> {
+        let (_, name) = self.place.as_ref()?;
+        let current = facts.plans.iter().find(|checks| name_of(checks.plan()) == name.as_str())?;
+        let Approval { principal, decision, .. } = &self.statement;
+        let has_decided = decided_at(current, principal, *decision).is_some();
+        Some(has_decided || current.is_emergency_signer(principal))
+    }
+}
+
+/// When a person has last decided so about a current plan, whether or not that counts.
+pub(super) fn decided_at(
+    checks: &OfflineChecks,
+    person: &Label,
+    decision: Decision,
+) -> Option<Instant> {
+    let statements = checks.approvals().iter().filter_map(CheckedApproval::statement);
+    let own = statements.filter(|said| (&said.principal, said.decision) == (person, decision));
+    own.map(|said| said.approved_at).max()
+}
+
+fn name_of(plan: &Plan) -> &str {
+    plan.document().proposal.name.as_str()
 }
 
 /// The earlier decisions of one pull request, the newest first.
 pub(crate) struct EarlierDecisions<'t> {
     tree: &'t WorkTree,
     decisions: Vec<EarlierDecision>,
+    /// What the names of its plans begin with, if they have its number.
+    plan_prefix: Option<String>,
 }
 
 impl<'t> EarlierDecisions<'t> {
     /// For what has no history of its own, such as an entry of a merge queue.
     pub(crate) fn none(tree: &'t WorkTree) -> Self {
-        Self { tree, decisions: Vec::new() }
+        Self { tree, decisions: Vec::new(), plan_prefix: None }
     }
 
     /// Reads the history of a pull request's ref.
@@ -62,7 +93,8 @@ impl<'t> EarlierDecisions<'t> {
         let all = tree.repository().commits(tip).unwrap_or_default();
         let commits = Commit::first_parents(&all, tip);
         let subject = request_subject(&trusted.config.name, beside.id.as_str());
-        Self { tree, decisions: find(tree, &commits, Some(subject), trusted).unwrap_or_default() }
+        let decisions = find(tree, &commits, Some(subject), trusted).unwrap_or_default();
+        Self { tree, decisions, plan_prefix: beside.id.plan_prefix() }
     }
 
     /// Reads the commits of a pull request that has its records on its branch.
@@ -76,36 +108,103 @@ impl<'t> EarlierDecisions<'t> {
         let oldest_first = all.iter().rev().map(|authored| &authored.commit);
         // A merge of the protected branch brings the decisions of other pull requests.
         let commits = Vec::from_iter(oldest_first.filter(|commit| commit.parents.len() == 1));
-        Self { tree, decisions: find(tree, &commits, None, trusted).unwrap_or_default() }
+        let decisions = find(tree, &commits, None, trusted).unwrap_or_default();
+        Self { tree, decisions, plan_prefix: None }
     }
 
     pub(super) fn all(&self) -> &[EarlierDecision] {
         &self.decisions
     }
 
-    /// The person's latest approval among those that nobody else can have signed.
-    pub(super) fn latest_approval_by(&self, person: &Label) -> Option<&EarlierDecision> {
-        self.decisions.iter().find(|earlier| {
-            earlier.is_authentic
-                && earlier.statement.principal == *person
-                && earlier.statement.decision == Decision::Approve
+    /// The person's latest approval of a document of this pull request that they have not approved again.
+    pub(super) fn latest_approval_by(
+        &self,
+        person: &Label,
+        facts: &RequestFacts<'_>,
+    ) -> Option<&EarlierDecision> {
+        let mut approvals = self.authentic(person, Decision::Approve).into_iter();
+        approvals.find(|earlier| {
+            earlier.place.as_ref().is_some_and(|(_, name)| self.is_own_name(name, facts))
+                && earlier.is_renewed(facts) != Some(true)
         })
     }
 
-    /// What a decision was about. `None` unless the history has exactly the signed bytes.
+    /// Those decisions of a person that nobody else can have signed.
+    fn authentic(&self, person: &Label, decision: Decision) -> Vec<&EarlierDecision> {
+        let own = self.decisions.iter().filter(|earlier| {
+            (&earlier.statement.principal, earlier.statement.decision) == (person, decision)
+        });
+        own.filter(|earlier| earlier.is_authentic).collect()
+    }
+
+    /// The version of the pull request that a decision was about. `None` unless the history has exactly
+    /// the signed bytes, and they are of this pull request.
     pub(super) fn signed_edits(
         &self,
         decision: &EarlierDecision,
-        trusted: &Trusted,
+        facts: &RequestFacts<'_>,
     ) -> Option<Edits> {
-        let (commit, name) = decision.place.as_ref()?;
-        let signed = self.open(commit, name, decision.subject, trusted)?;
-        let Some(change) = signed.as_change() else { return Some(Edits::new(&[&signed], None)) };
+        let (commit, _) = decision.place.as_ref()?;
+        let signed = self.signed_document(decision, facts)?;
+        let Some(change) = signed.as_change() else {
+            let others = self.plans_signed_beside(&signed, &decision.statement, facts);
+            return Some(Edits::new(&Vec::from_iter(others.iter().chain([&signed])), None));
+        };
         let mut plans = Vec::new();
         for (name, entry) in &change.content().plans {
-            plans.push(self.open(commit, name.as_str(), entry.digest, trusted)?);
+            plans.push(self.open(commit, name.as_str(), entry.digest, facts.trusted)?);
         }
         Some(Edits::new(&Vec::from_iter(&plans), Some(change)))
+    }
+
+    /// Without a change, each plan has a signature of its own. This finds the newest version of each other
+    /// plan about which the signer of `statement` has decided the same.
+    fn plans_signed_beside(
+        &self,
+        signed: &Plan,
+        statement: &Approval,
+        facts: &RequestFacts<'_>,
+    ) -> Vec<Plan> {
+        let Approval { principal, decision, .. } = statement;
+        let mut names = BTreeSet::from([name_of(signed)]);
+        let mut plans = Vec::new();
+        for checks in &facts.plans {
+            if decided_at(checks, principal, *decision).is_some()
+                && names.insert(name_of(checks.plan()))
+            {
+                plans.push(checks.plan().clone());
+            }
+        }
+        for earlier in self.authentic(principal, *decision) {
+            if let Some((_, name)) = &earlier.place
+                && names.insert(name.as_str())
+            {
+                plans.extend(self.signed_document(earlier, facts));
+            }
+        }
+        plans
+    }
+
+    fn signed_document(
+        &self,
+        decision: &EarlierDecision,
+        facts: &RequestFacts<'_>,
+    ) -> Option<Plan> {
+        let (commit, name) = decision.place.as_ref()?;
+        let signed = self.open(commit, name, decision.subject, facts.trusted)?;
+        self.is_own_name(name_of(&signed), facts).then_some(signed)
+    }
+
+    /// Whether a document of this name is of this pull request. Without a number in the names, only those
+    /// of its current documents tell.
+    fn is_own_name(&self, name: &str, facts: &RequestFacts<'_>) -> bool {
+        if let Some(prefix) = &self.plan_prefix {
+            return name.starts_with(prefix.as_str());
+        }
+        facts.plans.iter().any(|checks| {
+            name_of(checks.plan()) == name
+                || checks.change().is_some_and(|change| change.content().name.as_str() == name)
+        })
     }
 
     fn open(

@@ -6,13 +6,13 @@ use std::borrow::Cow;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::Decision;
 use countersign_core::instant::Instant;
-use countersign_gate::{CheckedApproval, OfflineChecks};
+use countersign_gate::OfflineChecks;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::briefing::{Briefing, RequestFacts};
 use super::comparison::Edits;
-use super::earlier::EarlierDecisions;
+use super::earlier::{EarlierDecisions, decided_at};
 use super::{PlanUnderReview, examine_for_review};
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
@@ -124,24 +124,19 @@ fn since_signature(
     facts: &RequestFacts<'_>,
     earlier: &EarlierDecisions<'_>,
 ) -> Option<SinceSignature> {
-    let own_approval = |checks: &&OfflineChecks| {
-        let statements = checks.approvals().iter().filter_map(CheckedApproval::statement);
-        let own = statements
-            .filter(|said| (&said.principal, said.decision) == (person, Decision::Approve));
-        own.map(|approval| approval.approved_at).max()
-    };
-    let times: Option<Vec<_>> = facts.plans.iter().map(own_approval).collect();
+    let times: Option<Vec<_>> =
+        facts.plans.iter().map(|checks| decided_at(checks, person, Decision::Approve)).collect();
     let (heading, lines) = if let Some(at) = times.and_then(|times| times.into_iter().min()) {
         (format!("You approved exactly this change at {at}."), Vec::new())
     } else {
-        let approval = earlier.latest_approval_by(person)?;
+        let approval = earlier.latest_approval_by(person, facts)?;
         let at = approval.statement.approved_at;
-        let signed = earlier.signed_edits(approval, facts.trusted);
+        let signed = earlier.signed_edits(approval, facts);
         match signed.map(|signed| Edits::of_checks(&facts.plans).compare_with(&signed).lines()) {
-            None => (
-                format!("What you approved at {at} cannot be found, so nothing is compared."),
-                Vec::new(),
-            ),
+            None => {
+                let unknown = "cannot be found in this pull request, so nothing is compared";
+                (format!("What you approved at {at} {unknown}."), Vec::new())
+            }
             Some(lines) if lines.is_empty() => {
                 let same = "changes the same fields and lines";
                 (format!("This {same} as what you approved at {at}."), lines)

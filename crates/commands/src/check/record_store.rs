@@ -86,10 +86,8 @@ impl RecordStore {
 
     /// What new plans are named after. The records branch keeps them all, so there they get the number.
     pub(super) fn name_for_plans(&self, branch: String) -> String {
-        match self.number() {
-            Some(number) => format!("pr-{number}-{branch}"),
-            None => branch,
-        }
+        let Self::Ref(beside) = self else { return branch };
+        format!("{}{branch}", beside.id.plan_prefix().unwrap_or_default())
     }
 
     fn number(&self) -> Option<u64> {

@@ -64,6 +64,11 @@ impl RequestId {
         self.0.parse().ok()
     }
 
+    /// What the names of the plans in its ref begin with, if it has a number.
+    pub fn plan_prefix(&self) -> Option<String> {
+        self.number().map(|number| format!("pr-{number}-"))
+    }
+
     /// Fetches the record of its pushes, if there is one.
     pub(super) fn refspec_of_pushes(&self) -> String {
         format!("+{REFS}/{0}*:{REFS}/{0}*", self.0)
