@@ -118,23 +118,39 @@ impl Search {
     }
 }
 
+/// A commit of what may be a rebased pull request that commits its `change.json`.
+struct Step {
+    end: usize,
+    commit: Rc<Outline>,
+    /// Whether it writes a change whose diffs are those of the commits up to here.
+    writes_fitting_change: bool,
+}
+
+/// The commits from `at` on, if such a pull request can begin there.
+fn steps_from(branch: &mut dyn Branch, at: usize) -> impl Iterator<Item = Step> {
+    let first = branch.outline(at).filter(|first| first.may_begin());
+    (at..at + MAX_COMMITS_PER_MERGE).map_while(move |end| {
+        let first = first.as_ref()?;
+        let commit = branch.outline(end).filter(|commit| !commit.is_merge)?;
+        // Every version of the change has the edits of the first commit.
+        let writes_fitting_change =
+            first.touches(&commit.diffs) && is_shortest_run(branch, at..=end, &commit.diffs);
+        Some(Step { end, commit, writes_fitting_change })
+    })
+}
+
 /// If a commit is the first of a pull request that commits its `change.json`, the commits that sign that
 /// change, in order. If none does, the commit that writes it.
 pub fn ends_of_change(branch: &mut dyn Branch, at: usize) -> Vec<usize> {
-    let Some(first) = branch.outline(at).filter(|first| first.may_begin()) else {
-        return Vec::new();
-    };
     let mut written = None;
     let mut is_current = false;
     let mut signing = Vec::new();
-    for end in at..at + MAX_COMMITS_PER_MERGE {
-        let Some(commit) = branch.outline(end).filter(|commit| !commit.is_merge) else { break };
+    for Step { end, commit, writes_fitting_change } in steps_from(branch, at) {
         if !commit.edits.is_empty() || !commit.diffs.is_empty() {
             if !signing.is_empty() {
                 break;
             }
-            is_current =
-                first.touches(&commit.diffs) && is_shortest_run(branch, at..=end, &commit.diffs);
+            is_current = writes_fitting_change;
             if is_current {
                 written = Some(end);
             }
@@ -156,25 +172,10 @@ fn end_of_ref(branch: &mut dyn Branch, at: usize) -> Vec<usize> {
 
 /// The ends of a pull request that was edited after a decision, and so has several versions of its change.
 fn ends_of_revised_change(branch: &mut dyn Branch, at: usize) -> Vec<usize> {
-    let Some(first) = branch.outline(at).filter(|first| first.may_begin()) else {
-        return Vec::new();
-    };
-    let mut fits = false;
-    let mut ends = Vec::new();
-    for end in at..at + MAX_COMMITS_PER_MERGE {
-        let Some(commit) = branch.outline(end).filter(|commit| !commit.is_merge) else { break };
-        if !commit.diffs.is_empty() {
-            // Every version has the edits of the first commit.
-            fits = first.touches(&commit.diffs) && is_shortest_run(branch, at..=end, &commit.diffs);
-            if !fits {
-                break;
-            }
-        }
-        if fits && commit.signs {
-            ends.push(end);
-        }
-    }
-    ends
+    let steps = steps_from(branch, at)
+        .skip_while(|step| step.commit.diffs.is_empty())
+        .take_while(|step| step.commit.diffs.is_empty() || step.writes_fitting_change);
+    steps.filter(|step| step.commit.signs).map(|step| step.end).collect()
 }
 
 /// The first commit up to which the commits from `at` on make the diffs of one of these pull requests.
