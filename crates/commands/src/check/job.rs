@@ -1,8 +1,6 @@
 //! The job of a pull request: plans its edits, stores the plans, and checks the result of merging it.
 
-use countersign_change::request::{
-    LapsedRejection, RemoteBranches, RequestError, TargetName, WorkTree,
-};
+use countersign_change::request::{RemoteBranches, RequestError, TargetName, WorkTree};
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
 use countersign_gate::Author;
@@ -73,9 +71,8 @@ impl RequestJob<'_> {
             self.ensure_fork_builds_nothing()?;
         }
         let mut store = RecordStore::open(self)?;
-        let lapsed = store.lapsed_rejections(self)?;
         let mut checked = if has_key && store.takes_plans() {
-            self.plan_and_check(&mut store, &lapsed, is_allowed, session)?
+            self.plan_and_check(&mut store, is_allowed, session)?
         } else {
             store.check(self, &PullRequestOutcome::default(), session)?
         };
@@ -87,17 +84,12 @@ impl RequestJob<'_> {
             let inputs = self.inputs(RecordPlace::COMMITTED);
             queue::ensure_passes_alone(ahead.unwrap_or("HEAD^"), inputs, session)?;
         }
-        let facts = self.facts(&checked, &lapsed, session.now());
+        let facts = self.facts(&checked, session.now());
         checked.briefing = Briefing::new(&facts, &store.earlier_decisions(self));
         Ok(checked)
     }
 
-    fn facts<'f>(
-        &'f self,
-        checked: &'f PullRequestCheck,
-        lapsed_rejections: &'f [LapsedRejection],
-        now: Instant,
-    ) -> RequestFacts<'f> {
+    fn facts<'f>(&'f self, checked: &'f PullRequestCheck, now: Instant) -> RequestFacts<'f> {
         let found = &checked.found;
         let open = found.plans.iter().filter(|plan| !plan.is_applied() && !is_stale(plan, checked));
         let mut rejections = Vec::new();
@@ -108,7 +100,7 @@ impl RequestJob<'_> {
             plans: open.filter_map(ExaminedPlan::checks).collect(),
             proposed: &found.proposed_standing,
             rejections,
-            lapsed_rejections,
+            lapsed_rejections: &found.lapsed_rejections,
             trusted: self.trusted,
             now,
         }
@@ -131,7 +123,6 @@ impl RequestJob<'_> {
     fn plan_and_check(
         &mut self,
         store: &mut RecordStore,
-        lapsed: &[LapsedRejection],
         is_allowed: bool,
         session: &mut Session<'_>,
     ) -> Result<PullRequestCheck, WorkflowError> {
@@ -140,7 +131,7 @@ impl RequestJob<'_> {
         let mut reasons = Vec::new();
         // What passes without signatures gets no plan. Errors show in the last check.
         if (!self.trusted.standing.is_empty() || config.passes_unsigned_changes())
-            && lapsed.is_empty()
+            && !store.has_lapsed_rejection(self)?
             && let Ok(unplanned) = check(self.inputs(RecordPlace::COMMITTED), session)
         {
             let has_own_plans = unplanned.found.plans.iter().any(|plan| plan.made_from().is_none());

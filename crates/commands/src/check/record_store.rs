@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    ChangeSet, Destination, Identity, LapsedRejection, RecordSet, RecordedMerges, Records,
-    RemoteBranches, RequestError, RequestId, RequestRef, RequestSummary, WorkTree, fetch_beside,
-    merge_result, publish, split_plan_path, with_their_changes,
+    ChangeSet, Destination, Identity, RecordSet, RecordedMerges, Records, RemoteBranches,
+    RequestError, RequestId, RequestRef, RequestSummary, WorkTree, fetch_beside, merge_result,
+    publish, split_plan_path, with_their_changes,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::RecordPlace;
@@ -62,13 +62,10 @@ impl RecordStore {
         !matches!(self, Self::ReadOnly(_))
     }
 
-    /// The rejections that no longer count. They keep the pull request from passing without signatures.
-    pub(super) fn lapsed_rejections(
-        &self,
-        job: &RequestJob<'_>,
-    ) -> Result<Vec<LapsedRejection>, RequestError> {
-        let Self::Ref(beside) = self else { return Ok(Vec::new()) };
-        beside.records.lapsed_rejections(job.tree, job.trusted)
+    /// Whether a rejection no longer counts. That keeps the pull request from passing without plans.
+    pub(super) fn has_lapsed_rejection(&self, job: &RequestJob<'_>) -> Result<bool, RequestError> {
+        let Self::Ref(beside) = self else { return Ok(false) };
+        Ok(!beside.records.lapsed_rejections(job.tree, job.trusted)?.is_empty())
     }
 
     /// The decisions that this job or an earlier one has left behind.

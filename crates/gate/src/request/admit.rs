@@ -185,6 +185,7 @@ pub fn admit(
                 changes,
                 plans,
                 judgement,
+                lapsed_rejections: Vec::new(),
                 not_standing,
                 proposed_standing: Vec::new(),
                 ended_standing: Vec::new(),

@@ -2,7 +2,7 @@
 //! checkout is only inspected.
 
 use countersign_change::request::{
-    ChangeSet, Records, RequestError, WorkTree, export_trusted_side,
+    ChangeSet, LapsedRejection, Records, RequestError, WorkTree, export_trusted_side,
 };
 use countersign_core::trust::quorum::Editors;
 use countersign_project::git::ObjectId;
@@ -87,6 +87,8 @@ pub struct RequestCheck {
     pub plans: Vec<ExaminedPlan>,
     /// The verdict.
     pub judgement: Judgement,
+    /// Its rejections that no longer count.
+    pub lapsed_rejections: Vec<LapsedRejection>,
     /// Why the standing approvals do not cover its edits.
     pub not_standing: Vec<String>,
     /// The standing approvals that it proposes or renews.
@@ -191,6 +193,7 @@ pub fn check(
         changes,
         plans,
         judgement,
+        lapsed_rejections,
         not_standing,
         proposed_standing,
         ended_standing,

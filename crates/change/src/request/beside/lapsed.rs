@@ -6,6 +6,7 @@ use countersign_verify::approval::read_for_audit;
 use countersign_verify::beside::REQUESTS;
 
 use super::Records;
+use super::records::valid_rejection;
 use crate::request::{RequestError, WorkTree};
 
 /// A rejection of a pull request whose key is revoked or removed. It is no veto, because the key may have
@@ -27,10 +28,7 @@ impl Records {
         trusted: &Trusted,
     ) -> Result<Vec<LapsedRejection>, RequestError> {
         let mut files = self.only(|path| path.starts_with(REQUESTS)).decisions(tree)?;
-        if !files.is_empty() {
-            let valid = self.rejections(tree, trusted)?;
-            files.retain(|file| !valid.contains_key(&file.name));
-        }
+        files.retain(|file| valid_rejection(file, trusted).is_none());
         let statements = files.iter().map(|file| read_for_audit(file, &trusted.root).ok());
         Ok(statements
             .map(|statement| LapsedRejection { decision: statement.map(|said| said.predicate) })

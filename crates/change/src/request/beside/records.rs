@@ -200,8 +200,7 @@ impl Records {
     ) -> Result<BTreeMap<String, Approval>, RequestError> {
         let files = self.only(|path| split_request_path(path).is_some()).decisions(tree)?;
         let rejections = files.into_iter().filter_map(|file| {
-            let (request, _) = split_request_path(&file.name)?;
-            let rejection = rejection_in(&file, &trusted.config.name, request, &trusted.root)?;
+            let rejection = valid_rejection(&file, trusted)?;
             Some((file.name, rejection))
         });
         Ok(rejections.collect_map())
@@ -222,6 +221,12 @@ impl Records {
         }
         Ok(())
     }
+}
+
+/// The decision in a file, if it rejects the pull request in whose directory it is.
+pub(super) fn valid_rejection(file: &ApprovalFile, trusted: &Trusted) -> Option<Approval> {
+    let (request, _) = split_request_path(&file.name)?;
+    rejection_in(file, &trusted.config.name, request, &trusted.root)
 }
 
 /// The pull request that a file belongs to, and its path in that directory.
