@@ -117,10 +117,18 @@ impl Job<'_> {
             }
             merges.push(self.finder.named(self.tip.as_str(), &self.tip)?);
         }
-        let retries = self.find_retries(&merges).unwrap_or_else(|error| {
+        let asked = self.take_retries(&merges).unwrap_or_else(|error| {
             failures.push(error.because("so no merge that was signed afterwards is tried again"));
             Vec::new()
         });
+        // Their refs are gone, so a commit that is no merge must not cost the others their retry.
+        let mut retries = Vec::new();
+        for commit in asked {
+            match self.finder.named(commit.as_str(), &self.tip) {
+                Ok(merge) => retries.push(merge),
+                Err(error) => failures.push(error),
+            }
+        }
 
         for merge in retries.iter().chain(&merges) {
             let result = try_merge(merge, self.tree, self.args, session);
@@ -174,22 +182,23 @@ impl Job<'_> {
         Ok((Some(mark), merges.unwrap_or_default()))
     }
 
-    /// The merges that refs ask to try again, apart from the `waiting` ones.
-    fn find_retries(&self, waiting: &[Landing]) -> Result<Vec<Landing>, WorkflowError> {
+    /// The commits that refs ask to try again, apart from the `waiting` ones, the oldest first.
+    fn take_retries(&self, waiting: &[Landing]) -> Result<Vec<ObjectId>, WorkflowError> {
         // A published repository takes no orders from the first one.
         if self.applier.mark.is_none() {
             return Ok(Vec::new());
         }
         let repository = self.tree.repository();
         // The job of an older commit leaves the ref of a newer merge to a later job.
-        let commits = take_retry_refs(repository, |commit| {
-            repository.is_ancestor(commit, &self.tip).unwrap_or(false)
-        })?;
-        commits
-            .iter()
-            .filter(|commit| waiting.iter().all(|merge| merge.last != **commit))
-            .map(|commit| self.finder.named(commit.as_str(), &self.tip))
-            .collect()
+        let is_ancestor =
+            |commit: &ObjectId, of: &ObjectId| repository.is_ancestor(commit, of).unwrap_or(false);
+        let mut commits = take_retry_refs(repository, |commit| is_ancestor(commit, &self.tip))?;
+        commits.retain(|commit| waiting.iter().all(|merge| merge.last != *commit));
+        let all = commits.clone();
+        commits.sort_by_cached_key(|commit| {
+            all.iter().filter(|earlier| is_ancestor(earlier, commit)).count()
+        });
+        Ok(commits)
     }
 
     fn has_pipeline(&self, commit: &ObjectId) -> Result<bool, WorkflowError> {

@@ -32,7 +32,7 @@ use crate::pull_requests::merged_records::remaining_refs;
 use crate::session::{checkout, keys};
 
 const PLANNER_KEY: &str = "COUNTERSIGN_PLANNER_KEY";
-/// Set by a workflow in which `ci follow-up` runs after a job that has failed.
+/// Set by a workflow in which `ci follow-up` runs after this job.
 const FOLLOW_UP_JOB: &str = "COUNTERSIGN_FOLLOW_UP_JOB";
 /// How many earlier merges are searched for plans that a follow-up carries.
 const MAX_EARLIER_MERGES: usize = 100;

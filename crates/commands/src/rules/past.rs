@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use countersign_change::request::{
-    RecordedMerges, RequestError, WorkTree, fetch_beside, is_plan_record, protected_tip,
+    RecordedMerges, RequestError, RequestId, WorkTree, fetch_beside, is_plan_record, protected_tip,
     split_plan_path,
 };
 use countersign_core::collect::CollectMap as _;
@@ -101,7 +101,10 @@ impl Past {
         let (merge, name) = newest_first
             .find_map(|merge| Some((merge, merge.records.directory_signing(tree, plan)?)))?;
         let requests = &merge.entry.requests;
-        let by_name = requests.iter().find(|number| name.starts_with(&format!("pr-{number}-")));
+        let by_name = requests.iter().find(|number| {
+            let prefix = RequestId::parse(number).and_then(|request| request.plan_prefix());
+            prefix.is_some_and(|prefix| name.starts_with(&prefix))
+        });
         by_name.or(requests.first())?.parse().ok()
     }
 

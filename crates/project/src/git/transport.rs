@@ -135,7 +135,9 @@ fn with_strict_host_check(command: &str) -> String {
     const OPTION: &str = "-o StrictHostKeyChecking=yes";
     match command.split_once(' ') {
         // SSH takes the first value that it is given.
-        Some((program, options)) if Path::new(program).ends_with("ssh") => {
+        Some((program, options))
+            if Path::new(program).file_stem().is_some_and(|name| name == "ssh") =>
+        {
             format!("{program} {OPTION} {options}")
         }
         _ => format!("{command} {OPTION}"),

@@ -94,7 +94,7 @@ fn how_to_retry(forge: Option<Forge>, merge: &ObjectId) -> String {
 }
 
 /// Whether the workflows of `tip` look for refs that ask for a retry. Those of earlier releases do not,
-/// and neither does the job of a published project.
+/// and neither does the job of a published project. On GitLab, a comment above the job names those refs.
 fn takes_retry_refs(forge: Forge, tree: &WorkTree, tip: &ObjectId) -> Result<bool, WorkflowError> {
     let paths: &[&str] = match forge {
         Forge::Github => &[],
