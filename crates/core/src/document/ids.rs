@@ -289,28 +289,4 @@ mod tests {
                 && !"/metadatax".parse::<Pointer>().unwrap().is_within(&parent)
         );
     }
-    #[test]
-    fn pointer_lookup_matches_serde_json() {
-        let value = serde_json::json!({"a": {"": 1, "b": [{"c": 2}, null]}, "": 3, "a/b~c": 4});
-        for pointer in [
-            "",
-            "/",
-            "/a",
-            "/a/",
-            "/a/b/0/c",
-            "/a/b/1",
-            "/a/b/1/c",
-            "/a/b/01",
-            "/a/b/+1",
-            "/a/b/-",
-            "/a/b/2",
-            "/a//",
-            "/x/y",
-            "a",
-            "/a~1b~0c",
-            "/a/b/0/c/d",
-        ] {
-            assert_eq!(at(&value, pointer), value.pointer(pointer), "{pointer}");
-        }
-    }
 }

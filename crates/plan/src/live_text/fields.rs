@@ -69,7 +69,7 @@ pub(super) fn find(
 
 /// The position in `others` of each of the `items`: by name if it has one, and else the same position.
 pub(super) fn counterparts(items: &[Value], others: &[Value]) -> Vec<Option<usize>> {
-    if items.iter().map(name_of).eq(others.iter().map(name_of)) {
+    if items.iter().map(item_name).eq(others.iter().map(item_name)) {
         return (0..items.len()).map(Some).collect();
     }
     let counterpart = |(position, item): (usize, &Value)| {
