@@ -155,7 +155,7 @@ fn a_returning_signer_first_sees_what_has_changed() {
         forged=$(git commit-tree -m Approve $(git write-tree))
         git push -qf origin $(git commit-tree -m Plan -p $forged $tip^{tree}):$ref"#);
     let (_, for_bob) = team.run("cs approve --pr one --key ../bob");
-    assert!(for_bob.contains("cannot be found, so nothing is compared"), "{for_bob}");
+    assert!(for_bob.contains("cannot be found in this pull request"), "{for_bob}");
 }
 
 #[test]
@@ -171,6 +171,53 @@ fn an_approval_on_a_branch_does_not_end_without_a_word() {
         0,
         r#"you signed "r.example/web:2", now "r.example/web:3""#,
     );
+}
+
+#[test]
+fn an_approval_that_ended_for_one_of_two_plans_is_not_listed_as_given() {
+    let more = "[environments.prod.targets.more]\nkind = \"directory\"\npath = \"more\"\n";
+    let team = Team::new(more, &[("more/b.yaml", &config_map("b"))]);
+    // Without the edition there is no change.json, and each plan has its own signature.
+    let first_edition = "sed -i 's/^edition = 2/sign-sources = true/' countersign.toml";
+    super::signed_sources::rewrite_rules(&team, first_edition);
+    team.says("sed -i s/one/two/ manifests/a.yaml more/b.yaml; check", 11, "");
+    team.ok(&format!("git clean -qfd; {SIGN}sign bob; git pull -q origin one"));
+
+    team.says("sed -i s/two/three/ more/b.yaml; check", 11, "");
+    let ended = "Part of the approval by bob no longer counts, because ConfigMap shop/b changed";
+    let text = comment(&team);
+    assert!(text.contains(ended) && !text.contains("Approved by bob"), "{text}");
+
+    let for_bob = team.ok(&format!("git checkout -q .; git clean -qfd; {SIGN}sign bob"));
+    assert_order(&for_bob, &["Changed since your approval at", "ConfigMap shop/b", ended]);
+    assert!(!for_bob.split_once(ended).unwrap().0.contains("shop/a"), "{for_bob}");
+    team.ok("git pull -q origin one; check");
+    assert!(comment(&team).contains("- Approved by bob."), "{}", comment(&team));
+}
+
+#[test]
+fn an_approval_from_another_pull_request_is_not_the_signers_earlier_one() {
+    let team = team_with_refs();
+    team.says("sed -i 's/replicas: 2/replicas: 5/' manifests/web.yaml; check", 11, "");
+    team.ok(&format!("git clean -qfd; {SIGN}sign bob"));
+    let signed = team.ok("git for-each-ref --format='%(objectname)' refs/countersign-requests");
+
+    // The first has only the name of its branch, and the second also a number.
+    for (name, host_ref, id) in [
+        ("two", "", "$(printf two | sha256sum | cut -c 1-64)"),
+        ("three", "HEAD:refs/pull/3/head", "3"),
+    ] {
+        let edit = format!("echo {name} > {name}.sh; save; git push -q origin HEAD {host_ref}");
+        team.says(&format!("branch {name}; {edit}; check"), 11, "");
+        team.ok(&format!(
+            "git clean -qfd; ref=refs/countersign-requests/{id}
+            git push -qf origin $(git commit-tree -m Plan -p {} $ref^{{tree}}):$ref",
+            signed.trim()
+        ));
+        let (_, for_bob) = team.run(&format!("cs approve --pr {name} --key ../bob"));
+        assert!(for_bob.contains("it is about other plans"), "{for_bob}");
+        assert!(!for_bob.contains("since your approval"), "{for_bob}");
+    }
 }
 
 #[test]
