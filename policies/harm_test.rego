@@ -33,6 +33,12 @@ test_a_generated_name_is_harmless_only_with_a_successor_and_without_users if {
 	object.keys(harm.harmless) == {new_map.id} with input as used
 }
 
+test_other_objects_hide_no_successor if {
+	other := change(["create"], "ConfigMap", "flags", {})
+	count(harm.harmless) == 2 with input as plan([old_map, other, new_map], [])
+	count(harm.harmless) == 2 with input as plan([old_map, new_map, other], [])
+}
+
 test_what_is_left_behind_is_harmless if {
 	record := {"resource": {"apiVersion": "countersign.invalid/v1", "kind": "Ownership"}, "actions": ["delete"]}
 	count(harm.harmless) == 1 with input as fixtures.of_change(record)

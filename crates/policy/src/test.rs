@@ -71,7 +71,7 @@ fn run_set(set: &RuleSet, limit: Duration) -> Result<Vec<TestResult>, Vec<Proble
     unread_data::check(&set.data, &set.modules)?;
     let mut engine = engine::new_engine(limit).map_err(one)?;
     for module in &set.modules {
-        let text = catalogue.imports.expand(module);
+        let text = catalogue.rewrites.apply(module);
         engine::add_module(&mut engine, &module.file, &text).map_err(one)?;
     }
     engine::add_data(&mut engine, &merged)?;

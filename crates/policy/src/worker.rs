@@ -113,7 +113,7 @@ fn evaluate_rule_set(
     let unread = unread_data::check(&set.data, &set.modules)?;
     let mut engine = engine::new_engine(limit).map_err(one)?;
     for module in set.modules.iter().filter(|module| !module.tests) {
-        let text = catalogue.imports.expand(module);
+        let text = catalogue.rewrites.apply(module);
         engine::add_module(&mut engine, &module.file, &text).map_err(one)?;
     }
     let is_builtin = |file: &str| set.modules.iter().any(|one| one.builtin && one.file == file);

@@ -6,6 +6,7 @@ mod bundle;
 mod check;
 mod conftest;
 mod harness;
+mod heads;
 mod imports;
 mod limits;
 mod monotone;

@@ -7,8 +7,10 @@ mod constant_tests;
 mod data_conflicts;
 mod entrypoints;
 mod expected_input;
+mod heads;
 mod imports;
 mod recursion;
+mod rewrites;
 mod symbols;
 mod input_paths;
 mod literals;
@@ -43,8 +45,8 @@ pub(super) struct Catalogue {
     pub(super) tests: Vec<TestCase>,
     /// Tests that cannot work, such as for a flag that does not exist.
     pub(super) misspellings: Vec<Problem>,
-    /// What must be written out before the modules are evaluated.
-    pub(super) imports: imports::ImportUses,
+    /// What must be rewritten before the modules are evaluated.
+    pub(super) rewrites: rewrites::Rewrites,
 }
 
 impl Catalogue {
@@ -75,18 +77,18 @@ pub(super) fn check(
     let parsed = engine.get_modules().clone();
     let index = symbols::SymbolTable::build(set, &parsed, data, &mut problems);
     let mut misspellings = misspellings::check_settings(&set.data);
-    let mut imports = imports::ImportUses::default();
+    let mut rewrites = rewrites::Rewrites::default();
     let uses = resolve::check_rules(
         &index,
         &mut problems,
         &mut misspellings,
-        &mut imports,
+        &mut rewrites,
         &mut Default::default(),
     );
     misspellings.sort();
     misspellings.dedup();
     let catalogue =
-        Catalogue { misspellings, imports, ..entrypoints::collect(&index, &uses, &mut problems) };
+        Catalogue { misspellings, rewrites, ..entrypoints::collect(&index, &uses, &mut problems) };
     data_conflicts::check(&index, data, &mut problems);
     recursion::check(&index, &uses, &mut problems);
     if catalogue.entries.is_empty() && problems.is_empty() {

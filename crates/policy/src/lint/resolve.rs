@@ -9,14 +9,15 @@ use regorus::unstable::{AssignOp, Expr, Literal, Query, Ref, Rule, RuleBody, Rul
 use super::super::data::closest_name;
 use super::entrypoints::{is_partial_rule, is_selected};
 use super::expected_input::ReadMembers;
-use super::imports::ImportUses;
 use super::input_paths::InputSchema;
 use super::object;
 use super::recursion::RuleDependencies;
+use super::rewrites::Rewrites;
 use super::scope::{self, Scope};
 use super::symbols::{ParsedModule, Path, SymbolTable};
 use super::syntax::{Chain, InputPath, arity, chain, head, subexpressions};
 use super::unsatisfiable::{self, Precondition, RuleConditions};
+use super::{heads, imports};
 use crate::input::PolicyInput;
 
 /// Checks every rule and returns the dependency graph.
@@ -24,7 +25,7 @@ pub(super) fn check_rules(
     index: &SymbolTable<'_>,
     problems: &mut Vec<Problem>,
     misspellings: &mut Vec<Problem>,
-    imports: &mut ImportUses,
+    rewrites: &mut Rewrites,
     members: &mut ReadMembers,
 ) -> RuleDependencies {
     let mut uses = RuleDependencies::new();
@@ -33,6 +34,7 @@ pub(super) fn check_rules(
     for module in &index.modules {
         check_imports(index, module, problems);
         for rule in &module.module.policy {
+            heads::rewrite(module.file, rule, rewrites);
             let path = [module.package.clone(), chain(head(rule).name).names()].concat();
             let reads = uses.entry(path.clone()).or_default();
             let (scopes, bodies) = (Vec::new(), Vec::new());
@@ -43,7 +45,7 @@ pub(super) fn check_rules(
                 problems,
                 misspellings,
                 members,
-                imports: arity(rule).is_some().then_some(&mut *imports),
+                rewrites: arity(rule).is_some().then_some(&mut *rewrites),
                 reads,
                 scopes,
                 bodies,
@@ -89,7 +91,7 @@ pub(super) struct RuleVisitor<'a, 'p> {
     pub(super) misspellings: &'p mut Vec<Problem>,
     pub(super) members: &'p mut ReadMembers,
     /// `None` unless the rule is a function.
-    imports: Option<&'p mut ImportUses>,
+    rewrites: Option<&'p mut Rewrites>,
     pub(super) reads: &'p mut BTreeSet<Path>,
     pub(super) scopes: Vec<Scope>,
     /// What each body of the rule needs.
@@ -379,8 +381,8 @@ impl RuleVisitor<'_, '_> {
             self.report(span, message, hint);
             return;
         }
-        if let Some(imports) = &mut self.imports {
-            imports.add(self.module, chain.root.span());
+        if let Some(rewrites) = &mut self.rewrites {
+            imports::write_out(self.module, chain.root.span(), rewrites);
         }
         let Some(path) = self.full_path(name, chain) else { return };
         match path.split_first() {
