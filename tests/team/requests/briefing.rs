@@ -203,10 +203,11 @@ fn an_approval_from_another_pull_request_is_not_the_signers_earlier_one() {
     let signed = team.ok("git for-each-ref --format='%(objectname)' refs/countersign-requests");
 
     // The first has only the name of its branch, and the second also a number.
-    for (name, host_ref, id) in [
-        ("two", "", "$(printf two | sha256sum | cut -c 1-64)"),
-        ("three", "HEAD:refs/pull/3/head", "3"),
+    for (name, event, host_ref, id) in [
+        ("two", "{}", "", "$(printf two | sha256sum | cut -c 1-64)"),
+        ("three", r#"{"number": 3}"#, "HEAD:refs/pull/3/head", "3"),
     ] {
+        team.write("../event.json", event);
         let edit = format!("echo {name} > {name}.sh; save; git push -q origin HEAD {host_ref}");
         team.says(&format!("branch {name}; {edit}; check"), 11, "");
         team.ok(&format!(
