@@ -19,7 +19,11 @@ by_name[item.name] := item if some item in items
 
 only := item.name if some item in [{"name": "b"}, {}]
 
-deny contains concat(" ", ["key", by_name[only].name]) if true
+deny contains concat(" ", ["key", by_name[only].name]) if "b" == `b`
+
+is_b := by_name[only].name == "b" if only != ""
+
+deny contains "quotes" if is_b
 "#;
 
 const OLD_RULES: &str = r#"package old
@@ -33,5 +37,6 @@ fn an_undefined_head_loses_no_other_result() {
     let mut denied: Vec<&str> =
         verdict.deny.iter().map(|finding| finding.message.as_str()).collect();
     denied.sort_unstable();
-    assert_eq!(denied, ["call b", "call é", "key b", "object b", "object é", "old b", "old é"]);
+    let of_items = ["call b", "call é", "key b", "object b", "object é", "old b", "old é"];
+    assert_eq!(denied, [&of_items[..], &["quotes"]].concat());
 }

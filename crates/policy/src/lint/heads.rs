@@ -10,7 +10,7 @@
 
 use std::ops::Range;
 
-use regorus::unstable::{Expr, Rule, RuleHead};
+use regorus::unstable::{Expr, Rule, RuleHead, Span};
 
 use super::rewrites::Rewrites;
 use crate::protocol::ModuleFile;
@@ -47,7 +47,7 @@ pub(super) fn rewrite(module: &ModuleFile, rule: &Rule, rewrites: &mut Rewrites)
     let query = &body.query;
     let has_braces = query.stmts.first().is_some_and(|first| first.span.start > query.span.start);
     let brace_length = usize::from(has_braces);
-    let Range { start, end } = query.span.start as usize..query.span.end as usize;
+    let Range { start, end } = bytes_of(&query.span, &module.text);
     rewrites.replace(module, start..start + brace_length, opening);
     rewrites.replace(module, end - brace_length..end, closing);
 }
@@ -66,13 +66,13 @@ fn terms_of<'a>(head: &'a RuleHead, text: &str) -> Option<Vec<Term<'a>>> {
     while let Expr::RefDot { refr, .. } | Expr::RefBrack { refr, .. } = step {
         // In a head, the span of such a step ends before its `]`.
         if let Expr::RefBrack { span, index, .. } = step {
-            let bytes = offset_after("[", refr, text)?..span.end as usize;
+            let bytes = offset_after("[", refr, text)?..bytes_of(span, text).end;
             terms.push(Term { expr: index, bytes });
         }
         step = refr;
     }
     if let Some(value) = value {
-        let end = span.end as usize;
+        let end = bytes_of(span, text).end;
         // Rego v0 writes the member of a set as `deny[msg]`.
         let bytes = if text.get(name.span().end as usize..)?.starts_with('[') {
             offset_after("[", name, text)?..end - 1
@@ -82,6 +82,15 @@ fn terms_of<'a>(head: &'a RuleHead, text: &str) -> Option<Vec<Term<'a>>> {
         terms.push(Term { expr: value, bytes });
     }
     Some(terms)
+}
+
+/// The engine's span lacks the outer quote if it begins or ends with a string.
+fn bytes_of(span: &Span, text: &str) -> Range<usize> {
+    const QUOTES: [char; 2] = ['"', '`'];
+    let (start, end) = (span.start as usize, span.end as usize);
+    let begins_with_string = text.get(..start).is_some_and(|before| before.ends_with(QUOTES));
+    let ends_with_string = text.get(end..).is_some_and(|after| after.starts_with(QUOTES));
+    start - usize::from(begins_with_string)..end + usize::from(ends_with_string)
 }
 
 /// Where the first `token` that follows a reference ends.
