@@ -209,7 +209,7 @@ fn an_approval_from_another_pull_request_is_not_the_signers_earlier_one() {
     ] {
         team.write("../event.json", event);
         let edit = format!("echo {name} > {name}.sh; save; git push -q origin HEAD {host_ref}");
-        team.says(&format!("branch {name}; {edit}; check"), 11, "");
+        team.says(&format!("branch {name}; {edit}; GITHUB_EVENT_PATH=../event.json check"), 11, "");
         team.ok(&format!(
             "git clean -qfd; ref=refs/countersign-requests/{id}
             git push -qf origin $(git commit-tree -m Plan -p {} $ref^{{tree}}):$ref",
