@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
+use countersign_render::discovery::repository::ancestors;
 use countersign_risk::objects::observed::{ResourceList, UnparsedObjects};
 use serde_json::Value;
 
@@ -18,7 +19,7 @@ const EAGER_PARSE_BYTES: usize = 256 << 10;
 #[derive(Clone, Debug, Default)]
 pub struct LazyObjects {
     tree: Tree,
-    /// Files that the plan changes.
+    /// The files that the plan changes, and the folders above them.
     changed: BTreeSet<String>,
     /// Objects that were already returned.
     returned: BTreeSet<ResourceId>,
@@ -39,7 +40,9 @@ struct FileFilter<'l> {
 }
 
 impl LazyObjects {
-    pub(super) fn new(tree: Tree, changed: BTreeSet<String>) -> Self {
+    pub(super) fn new(tree: Tree, changed_files: BTreeSet<String>) -> Self {
+        let changed = changed_files.iter().flat_map(|file| ancestors(file));
+        let changed = changed.map(str::to_owned).collect();
         Self { tree, changed, returned: BTreeSet::new(), files: BTreeMap::new() }
     }
 
@@ -106,11 +109,7 @@ impl UnparsedObjects for LazyObjects {
 
 /// The most leading path components that a file shares with any changed file.
 fn shared_path_depth(path: &str, changed: &BTreeSet<String>) -> usize {
-    let shared = |other: &String| {
-        let pairs = path.split('/').zip(other.split('/'));
-        pairs.take_while(|(a, b)| a == b).count()
-    };
-    changed.iter().map(shared).max().unwrap_or_default()
+    ancestors(path).filter(|above| changed.contains(*above)).count()
 }
 
 impl<'l> FileFilter<'l> {
