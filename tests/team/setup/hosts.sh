@@ -43,6 +43,12 @@ a_link_is_reached_by_the_transport_that_works_now() {
   same "$(grep -c ' work ' "$ROOT/connections")" "$(wc -l <"$ROOT/connections")"
   exits 0 countersign approve --pr 1 --digest "$digest"
   says https://git.example/team/shop/pull/1/checks
+  git remote set-url origin https://git.example/team/shop.git
+  git remote set-url --push origin work:team/shop.git
+  rm "$ROOT/connections"
+  exits 0 by_link
+  same "$(grep -c ' work ' "$ROOT/connections")" "$(wc -l <"$ROOT/connections")"
+  git remote set-url origin work:team/shop.git
   touch "$ROOT/closed"
   exits 1 by_link
   says "cannot be fetched" insteadOf
@@ -87,6 +93,11 @@ a_key_with_a_passphrase_approves_over_a_real_sshd() {
   export GIT_SSH_COMMAND="ssh -F none -p 2222 -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=$ROOT/accepted"
   exits 1 countersign approve https://127.0.0.1/team/shop/pull/1
   says "Host key verification failed" insteadOf
+  [ ! -e "$ROOT/accepted" ]
+  # Behind a wrapper, those options would come before ours.
+  export GIT_SSH_COMMAND="env $GIT_SSH_COMMAND" GIT_SSH_VARIANT=ssh
+  exits 1 countersign approve https://127.0.0.1/team/shop/pull/1
+  says insteadOf
   [ ! -e "$ROOT/accepted" ]
 }
 

@@ -161,9 +161,10 @@ fn addresses_to_try(
     url: &RequestUrl,
     users_clone: Option<&Repository>,
 ) -> Result<Vec<Address>, GitError> {
-    let remote = users_clone.map(Repository::default_remote_url).transpose()?.flatten();
-    let of_user = remote.filter(|remote| !is_web(remote));
-    let of_link = usual_ssh_address(&url.repository).filter(|ssh| of_user.as_ref() != Some(ssh));
+    let of_user = users_clone.map(|clone| ssh_address_of(clone, url)).transpose()?.flatten();
+    let host = url.repository.host_str().unwrap_or_default();
+    let of_link = usual_ssh_address(&url.repository)
+        .filter(|ssh| of_user.as_ref() != Some(ssh) && !repository.ssh_insists_on_new_hosts(host));
     let mut addresses = Vec::from_iter(of_user.map(Address::SshOfUser));
     let web = format!("{}.git", url.repository);
     // HTTPS would read a public repository without a password, and then fail to push.
@@ -176,6 +177,16 @@ fn addresses_to_try(
         addresses.push(Address::Web(web));
     }
     Ok(addresses)
+}
+
+/// The address by which the user's clone pushes to this repository, or else fetches, if that uses SSH.
+fn ssh_address_of(clone: &Repository, url: &RequestUrl) -> Result<Option<String>, GitError> {
+    let key = format!("remote.{}.pushurl", clone.default_remote()?);
+    let for_pushes = clone.config_values(&[&key])?.remove(&key).filter(|address| {
+        web_address(address, clone).is_some_and(|web| web == url.repository.as_str())
+    });
+    let mut addresses = for_pushes.into_iter().chain(clone.default_remote_url()?);
+    Ok(addresses.find(|address| !is_web(address)))
 }
 
 fn usual_ssh_address(repository: &Url) -> Option<String> {

@@ -1,7 +1,7 @@
 //! Asks Git and SSH how they reach a host, so that our own requests and clones go the same way.
 //!
 //! Sources: git-config(1), under `http.*`, `core.sshCommand` and `GIT_CONFIG_COUNT`; ssh(1), under `-G`;
-//! ssh_config(5), under `StrictHostKeyChecking`.
+//! ssh_config(5), under `StrictHostKeyChecking` and `VerifyHostKeyDNS`.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -25,11 +25,16 @@ const PERSONAL_SETTINGS: [&str; 10] = [
     "gpg.",
 ];
 
+/// With these, SSH knows only the hosts in its files. The owner of a name could vouch for it in the DNS.
+const KNOWN_HOSTS_ONLY: &str = "-o StrictHostKeyChecking=yes -o VerifyHostKeyDNS=no";
+
 /// Git's proxy and certificates for one address. The proxy may have a password in it.
 #[derive(Clone, Default)]
 pub struct HttpSettings {
     /// An empty one overrides the proxy variables.
     pub proxy: Option<String>,
+    /// How to sign in to the proxy, if the user has chosen that.
+    pub proxy_login: Option<String>,
     /// The file with the authorities that are trusted.
     pub ca_file: Option<PathBuf>,
     /// The folder with such files.
@@ -59,7 +64,11 @@ impl GitEnvironment {
                 _ => (!value.is_empty()).then(|| folder.join(value)),
             }
         };
+        let proxy_login = self
+            .variable("GIT_HTTP_PROXY_AUTHMETHOD")
+            .or(values.get("http.proxyauthmethod").copied());
         Ok(HttpSettings {
+            proxy_login: proxy_login.map(str::to_owned),
             proxy: values.get("http.proxy").map(|proxy| (*proxy).to_owned()),
             ca_file: path("GIT_SSL_CAINFO", "http.sslcainfo"),
             ca_folder: path("GIT_SSL_CAPATH", "http.sslcapath"),
@@ -73,18 +82,32 @@ impl Repository {
     /// The host that Git's SSH connects to for a name in a remote's address, which may be an alias.
     /// `None` if that program does not say. Nothing is connected to.
     pub fn ssh_host_name(&self, alias: &str) -> Option<String> {
-        if alias.starts_with('-') {
+        let settings = self.ssh_settings(alias, "")?;
+        settings.lines().find_map(|line| line.strip_prefix("hostname ")).map(str::to_owned)
+    }
+
+    /// Whether the user's SSH command is a wrapper whose own options undo [`Self::with_known_hosts_only`].
+    pub fn ssh_insists_on_new_hosts(&self, host: &str) -> bool {
+        let settings = self.ssh_settings(host, KNOWN_HOSTS_ONLY).unwrap_or_default();
+        settings.lines().filter_map(|line| line.split_once(' ')).any(|(name, value)| {
+            (name == "stricthostkeychecking" && value != "true")
+                || (name == "verifyhostkeydns" && value != "false")
+        })
+    }
+
+    /// What Git's SSH prints as its settings for a host, if it is given these options.
+    fn ssh_settings(&self, host: &str, options: &str) -> Option<String> {
+        if host.starts_with('-') {
             return None;
         }
         let environment = &self.environment;
-        let script = format!("{} -G \"$1\"", self.ssh_command().ok()?);
+        let ssh = with_ssh_options(&self.ssh_command().ok()?, &format!("-G {options}"));
         let mut command = subprocess::command("/bin/sh", &environment.child_env(false));
-        command.args(["-c", &script, "sh", alias]).current_dir(&self.folder);
+        command.args(["-c", &format!("{ssh} \"$1\""), "sh", host]).current_dir(&self.folder);
         let interrupted = &*environment.interrupted;
         let limits = Limits { timeout: environment.timeout, max_output: 1 << 20, interrupted };
         let output = subprocess::run(&mut command, &[], limits).ok()?;
-        let text = String::from_utf8_lossy(&output.stdout);
-        text.lines().find_map(|line| line.strip_prefix("hostname ")).map(str::to_owned)
+        Some(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
     /// A handle whose SSH refuses a host that it does not know yet. It neither asks about that host
@@ -93,7 +116,7 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn with_known_hosts_only(&self) -> Result<Self, GitError> {
-        let command = with_strict_host_check(&self.ssh_command()?);
+        let command = with_ssh_options(&self.ssh_command()?, KNOWN_HOSTS_ONLY);
         let mut repository = self.clone();
         repository.environment.set_variable("GIT_SSH_COMMAND", &command);
         Ok(repository)
@@ -108,10 +131,13 @@ impl Repository {
         const COUNT: &str = "GIT_CONFIG_COUNT";
         let mut git = self.environment.clone();
         let mut count: usize = git.variable(COUNT).and_then(|text| text.parse().ok()).unwrap_or(0);
-        for (name, value) in self.config_entries()? {
-            let is_personal = PERSONAL_SETTINGS.iter().any(|start| name.starts_with(start));
+        let outside = Self { folder: PathBuf::from("/"), ..self.clone() };
+        let everywhere = outside.config_entries()?;
+        for entry in self.config_entries()? {
             // The other clone reads the global settings too, and would send such a header twice.
-            if is_personal && !name.ends_with(".extraheader") {
+            let is_repeated = entry.0.ends_with(".extraheader") && everywhere.contains(&entry);
+            let (name, value) = entry;
+            if PERSONAL_SETTINGS.iter().any(|start| name.starts_with(start)) && !is_repeated {
                 git.set_variable(&format!("GIT_CONFIG_KEY_{count}"), &name);
                 git.set_variable(&format!("GIT_CONFIG_VALUE_{count}"), &value);
                 count += 1;
@@ -131,15 +157,14 @@ impl Repository {
     }
 }
 
-fn with_strict_host_check(command: &str) -> String {
-    const OPTION: &str = "-o StrictHostKeyChecking=yes";
+/// SSH takes the first value that it is given, so the options go as far to the front as is safe.
+fn with_ssh_options(command: &str, options: &str) -> String {
     match command.split_once(' ') {
-        // SSH takes the first value that it is given.
-        Some((program, options))
+        Some((program, own))
             if Path::new(program).file_stem().is_some_and(|name| name == "ssh") =>
         {
-            format!("{program} {OPTION} {options}")
+            format!("{program} {options} {own}")
         }
-        _ => format!("{command} {OPTION}"),
+        _ => format!("{command} {options}"),
     }
 }

@@ -125,7 +125,7 @@ fn another_clone_gets_the_personal_settings_and_no_others() {
     environment.environment = own.variables_for_other_clone().unwrap();
     let other = Repository::open(&server.clone("two", &[]), environment).unwrap();
     let values = other.config_values(&["user.email", "core.editor", "http.extraheader"]).unwrap();
-    assert_eq!(Vec::from_iter(values.into_values()), ["erin@shop.test"]);
+    assert_eq!(Vec::from_iter(values.into_values()), ["Team: shop", "erin@shop.test"]);
 }
 
 #[test]

@@ -52,8 +52,14 @@ impl Request<'_> {
         let mut arguments = vec!["--silent", "--show-error", "--include", "--globoff"];
         arguments.extend(["--no-location", "--request", self.method, "--url", self.url.as_str()]);
         arguments.extend(["--user-agent", concat!("countersign/", env!("CARGO_PKG_VERSION"))]);
-        // Like Git, use the method of signing in that the proxy asks for.
-        arguments.push("--proxy-anyauth");
+        arguments.push(match settings.proxy_login.as_deref() {
+            Some("basic") => "--proxy-basic",
+            Some("digest") => "--proxy-digest",
+            Some("negotiate") => "--proxy-negotiate",
+            Some("ntlm") => "--proxy-ntlm",
+            // Like Git, use the method that the proxy asks for.
+            Some(_) | None => "--proxy-anyauth",
+        });
         let body = self.body.map(|file| format!("@{}", file.display()));
         if let Some(file) = &body {
             arguments.extend(["--header", "Content-Type: application/json", "--data-binary", file]);

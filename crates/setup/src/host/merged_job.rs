@@ -25,7 +25,7 @@ pub const OUTCOME_MARK: &str = "<!-- countersign merged -->";
 /// The name of the job on GitLab.
 const GITLAB_JOB: &str = "countersign merged";
 /// What to do on GitLab once a ref asks for the retry.
-const RETRY_NEWEST: &str = "The next job `merged` applies the change. To have that now, somebody who may merge into the protected branch retries the newest such job once it has ended.";
+const RETRY_NEWEST: &str = "The next job `merged` applies the change. To have that now, somebody who may merge into the protected branch runs that job in a new pipeline of the branch.";
 
 /// Starts the job of a merged pull request with the user's login, and returns a sentence that says so,
 /// or how to do that by hand. `address` is the repository's web address, if the user gave it.

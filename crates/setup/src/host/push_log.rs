@@ -11,6 +11,8 @@ use serde_json::Value;
 use super::{Api, at, encode, items};
 use crate::pipeline::Forge;
 
+const MAX_TIMELINE_PAGES: usize = 40;
+
 impl Api {
     /// The pushes to the branch of a pull request, oldest first, as far as the Git host knows them.
     pub fn pushes_to(&self, number: u64, branch: &str) -> Vec<LoggedPush> {
@@ -20,13 +22,24 @@ impl Api {
                 let query = format!("/activity?ref={name}&direction=desc&per_page=100");
                 self.get_newest(&query).ok().and_then(|log| read_activity(&log))
             }
-            Forge::Gitea => {
-                let timeline = self.get_existing(&format!("/issues/{number}/timeline"));
-                timeline.ok().and_then(|timeline| read_timeline(&timeline))
-            }
+            Forge::Gitea => self.timeline(number).and_then(|timeline| read_timeline(&timeline)),
             Forge::Gitlab => None,
         };
         pushes.unwrap_or_default()
+    }
+
+    /// No page of it links to the next, and one before the last may be short. `None` unless all was read.
+    fn timeline(&self, number: u64) -> Option<Value> {
+        let mut entries = Vec::new();
+        for page in 1..=MAX_TIMELINE_PAGES {
+            let query = format!("/issues/{number}/timeline?limit=50&page={page}");
+            let page = self.get_newest(&query).ok()?;
+            if items(&page).next().is_none() {
+                return Some(Value::Array(entries));
+            }
+            entries.extend(items(&page).cloned());
+        }
+        None
     }
 }
 

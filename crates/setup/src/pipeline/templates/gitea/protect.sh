@@ -109,8 +109,8 @@ unset GIT_CONFIG_COUNT
 affects "pull requests cannot be merged by rebase or fast-forward."
 # Each merge is one commit on the first parents, which the applier checks by itself.
 configure "$project" '{"has_actions": true, "has_pull_requests": true, "allow_rebase": false, "allow_fast_forward_only_merge": false}'
-record_start
 mark_start
+record_start
 for branch in "${ledgers[@]}"; do
   protect "$project" "$branch" '. + {enable_push: true, enable_push_whitelist: true, push_whitelist_deploy_keys: true,
     push_whitelist_usernames: [], push_whitelist_teams: [], enable_force_push: false,

@@ -160,8 +160,8 @@ ruleset() {
       fail "the ruleset '$1' is not in force for $branch"
   done
 }
-record_start
 mark_start
+record_start
 history='{"type": "deletion"}, {"type": "non_fast_forward"}'
 ruleset "countersign ledger" "$writer" '{"type": "update", "parameters": {"update_allows_fetch_and_merge": false}}' "${ledgers[@]}"
 # Even the writer cannot take records back.
