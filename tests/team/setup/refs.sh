@@ -216,8 +216,8 @@ one_command_approves_from_any_directory() {
   exits 11 check one carol
   as bob
   digest=$(digests one)
-  # shellcheck disable=SC2016
-  printf 'echo >>%s/connections; eval "$2"\n' "$ROOT" >"$ROOT/ssh"
+  # shellcheck disable=SC2016 # With -G, ssh only prints its settings.
+  printf '[ "$1" != -G ] || exit; echo >>%s/connections; eval "$2"\n' "$ROOT" >"$ROOT/ssh"
   git config --global "url.host:$ROOT/remote.git.insteadOf" "$URL/team/shop.git"
   export GIT_SSH_COMMAND="sh $ROOT/ssh" GIT_SSH_VARIANT=simple
   cd /
