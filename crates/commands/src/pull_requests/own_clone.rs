@@ -147,9 +147,8 @@ fn clone_of_user(url: &RequestUrl, session: &Session<'_>) -> Option<Repository> 
 
 /// A way to reach the repository.
 enum Address {
-    Web(String),
-    /// The remote of the user's clone. It may have an alias or a port that no web address shows.
-    SshOfUser(String),
+    /// The web address, or the remote of the user's clone with its alias and port.
+    Ordinary(String),
     /// Made from the link, which anybody can write.
     SshOfLink(String),
 }
@@ -165,16 +164,16 @@ fn addresses_to_try(
     let host = url.repository.host_str().unwrap_or_default();
     let of_link = usual_ssh_address(&url.repository)
         .filter(|ssh| of_user.as_ref() != Some(ssh) && !repository.ssh_insists_on_new_hosts(host));
-    let mut addresses = Vec::from_iter(of_user.map(Address::SshOfUser));
+    let mut addresses = Vec::from_iter(of_user.map(Address::Ordinary));
     let web = format!("{}.git", url.repository);
     // HTTPS would read a public repository without a password, and then fail to push.
     let has_password = repository.knows_url(&web)?;
     if has_password {
-        addresses.push(Address::Web(web.clone()));
+        addresses.push(Address::Ordinary(web.clone()));
     }
     addresses.extend(of_link.map(Address::SshOfLink));
     if !has_password {
-        addresses.push(Address::Web(web));
+        addresses.push(Address::Ordinary(web));
     }
     Ok(addresses)
 }
@@ -221,7 +220,7 @@ fn fetch_from(
     address: &Address,
     number: u64,
 ) -> Result<NumberedRequest, RequestError> {
-    let (Address::Web(url) | Address::SshOfUser(url) | Address::SshOfLink(url)) = address;
+    let (Address::Ordinary(url) | Address::SshOfLink(url)) = address;
     repository.set_default_remote_url(url)?;
     // A host that SSH knows may get the user's token. So a link must not make SSH accept one.
     if matches!(address, Address::SshOfLink(_)) {

@@ -75,21 +75,9 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn config_values(&self, names: &[&str]) -> Result<BTreeMap<String, String>, GitError> {
-        let entries = self.config_entries()?.into_iter();
+        let entries = self.environment.config_entries(&self.folder)?.into_iter();
         // If a key is repeated, the last value wins.
         Ok(entries.filter(|(name, _)| names.contains(&name.as_str())).collect_map())
-    }
-
-    /// All names and values of the configuration, in the order in which Git reads them.
-    pub(super) fn config_entries(&self) -> Result<Vec<(String, String)>, GitError> {
-        let text =
-            self.run(GitCommand::new("git config", &["config", "--list", "-z"]))?.into_text()?;
-        let entries = text.split_terminator('\0').map(|entry| {
-            // A key without a value means true.
-            let (name, value) = entry.split_once('\n').unwrap_or((entry, "true"));
-            (name.to_owned(), value.to_owned())
-        });
-        Ok(entries.collect())
     }
 
     /// The Git attributes that are set or unset for each path. Paths are relative to the folder

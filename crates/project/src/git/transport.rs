@@ -1,11 +1,13 @@
 //! Asks Git and SSH how they reach a host, so that our own requests and clones go the same way.
 //!
-//! Sources: git-config(1), under `http.*`, `core.sshCommand` and `GIT_CONFIG_COUNT`; ssh(1), under `-G`;
-//! ssh_config(5), under `StrictHostKeyChecking` and `VerifyHostKeyDNS`.
+//! Sources: git-config(1), under `http.*`, `remote.<name>.proxy`, `core.sshCommand` and `GIT_CONFIG_COUNT`;
+//! ssh(1), under `-G`; ssh_config(5), under `StrictHostKeyChecking` and `VerifyHostKeyDNS`.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+
+use countersign_core::collect::CollectMap as _;
 
 use super::run::GitCommand;
 use super::{GitEnvironment, GitError, Repository};
@@ -24,6 +26,9 @@ const PERSONAL_SETTINGS: [&str; 10] = [
     "commit.gpgsign",
     "gpg.",
 ];
+
+/// A remote can have these settings, in place of those with the same name under `http`.
+const PROXY_SETTINGS: [&str; 2] = ["proxy", "proxyauthmethod"];
 
 /// With these, SSH knows only the hosts in its files. The owner of a name could vouch for it in the DNS.
 const KNOWN_HOSTS_ONLY: &str = "-o StrictHostKeyChecking=yes -o VerifyHostKeyDNS=no";
@@ -64,18 +69,54 @@ impl GitEnvironment {
                 _ => (!value.is_empty()).then(|| folder.join(value)),
             }
         };
-        let proxy_login = self
-            .variable("GIT_HTTP_PROXY_AUTHMETHOD")
-            .or(values.get("http.proxyauthmethod").copied());
+        let config = self.config_entries(folder)?.into_iter().collect_map();
+        let [proxy, proxy_login] = PROXY_SETTINGS.map(|setting| {
+            setting_of_remote(&config, url, setting)
+                .or(values.get(format!("http.{setting}").as_str()).copied())
+        });
+        let proxy_login = self.variable("GIT_HTTP_PROXY_AUTHMETHOD").or(proxy_login);
         Ok(HttpSettings {
             proxy_login: proxy_login.map(str::to_owned),
-            proxy: values.get("http.proxy").map(|proxy| (*proxy).to_owned()),
+            proxy: proxy.map(str::to_owned),
             ca_file: path("GIT_SSL_CAINFO", "http.sslcainfo"),
             ca_folder: path("GIT_SSL_CAPATH", "http.sslcapath"),
             client_certificate: path("GIT_SSL_CERT", "http.sslcert"),
             client_key: path("GIT_SSL_KEY", "http.sslkey"),
         })
     }
+
+    /// All names and values of the configuration in `folder`, in the order in which Git reads them.
+    pub(super) fn config_entries(&self, folder: &Path) -> Result<Vec<(String, String)>, GitError> {
+        let call = GitCommand::new("git config", &["config", "--list", "-z"]);
+        let text = call.run(folder, self)?.into_text()?;
+        let entries = text.split_terminator('\0').map(|entry| {
+            // A key without a value means true.
+            let (name, value) = entry.split_once('\n').unwrap_or((entry, "true"));
+            (name.to_owned(), value.to_owned())
+        });
+        Ok(entries.collect())
+    }
+}
+
+/// A setting of a remote that is on the same server as `url`.
+fn setting_of_remote<'c>(
+    config: &'c BTreeMap<String, String>,
+    url: &str,
+    setting: &str,
+) -> Option<&'c str> {
+    let server = server_of(url)?;
+    config.iter().find_map(|(name, address)| {
+        let remote = name.strip_prefix("remote.")?.strip_suffix(".url")?;
+        let value = config.get(&format!("remote.{remote}.{setting}"))?;
+        (server_of(address)? == server).then_some(value.as_str())
+    })
+}
+
+/// The host and port of a URL.
+fn server_of(url: &str) -> Option<&str> {
+    let (_, rest) = url.split_once("://")?;
+    let with_login = rest.split('/').next()?;
+    with_login.rsplit('@').next()
 }
 
 impl Repository {
@@ -131,20 +172,33 @@ impl Repository {
         const COUNT: &str = "GIT_CONFIG_COUNT";
         let mut git = self.environment.clone();
         let mut count: usize = git.variable(COUNT).and_then(|text| text.parse().ok()).unwrap_or(0);
-        let outside = Self { folder: PathBuf::from("/"), ..self.clone() };
-        let everywhere = outside.config_entries()?;
-        for entry in self.config_entries()? {
-            // The other clone reads the global settings too, and would send such a header twice.
-            let is_repeated = entry.0.ends_with(".extraheader") && everywhere.contains(&entry);
-            let (name, value) = entry;
-            if PERSONAL_SETTINGS.iter().any(|start| name.starts_with(start)) && !is_repeated {
-                git.set_variable(&format!("GIT_CONFIG_KEY_{count}"), &name);
-                git.set_variable(&format!("GIT_CONFIG_VALUE_{count}"), &value);
-                count += 1;
-            }
+        for (name, value) in self.personal_settings()? {
+            git.set_variable(&format!("GIT_CONFIG_KEY_{count}"), &name);
+            git.set_variable(&format!("GIT_CONFIG_VALUE_{count}"), &value);
+            count += 1;
         }
         git.set_variable(COUNT, &count.to_string());
         Ok(git.environment)
+    }
+
+    /// The settings that another clone needs, whose remote is `origin`.
+    fn personal_settings(&self) -> Result<Vec<(String, String)>, GitError> {
+        let global = self.environment.config_entries(Path::new("/"))?;
+        let of_remote = format!("remote.{}.", self.default_remote()?);
+        let mut settings = Vec::new();
+        for entry in self.environment.config_entries(&self.folder)? {
+            // The other clone reads the global settings too, and would send such a header twice.
+            let is_repeated = entry.0.ends_with(".extraheader") && global.contains(&entry);
+            let (name, value) = entry;
+            if PERSONAL_SETTINGS.iter().any(|start| name.starts_with(start)) && !is_repeated {
+                settings.push((name, value));
+            } else if let Some(setting) = name.strip_prefix(&of_remote)
+                && PROXY_SETTINGS.contains(&setting)
+            {
+                settings.push((format!("remote.origin.{setting}"), value));
+            }
+        }
+        Ok(settings)
     }
 
     /// The shell command with which Git starts SSH.

@@ -129,6 +129,30 @@ fn another_clone_gets_the_personal_settings_and_no_others() {
 }
 
 #[test]
+fn the_proxy_of_a_remote_applies_to_its_server_also_in_another_clone() {
+    let server = Server::new();
+    let url = "https://git.example/team/shop.git";
+    let folder = server.clone("one", &["--origin", "work"]);
+    git(&folder, &["config", "remote.work.url", "https://erin@git.example/team/shop"]);
+    git(&folder, &["config", "remote.work.proxy", "http://of-remote.example"]);
+    git(&folder, &["config", "http.proxy", "http://general.example"]);
+    git(&folder, &["config", "http.proxyAuthMethod", "ntlm"]);
+    let mut environment = server.git_environment();
+    let settings = environment.http_settings(&folder, url).unwrap();
+    assert_eq!(settings.proxy.unwrap(), "http://of-remote.example");
+    assert_eq!(settings.proxy_login.unwrap(), "ntlm");
+    let elsewhere = environment.http_settings(&folder, "https://other.example/a.git").unwrap();
+    assert_eq!(elsewhere.proxy.unwrap(), "http://general.example");
+
+    let own = Repository::open(&folder, environment.clone()).unwrap();
+    environment.environment = own.variables_for_other_clone().unwrap();
+    let other = server.clone("two", &[]);
+    git(&other, &["config", "remote.origin.url", url]);
+    let settings = environment.http_settings(&other, url).unwrap();
+    assert_eq!(settings.proxy.unwrap(), "http://of-remote.example");
+}
+
+#[test]
 fn a_path_that_leads_out_of_a_tree_is_refused() {
     let server = Server::new();
     let repository = server.open_clone("one");
