@@ -67,6 +67,8 @@ fn an_agent_cannot_sign_as_its_user() {
         "countersign approve plans/one --digest 00",
         "cd shop && /usr/local/bin/countersign -C . -q reject plans/one",
         "countersign standing sign images",
+        "countersign standing create images --env prod --until 2027-03-01 --image-tags",
+        "countersign standing renew images --until 2027-06-01",
         "yes | env SSH_AUTH_SOCK=/tmp/agent timeout 9 countersign approve --request 1",
         "bash -c 'countersign \"approve\" plans/one'",
         "some-wrapper --flag -- countersign approve",

@@ -29,7 +29,10 @@ pub(super) fn signs(program: &str, words: &[Word]) -> bool {
             "countersign" if has("--help") || has("-h") || arguments.first() == Some(&"help") => {
                 false
             }
-            "countersign" => has("approve") || has("reject") || (has("standing") && has("sign")),
+            "countersign" => {
+                let signs_rule = has("standing") && (has("create") || has("renew") || has("sign"));
+                has("approve") || has("reject") || signs_rule
+            }
             "ssh-keygen" => has("-Ysign") || has("sign"),
             _ => false,
         }
