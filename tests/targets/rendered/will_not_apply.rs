@@ -245,3 +245,20 @@ fn a_generated_config_map_is_compared_with_its_earlier_generation() {
     assert_finds_nothing(&team, "sed -i s/1/2/ prod/a.json");
     assert_finds(&team, "sed -i s/1/1,/ prod/a.json", "prod/a.json:2", "not valid JSON");
 }
+
+#[test]
+fn a_broken_chart_shows_the_edit_of_its_values_but_not_their_secret() {
+    let target = "[environments.prod.targets.chart]\nkind = \"directory\"\npath = \"chart\"\nnamespace = \"shop\"\nrender = \"helm\"\n";
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\ndata:\n  a: {{ .Values.greeting | b64enc }}\n";
+    let files = [
+        ("chart/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n"),
+        ("chart/values.yaml", "greeting: Zebra91old\n"),
+        ("chart/templates/secret.yaml", secret),
+    ];
+    let team = Team::new(target, &files);
+    team.ok("echo 'colour: teal' >> chart/values.yaml; echo '{{ x' > chart/templates/typo.yaml");
+    let review = team.says(&with_programs("cs diff -o markdown"), 1, "colour: teal");
+    assert!(!review.contains("Zebra"), "{review}");
+    team.run(&with_programs("check"));
+    team.ok("grep -rq 'colour: teal' plans; ! grep -r Zebra plans ../comment");
+}

@@ -186,7 +186,9 @@ impl ChangeSet {
             self.build_target(name, tree, builds, &rules.config)?;
         }
         // Now more is known about who reads what.
-        Ok(self.find_sources(tree, rules)?)
+        self.find_sources(tree, rules)?;
+        self.withhold_texts_with_secrets();
+        Ok(())
     }
 
     /// Counts the changed templates and pages of a forge as rules, if plans of the rules have exactly

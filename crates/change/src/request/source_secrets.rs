@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::LazyLock;
 
+use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::{Limits, read, secret_values};
 use countersign_project::config::Config;
 use countersign_project::secrets::declared::{DeclaredSecrets, is_hcl_file};
@@ -38,6 +39,24 @@ impl ChangeSet {
             declared.add_module_code(&String::from_utf8_lossy(code));
         }
         Ok(declared)
+    }
+
+    /// A target that cannot be built is signed as whole texts, which cannot be masked. So a file with
+    /// a value of a rendered Secret gets its masked diff in place of its texts.
+    pub(super) fn withhold_texts_with_secrets(&mut self) {
+        for text in self.texts.iter_mut().filter(|text| text.scope == SourceScope::Unbuilt) {
+            text.files.retain(|file| {
+                let Some(source) = self.sources.get(&file.path) else { return true };
+                let declared = &source.change.style.secrecy.declared;
+                let mut sides = file.before.iter().chain(&file.after);
+                let is_public = sides.all(|side| declared.ranges_in(&file.path, side).is_empty());
+                if !is_public {
+                    text.sources.push(source.edit());
+                }
+                is_public
+            });
+            text.sources.sort_by(|a, b| a.path.cmp(&b.path));
+        }
     }
 }
 

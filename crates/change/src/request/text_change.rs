@@ -43,7 +43,7 @@ pub struct TextChange {
     pub paths: BTreeSet<String>,
     /// The texts of those that can be shown.
     pub files: Vec<FileChange>,
-    /// The hunks that a plan of scope `edits` has in place of whole texts and digests.
+    /// The hunks that a plan has in place of whole texts: for the scope `edits`, and to mask secrets.
     pub sources: Vec<SourceEdit>,
     /// The files to check for what will not apply.
     pub origin: Origin,
@@ -213,8 +213,14 @@ impl TextChange {
         let changes = changes
             .filter(|one| Record::of(&one.id) != Some(Record::UnusedValues))
             .filter(|one| !edited_file::path_of(&one.id).is_some_and(|path| is_extra(&path)));
-        let files = plan.effect.files().iter().filter(|file| !is_extra(&file.path));
+        // A plan of an earlier release has the whole text of a file that needs masking.
+        let masked = BTreeSet::from_iter(self.sources.iter().map(|edit| &edit.path));
+        let mut shown = BTreeSet::from_iter(plan.effect.files().iter().map(|file| &file.path));
+        shown.extend(plan.proposal.sources.iter().map(|edit| &edit.path));
+        let files = plan.effect.files().iter();
+        let files = files.filter(|file| !is_extra(&file.path) && !masked.contains(&file.path));
         self.is_subject_of(plan)
+            && masked.is_subset(&shown)
             && changes.count() == self.changes.len()
             && files.eq(&self.files)
             && self.is_part_of(plan)
