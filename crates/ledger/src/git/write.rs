@@ -145,7 +145,8 @@ impl GitStore {
             edits: change.puts().map(edit).collect(),
             author: self.author.clone(),
             // Keeps identical changes made in the same second from getting the same commit id.
-            message: format!("{why}{gap}Change: {number:016x}"),
+            // GitLab can take a pipeline from another repository, and would run that here too.
+            message: format!("{why}{gap}Change: {number:016x}\nCI: [skip ci]"),
         });
         step("git commit: done");
         made.map_err(|error| self.store_error(error))

@@ -77,12 +77,40 @@ impl GitEnvironment {
         let proxy_login = self.variable("GIT_HTTP_PROXY_AUTHMETHOD").or(proxy_login);
         Ok(HttpSettings {
             proxy_login: proxy_login.map(str::to_owned),
-            proxy: proxy.map(str::to_owned),
+            proxy: proxy.map(|proxy| {
+                self.with_stored_password(folder, proxy).unwrap_or_else(|| proxy.to_owned())
+            }),
             ca_file: path("GIT_SSL_CAINFO", "http.sslcainfo"),
             ca_folder: path("GIT_SSL_CAPATH", "http.sslcapath"),
             client_certificate: path("GIT_SSL_CERT", "http.sslcert"),
             client_key: path("GIT_SSL_KEY", "http.sslkey"),
         })
+    }
+
+    /// Adds the password from Git's credential helper to a proxy's address that names only the user.
+    fn with_stored_password(&self, folder: &Path, proxy: &str) -> Option<String> {
+        let (scheme, address) = proxy.split_once("://").unwrap_or(("http", proxy));
+        let (login, _) = address.rsplit_once('@')?;
+        if login.contains(':') {
+            return None;
+        }
+        let arguments = ["-c", "credential.interactive=false", "credential", "fill"];
+        let question = format!("url={scheme}://{address}\n");
+        let call = GitCommand::new("git credential", &arguments).stdin(question.into());
+        let answer = call.run(folder, self).ok()?.into_text().ok()?;
+        let password = answer.lines().find_map(|line| line.strip_prefix("password="))?;
+        let escaped: Vec<String> = password.bytes().map(|byte| format!("%{byte:02X}")).collect();
+        let server = address.strip_prefix(login)?;
+        Some(format!("{scheme}://{login}:{}{server}", escaped.concat()))
+    }
+
+    /// Gives every Git that starts from this environment one more setting.
+    fn add_setting(&mut self, name: &str, value: &str) {
+        const COUNT: &str = "GIT_CONFIG_COUNT";
+        let count: usize = self.variable(COUNT).and_then(|text| text.parse().ok()).unwrap_or(0);
+        self.set_variable(&format!("GIT_CONFIG_KEY_{count}"), name);
+        self.set_variable(&format!("GIT_CONFIG_VALUE_{count}"), value);
+        self.set_variable(COUNT, &(count + 1).to_string());
     }
 
     /// All names and values of the configuration in `folder`, in the order in which Git reads them.
@@ -98,25 +126,25 @@ impl GitEnvironment {
     }
 }
 
-/// A setting of a remote that is on the same server as `url`.
+/// A setting of the remote whose address is `url`.
 fn setting_of_remote<'c>(
     config: &'c BTreeMap<String, String>,
     url: &str,
     setting: &str,
 ) -> Option<&'c str> {
-    let server = server_of(url)?;
+    let repository = repository_of(url)?;
     config.iter().find_map(|(name, address)| {
         let remote = name.strip_prefix("remote.")?.strip_suffix(".url")?;
         let value = config.get(&format!("remote.{remote}.{setting}"))?;
-        (server_of(address)? == server).then_some(value.as_str())
+        repository_of(address)?.eq_ignore_ascii_case(repository).then_some(value.as_str())
     })
 }
 
-/// The host and port of a URL.
-fn server_of(url: &str) -> Option<&str> {
-    let (_, rest) = url.split_once("://")?;
-    let with_login = rest.split('/').next()?;
-    with_login.rsplit('@').next()
+/// The host and path of a repository's URL, however that is written.
+fn repository_of(url: &str) -> Option<&str> {
+    let (_, with_login) = url.split_once("://")?;
+    let place = with_login.rsplit('@').next()?.trim_end_matches('/');
+    Some(place.strip_suffix(".git").unwrap_or(place))
 }
 
 impl Repository {
@@ -169,21 +197,19 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn variables_for_other_clone(&self) -> Result<Vec<(OsString, OsString)>, GitError> {
-        const COUNT: &str = "GIT_CONFIG_COUNT";
         let mut git = self.environment.clone();
-        let mut count: usize = git.variable(COUNT).and_then(|text| text.parse().ok()).unwrap_or(0);
         for (name, value) in self.personal_settings()? {
-            git.set_variable(&format!("GIT_CONFIG_KEY_{count}"), &name);
-            git.set_variable(&format!("GIT_CONFIG_VALUE_{count}"), &value);
-            count += 1;
+            git.add_setting(&name, &value);
         }
-        git.set_variable(COUNT, &count.to_string());
         Ok(git.environment)
     }
 
     /// The settings that another clone needs, whose remote is `origin`.
     fn personal_settings(&self) -> Result<Vec<(String, String)>, GitError> {
-        let global = self.environment.config_entries(Path::new("/"))?;
+        // Global settings can depend on the address of the remote.
+        let mut elsewhere = self.environment.clone();
+        elsewhere.add_setting("remote.origin.url", &self.default_remote_url()?.unwrap_or_default());
+        let global = elsewhere.config_entries(Path::new("/"))?;
         let of_remote = format!("remote.{}.", self.default_remote()?);
         let mut settings = Vec::new();
         for entry in self.environment.config_entries(&self.folder)? {
@@ -214,11 +240,24 @@ impl Repository {
 /// SSH takes the first value that it is given, so the options go as far to the front as is safe.
 fn with_ssh_options(command: &str, options: &str) -> String {
     match command.split_once(' ') {
+        // The first word may set a variable.
         Some((program, own))
-            if Path::new(program).file_stem().is_some_and(|name| name == "ssh") =>
+            if !program.contains('=')
+                && Path::new(program).file_stem().is_some_and(|name| name == "ssh") =>
         {
             format!("{program} {options} {own}")
         }
         _ => format!("{command} {options}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::with_ssh_options;
+
+    #[test]
+    fn options_follow_the_program_and_never_a_variable() {
+        assert_eq!(with_ssh_options("/bin/ssh -i key", "-G"), "/bin/ssh -G -i key");
+        assert_eq!(with_ssh_options("SOCK=/run/ssh.sock ssh", "-G"), "SOCK=/run/ssh.sock ssh -G");
     }
 }

@@ -129,7 +129,7 @@ fn another_clone_gets_the_personal_settings_and_no_others() {
 }
 
 #[test]
-fn the_proxy_of_a_remote_applies_to_its_server_also_in_another_clone() {
+fn the_proxy_of_a_remote_applies_to_its_repository_also_in_another_clone() {
     let server = Server::new();
     let url = "https://git.example/team/shop.git";
     let folder = server.clone("one", &["--origin", "work"]);
@@ -141,7 +141,7 @@ fn the_proxy_of_a_remote_applies_to_its_server_also_in_another_clone() {
     let settings = environment.http_settings(&folder, url).unwrap();
     assert_eq!(settings.proxy.unwrap(), "http://of-remote.example");
     assert_eq!(settings.proxy_login.unwrap(), "ntlm");
-    let elsewhere = environment.http_settings(&folder, "https://other.example/a.git").unwrap();
+    let elsewhere = environment.http_settings(&folder, "https://git.example/fork.git").unwrap();
     assert_eq!(elsewhere.proxy.unwrap(), "http://general.example");
 
     let own = Repository::open(&folder, environment.clone()).unwrap();
@@ -150,6 +150,16 @@ fn the_proxy_of_a_remote_applies_to_its_server_also_in_another_clone() {
     git(&other, &["config", "remote.origin.url", url]);
     let settings = environment.http_settings(&other, url).unwrap();
     assert_eq!(settings.proxy.unwrap(), "http://of-remote.example");
+}
+
+#[test]
+fn a_proxy_gets_its_password_from_the_credential_helper() {
+    let server = Server::new();
+    let folder = server.clone("one", &[]);
+    git(&folder, &["config", "http.proxy", "erin@proxy.example:3128"]);
+    git(&folder, &["config", "credential.helper", "!echo password=a@; :"]);
+    let settings = server.git_environment().http_settings(&folder, "https://git.example/a.git");
+    assert_eq!(settings.unwrap().proxy.unwrap(), "http://erin:%61%40@proxy.example:3128");
 }
 
 #[test]

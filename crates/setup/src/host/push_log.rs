@@ -12,6 +12,8 @@ use super::{Api, at, encode, items};
 use crate::pipeline::Forge;
 
 const MAX_TIMELINE_PAGES: usize = 40;
+/// Gitea takes the comments on code out of each page, so a long review leaves a page empty.
+const EMPTY_PAGES_AT_END: usize = 4;
 
 impl Api {
     /// The pushes to the branch of a pull request, oldest first, as far as the Git host knows them.
@@ -28,19 +30,27 @@ impl Api {
         pushes.unwrap_or_default()
     }
 
-    /// No page of it links to the next, and one before the last may be short. `None` unless all was read.
     fn timeline(&self, number: u64) -> Option<Value> {
-        let mut entries = Vec::new();
-        for page in 1..=MAX_TIMELINE_PAGES {
-            let query = format!("/issues/{number}/timeline?limit=50&page={page}");
-            let page = self.get_newest(&query).ok()?;
-            if items(&page).next().is_none() {
-                return Some(Value::Array(entries));
-            }
-            entries.extend(items(&page).cloned());
-        }
-        None
+        join_pages(|page| {
+            self.get_newest(&format!("/issues/{number}/timeline?limit=50&page={page}")).ok()
+        })
     }
+}
+
+/// Reads the pages of a timeline, which do not link to each other. `None` unless all were read.
+fn join_pages(read_page: impl Fn(usize) -> Option<Value>) -> Option<Value> {
+    let mut entries = Vec::new();
+    let mut last_filled = 0;
+    for number in 1..=MAX_TIMELINE_PAGES {
+        let page = read_page(number)?;
+        if items(&page).next().is_some() {
+            entries.extend(items(&page).cloned());
+            last_filled = number;
+        } else if number - last_filled == EMPTY_PAGES_AT_END {
+            return Some(Value::Array(entries));
+        }
+    }
+    None
 }
 
 /// Reads GitHub's log, which has the newest entry first. `None` if an entry names nobody.
@@ -114,6 +124,16 @@ mod tests {
 
     fn pushers(timeline: Value) -> Vec<String> {
         read_timeline(&timeline).into_iter().flatten().map(|push| push.pusher).collect()
+    }
+
+    #[test]
+    fn an_empty_page_does_not_end_a_timeline() {
+        let joined = join_pages(|page| match page {
+            1 | 3 => Some(json!([page])),
+            _ => Some(Value::Null),
+        });
+        assert_eq!(joined, Some(json!([1, 3])));
+        assert_eq!(join_pages(|page| Some(json!([page]))), None);
     }
 
     #[test]

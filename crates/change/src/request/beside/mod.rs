@@ -109,9 +109,9 @@ fn push_on_top(
     message: &str,
 ) -> Result<Option<ObjectId>, RequestError> {
     let author = CommitAuthor::countersign();
-    let new = repository
-        .commit(&NewCommit { parent, edits, author, message: message.to_owned() })?
-        .commit;
+    // GitLab can take a pipeline from another repository, and would run that on the branch of records.
+    let message = format!("{message}\n\n[skip ci]");
+    let new = repository.commit(&NewCommit { parent, edits, author, message })?.commit;
     if let Some(parent) = parent
         && repository.differences(parent, &new)?.is_empty()
     {

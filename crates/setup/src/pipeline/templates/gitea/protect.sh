@@ -101,7 +101,9 @@ mkdir -p "$copy/.gitea/workflows"
 git archive "$tip:@FOLDER@/countersign/applier" | tar --extract --file - --directory "$copy/.gitea/workflows"
 git cat-file blob "$tip:@INSTALL@" >"$copy/install"
 git -C "$copy" add --all
-git -C "$copy" diff --cached --quiet || git -C "$copy" -c user.name="$me" -c user.email=countersign@localhost commit --quiet -m "Copy the workflows of $tip"
+git -C "$copy" config user.name "$(git config user.name || echo "$me")"
+git -C "$copy" config user.email "$(git config user.email || echo countersign@localhost)"
+git -C "$copy" diff --cached --quiet || git -C "$copy" commit --quiet -m "Copy the workflows of $tip"
 git -C "$copy" push --quiet origin HEAD:refs/heads/main
 unset GIT_CONFIG_COUNT
 
