@@ -37,7 +37,6 @@ pub struct BuildSetup {
 pub struct Builds {
     pub(super) setup: BuildSetup,
     pub(super) command_consent: CommandConsent,
-    pub(super) omits_submodules: bool,
     /// Past commits may have other settings, and each needs an engine of its own.
     engines: Mutex<Vec<Arc<Engine>>>,
     /// Results by all that they depend on.
@@ -69,29 +68,13 @@ impl Builds {
     pub fn new(setup: BuildSetup) -> Self {
         let (engines, manifests, changed_paths, renderers, versions) = Default::default();
         let command_consent = CommandConsent::default();
-        Self {
-            setup,
-            command_consent,
-            omits_submodules: false,
-            engines,
-            manifests,
-            changed_paths,
-            renderers,
-            versions,
-        }
+        Self { setup, command_consent, engines, manifests, changed_paths, renderers, versions }
     }
 
     /// Says whether the commands of targets may run. By default they do not.
     #[must_use]
     pub fn with_command_consent(self, command_consent: CommandConsent) -> Self {
         Self { command_consent, ..self }
-    }
-
-    /// Lets a command whose input is the whole repository run without the submodules. That is only for a
-    /// command that somebody has typed: a plan must not say "no change" of what a submodule might show.
-    #[must_use]
-    pub fn with_submodules_omitted(self, omits_submodules: bool) -> Self {
-        Self { omits_submodules, ..self }
     }
 
     /// Whether targets with a command are left to the diffs that people sign.

@@ -48,9 +48,6 @@ impl TypedCommand<'_> {
         for typed in self.inputs {
             target.inputs.push(locate(typed, checkout, session)?);
         }
-        if target.inputs.is_empty() {
-            target.inputs.push(TargetPath::project());
-        }
         Ok(target)
     }
 }

@@ -46,8 +46,7 @@ impl<'c> TreeComparer<'c> {
         session: &Session<'_>,
     ) -> Result<Self, WorkflowError> {
         let builds = builds::start(tree.repository().clone(), tree.prefix().to_owned(), session)?
-            .with_command_consent(rules.command_consent)
-            .with_submodules_omitted(rules.has_typed_command());
+            .with_command_consent(rules.command_consent);
         Ok(Self { tree, rules, builds, untouched: BTreeMap::new() })
     }
 

@@ -16,25 +16,35 @@ pub struct RenderCommand<'c> {
     pub fetch: Option<&'c str>,
     /// Where both commands run.
     pub folder: &'c TargetPath,
-    /// The only files and folders that they see.
+    /// The only files and folders that they see. A configuration must list some; `diff --render` need not.
     pub inputs: &'c [TargetPath],
 }
 
 impl RenderCommand<'_> {
+    fn inputs_or_project(&self) -> Vec<TargetPath> {
+        if self.inputs.is_empty() { vec![TargetPath::project()] } else { self.inputs.to_vec() }
+    }
+
     /// The inputs from the root of the repository, for a project at `prefix`.
     pub fn paths(&self, prefix: &str) -> Vec<String> {
         let from_root = |input: &TargetPath| format!("{prefix}{}", input.prefix());
-        self.inputs.iter().map(|input| from_root(input).trim_end_matches('/').to_owned()).collect()
+        self.inputs_or_project()
+            .iter()
+            .map(|input| from_root(input).trim_end_matches('/').to_owned())
+            .collect()
     }
 
     /// Whether a path of the project is among the inputs.
     pub fn reads(&self, path: &str) -> bool {
-        self.inputs.iter().any(|input| input.is_project() || is_within(path, input.as_str()))
+        self.inputs_or_project()
+            .iter()
+            .any(|input| input.is_project() || is_within(path, input.as_str()))
     }
 
     /// All that a user agrees to by letting it run.
     pub fn describe(&self, target: &Label) -> String {
-        let (render, folder, inputs) = (json!(self.render), json!(self.folder), json!(self.inputs));
+        let (render, folder, inputs) =
+            (json!(self.render), json!(self.folder), json!(self.inputs_or_project()));
         let mut text = format!("target {target} runs {render} in {folder} on {inputs}");
         if let Some(fetch) = self.fetch {
             text.push_str(&format!(", after {} with network", json!(fetch)));

@@ -5,9 +5,10 @@ use std::cmp::Reverse;
 use countersign_project::files::Scratch;
 use countersign_project::git::{EntryKind, ObjectId, TreeEntry};
 
+use super::CommandTarget;
 use super::shell::REPOSITORY;
+use crate::RenderError;
 use crate::gitops::{Engine, digest};
-use crate::{Reads, RenderError};
 
 /// The files and symlinks that a command gets from one tree.
 pub(super) struct InputFiles(Vec<TreeEntry>);
@@ -15,14 +16,14 @@ pub(super) struct InputFiles(Vec<TreeEntry>);
 impl InputFiles {
     pub(super) fn list(
         engine: &Engine,
-        reads: &Reads,
+        target: &CommandTarget,
         tree: &ObjectId,
-        omits_submodules: bool,
     ) -> Result<Self, RenderError> {
         let mut entries = engine.setup.repository.tree(tree, None)?;
         // A plan cannot depend on itself.
-        entries.retain(|entry| reads.reads(&entry.path) && !engine.is_plan_file(&entry.path));
-        if omits_submodules && reads.reads("") {
+        entries
+            .retain(|entry| target.reads.reads(&entry.path) && !engine.is_plan_file(&entry.path));
+        if !target.lists_inputs {
             // Nobody has named a submodule as an input, so the command gets what a plain clone has.
             // A change of a submodule has an unknown effect.
             entries.retain(|entry| entry.kind != EntryKind::Submodule);

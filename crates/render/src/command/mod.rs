@@ -46,6 +46,8 @@ pub(crate) struct CommandTarget {
     /// Where the commands run, from the repository root.
     folder: String,
     pub(crate) reads: Reads,
+    /// Whether somebody has listed its inputs.
+    lists_inputs: bool,
 }
 
 impl CommandTarget {
@@ -59,6 +61,7 @@ impl CommandTarget {
             fetch: command.fetch.map(str::to_owned),
             folder: format!("{prefix}{}", command.folder.prefix()),
             reads,
+            lists_inputs: !command.inputs.is_empty(),
         }
     }
 }
@@ -71,7 +74,7 @@ impl Builds {
         target: &CommandTarget,
         tree: &ObjectId,
     ) -> Result<Arc<Manifests>, RenderError> {
-        let inputs = InputFiles::list(engine, &target.reads, tree, self.omits_submodules)?;
+        let inputs = InputFiles::list(engine, target, tree)?;
         let key = digest(&(&target.render, &target.fetch, &target.folder, inputs.digest()));
         self.remember(key.clone(), || {
             let scratch = engine.temp_folder()?;
