@@ -58,8 +58,7 @@ fn set_identity(value: &mut Value, default: &str, scopes: &Scopes) {
     let (group, kind) = value.group_kind();
     let is_cluster_scoped = object::is_cluster_scoped(group, kind)
         .or_else(|| scopes.get(&format!("{kind}.{group}")).copied())
-        // Without a definition, go by the convention of `ClusterIssuer` and `GatewayClass`.
-        .unwrap_or((kind.starts_with("Cluster") && kind != "Cluster") || kind.ends_with("Class"));
+        .unwrap_or_else(|| is_named_like_a_cluster_kind(kind));
     let metadata = value.slot("metadata");
     if is_cluster_scoped {
         metadata.delete("namespace");
@@ -67,6 +66,12 @@ fn set_identity(value: &mut Value, default: &str, scopes: &Scopes) {
         metadata.put("namespace", default);
     }
     name_generated(value);
+}
+
+/// Without a definition, go by the convention of `ClusterIssuer` and `GatewayClass`.
+fn is_named_like_a_cluster_kind(kind: &str) -> bool {
+    const NAMESPACED: [&str; 2] = ["Cluster", "SecretProviderClass"];
+    (kind.starts_with("Cluster") || kind.ends_with("Class")) && !NAMESPACED.contains(&kind)
 }
 
 /// Names an object whose name the cluster generates.

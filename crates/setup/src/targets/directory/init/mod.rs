@@ -16,7 +16,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::builds::{Build, BuildSearch, target_lines};
 use countersign_render::discovery::environment::or_default;
 use countersign_render::discovery::names::{MANIFESTS, unique_name};
-use countersign_render::discovery::repository::RepositoryFiles;
+use countersign_render::discovery::repository::{RepositoryFiles, ancestors};
 
 use super::init_gitops::Gitops;
 use crate::targets::init::root_modules::RootModule;
@@ -61,6 +61,22 @@ impl Search<'_> {
         self.entry_points.is_none_or(|found| found.survey.is_apart(folder, self.files.prefix()))
     }
 
+    /// Whether an application that nobody could follow may deploy a build that no entry point reaches.
+    fn may_be_deployed_unseen(&self, build: &Build) -> bool {
+        let Some(Gitops { survey, .. }) = self.entry_points else { return true };
+        let folder = format!("{}{}", self.files.prefix(), build.path);
+        let is_left_out = ancestors(&folder).skip(1).any(|above| {
+            object::KUSTOMIZATION_NAMES
+                .iter()
+                .any(|name| self.is_reached(&format!("{above}/{name}")))
+        });
+        // The empty path stands for all that an application might read.
+        let has_unseen = survey.reached.contains("")
+            || !survey.unread_repositories.is_empty()
+            || !survey.unbuilt.is_empty();
+        has_unseen && !is_left_out
+    }
+
     fn builds(&self) -> Vec<Build> {
         // Only a build shows what an edit of a list takes away.
         let builds_lists =
@@ -78,6 +94,7 @@ impl Search<'_> {
             let mut spare =
                 BuildSearch { includes_samples, ..search }.find(self.files, &self.scope());
             spare.retain(|build| left.iter().any(|path| build.reads(path)));
+            spare.retain(|build| self.may_be_deployed_unseen(build));
             builds.append(&mut spare);
         }
         builds
