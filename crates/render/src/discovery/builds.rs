@@ -16,7 +16,7 @@ use super::environment::{
     environment_in, environment_of_folder, environment_of_variant, is_environment_name,
 };
 use super::names::MANIFESTS;
-use super::repository::{RepositoryFiles, ancestors};
+use super::repository::{RepositoryFiles, ancestors, ancestors_and_root};
 use crate::gitops::source_prefix;
 
 /// The default namespace of `kubectl`.
@@ -79,7 +79,7 @@ impl Build {
 
     /// Whether it reads a file, given from the repository root.
     pub fn reads(&self, path: &str) -> bool {
-        ancestors(path).chain([""]).any(|above| self.reads.contains(above))
+        ancestors_and_root(path).any(|above| self.reads.contains(above))
     }
 
     /// Whether it reads anything in a folder, given from the repository root.
@@ -243,7 +243,7 @@ impl<'f> Kustomizations<'f> {
                 .any(|entry| !is_within(entry, folder) && self.by_folder.contains_key(entry))
         };
         is_environment_name(name)
-            && !ancestors(above).chain([""]).any(|outer| self.includes(outer, folder))
+            && !ancestors_and_root(above).any(|outer| self.includes(outer, folder))
             && self.by_folder.get(folder).is_some_and(includes_neighbour)
     }
 

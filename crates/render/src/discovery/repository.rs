@@ -163,6 +163,11 @@ pub fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(path), |path| path.rsplit_once('/').map(|(above, _)| above))
 }
 
+/// The [`ancestors`] of a path, and then the root, which is the empty path.
+pub(crate) fn ancestors_and_root(path: &str) -> impl Iterator<Item = &str> {
+    ancestors(path).filter(|above| !above.is_empty()).chain([""])
+}
+
 /// Lists what is below a folder, apart from hidden folders and installed packages.
 fn list_folder(folder: &Folder, prefix: &str, depth: usize) -> BTreeSet<String> {
     let mut paths = BTreeSet::new();

@@ -20,9 +20,10 @@ use super::inputs::Inputs;
 use super::kustomize::Place;
 use super::outline::Depth;
 use super::reads::Reads;
-use super::tree::{Tree, ancestors, join, locate, relative};
+use super::tree::{Tree, join, locate, relative};
 use super::unknown::declares_applications;
 use super::value::Fields;
+use crate::discovery::repository::ancestors_and_root;
 
 /// An entry point, with the result of building it without downloads.
 #[derive(Debug)]
@@ -88,7 +89,8 @@ impl Deployment {
         let reads = |file: &String| {
             let mut built = self.nodes.iter().filter(|node| node.output.is_some());
             built.any(|node| {
-                ancestors(file).any(|path| !path.is_empty() && node.inputs.paths.contains(path))
+                ancestors_and_root(file)
+                    .any(|path| !path.is_empty() && node.inputs.paths.contains(path))
             })
         };
         candidate.marks.iter().all(reads)
@@ -307,7 +309,7 @@ impl Engine {
         let included: BTreeSet<&String> = included.collect();
         let mut found = BTreeMap::new();
         for (file, controller) in self.declarations(tree)? {
-            let charts = ancestors(file).map(|folder| join(folder, "Chart.yaml"));
+            let charts = ancestors_and_root(file).map(|folder| join(folder, "Chart.yaml"));
             let outermost =
                 reads.iter().filter(|(own, all)| all.contains(file) && !included.contains(*own));
             let mut marks: Vec<String> = outermost.map(|(own, _)| (*own).clone()).collect();

@@ -18,9 +18,9 @@ use super::output::{Scopes, is_cluster_secret};
 use super::ownership::Transition;
 use super::placement::{Placed, path_of, unique_name};
 use super::reads::Reads;
-use super::tree::ancestors;
 use super::value::{Fields, digest, merge};
 use crate::HiddenSecret;
+use crate::discovery::repository::ancestors_and_root;
 use crate::will_not_apply::BuildReport;
 
 /// What a target deploys.
@@ -100,7 +100,8 @@ impl Deployment {
     /// The values of the Secrets that may come from these paths: those of the applications that read
     /// one, and of the applications below them.
     pub fn secret_values_from(&self, paths: &[String]) -> BTreeSet<String> {
-        let above: BTreeSet<&str> = paths.iter().flat_map(|path| ancestors(path)).collect();
+        let above: BTreeSet<&str> =
+            paths.iter().flat_map(|path| ancestors_and_root(path)).collect();
         // Parents come before their children.
         let mut is_affected: Vec<bool> = Vec::with_capacity(self.nodes.len());
         for Node { application, inputs, .. } in &self.nodes {

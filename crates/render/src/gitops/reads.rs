@@ -6,7 +6,8 @@ use countersign_manifest::kustomization::split;
 
 use super::helm::is_side_values_file;
 use super::inputs::Inputs;
-use super::tree::{Tree, ancestors, join, relative};
+use super::tree::{Tree, join, relative};
+use crate::discovery::repository::ancestors_and_root;
 
 /// Files and whole folders, from the repository root. The empty path is the whole repository.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -15,7 +16,7 @@ pub struct Reads(BTreeSet<String>);
 impl Reads {
     /// Whether `path` is one of the files, or in one of the folders.
     pub fn reads(&self, path: &str) -> bool {
-        ancestors(path).any(|above| self.0.contains(above))
+        ancestors_and_root(path).any(|above| self.0.contains(above))
     }
 
     /// The files and folders, sorted.
@@ -66,7 +67,8 @@ impl Reads {
             let (parent, name) = split(path);
             parent == folder && name.starts_with(".argocd-source") && name.ends_with(".yaml")
         });
-        let folders: BTreeSet<&str> = self.0.iter().flat_map(|path| ancestors(path)).collect();
+        let folders: BTreeSet<&str> =
+            self.0.iter().flat_map(|path| ancestors_and_root(path)).collect();
         let ignore_files = folders.into_iter().map(|folder| join(folder, ".sourceignore"));
         let ignore_files: Vec<String> = ignore_files.filter(|path| tree.contains(path)).collect();
         self.0.extend(overrides.cloned().chain(ignore_files));

@@ -108,11 +108,6 @@ pub(super) fn locate(folder: &str, entry: &str) -> Built<String> {
         .ok_or_else(|| Failure::in_files(format!("{entry} is outside the repository")))
 }
 
-/// A path and each folder above it.
-pub(super) fn ancestors(path: &str) -> impl Iterator<Item = &str> {
-    std::iter::successors(Some(path), |path| (!path.is_empty()).then(|| split(path).0))
-}
-
 /// The part of `path` below `folder`.
 pub(super) fn relative<'p>(path: &'p str, folder: &str) -> &'p str {
     path.strip_prefix(folder).unwrap_or(path).trim_start_matches('/')

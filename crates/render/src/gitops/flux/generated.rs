@@ -6,12 +6,13 @@ use countersign_manifest::kustomization::split;
 use serde_json::{Value, json};
 
 use super::source;
+use crate::discovery::repository::ancestors_and_root;
 use crate::gitops::application::Application;
 use crate::gitops::context::Context;
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::pattern::{Wildcard, fixed_part, glob};
-use crate::gitops::tree::{Blob, Files, Tree, ancestors, join, locate, relative};
+use crate::gitops::tree::{Blob, Files, Tree, join, locate, relative};
 use crate::gitops::value::{Fields, digest, merge, parse};
 
 /// The ExternalArtifacts that an object generates, each with its recipe as `spec`.
@@ -94,11 +95,11 @@ fn select(
     let mut files = Files::new();
     for (name, blob) in tree.subtree(root, inputs)? {
         let path = join(root, &name);
-        let is_excluded = ancestors(&name)
+        let is_excluded = ancestors_and_root(&name)
             .filter(|one| !one.is_empty())
             .chain([path.as_str(), split(&path).1])
             .any(|one| excluded.iter().any(|pattern| pattern.is_match(one)));
-        if !is_excluded && ancestors(&path).any(|one| pattern.is_match(one)) {
+        if !is_excluded && ancestors_and_root(&path).any(|one| pattern.is_match(one)) {
             files.insert(join(&to, relative(&path, dropped)), blob);
         }
     }
