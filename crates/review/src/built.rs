@@ -1,7 +1,7 @@
 //! Tells what a build of Flux or Argo CD knows in terms of applications and objects, and not of the
 //! records and marks in which a plan has it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, ResourceId};
@@ -12,11 +12,11 @@ use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::built::marks::{self, Cause};
 use countersign_plan::built::records::{Record, UnknownCause, downloads_only_in};
 use countersign_plan::check;
+use countersign_project::config::DownloadConsent;
 use serde_json::Value;
 
 use super::change::ChangeItem;
 use super::span::{Line, MAX_NAMES, Span, comma_list};
-use super::version_change::is_version_or_size;
 use super::{Detail, unbuilt};
 use crate::verb::Verb;
 
@@ -254,7 +254,13 @@ pub(super) fn lead(effect: &Effect) -> Option<Line> {
     Some(line)
 }
 
+/// The download that a gap lacks for want of `--download`, from the reason that its record stores.
+pub(super) fn missing_download(reason: &str) -> Option<&str> {
+    reason.split_once(DownloadConsent::MISSING).map(|(name, _)| name.trim_end())
+}
+
 /// Another version of something that a build downloads.
+#[derive(PartialEq, Eq, Hash)]
 pub(super) struct VersionStep<'e> {
     /// `chart`, or `source` if it may be something else.
     pub(super) noun: &'static str,
@@ -263,29 +269,34 @@ pub(super) struct VersionStep<'e> {
     pub(super) new: &'e str,
 }
 
-/// The download whose version changes, if there is exactly one.
-pub(super) fn version_step(effect: &Effect) -> Option<VersionStep<'_>> {
-    let mut is_chart = false;
-    let mut steps = BTreeSet::new();
-    for change in changes_of(effect, Record::RemoteSources) {
-        // A download is named by a URL, and then perhaps a chart and a version.
-        let [old, new] = [(&change.before, &change.after), (&change.after, &change.before)].map(
-            |(side, other)| -> BTreeMap<&str, &str> {
-                let downloads = downloads_only_in(side, other).into_iter();
-                downloads.filter_map(|(name, _)| name.rsplit_once(' ')).collect_map()
-            },
-        );
-        for (source, version) in new {
-            let Some(earlier) = old.get(source) else { continue };
-            steps.insert((source, *earlier, version));
-            is_chart |= source.contains(' ') || change.id.name.starts_with("helmrelease.");
+/// The downloads whose versions change, whether or not they were fetched.
+pub(super) fn version_steps(effect: &Effect) -> Vec<VersionStep<'_>> {
+    let mut steps = Vec::new();
+    for change in
+        changes_of(effect, Record::RemoteSources).chain(changes_of(effect, Record::UnknownEffect))
+    {
+        let earlier = versions(&change.before, &change.after);
+        for (source, new) in versions(&change.after, &change.before) {
+            let Some(old) = earlier.get(source).copied().filter(|old| *old != new) else {
+                continue;
+            };
+            let is_chart = source.contains(' ') || change.id.name.starts_with("helmrelease.");
+            let noun = if is_chart { "chart" } else { "source" };
+            let name = source.rsplit(['/', ' ']).next().unwrap_or_default();
+            steps.push(VersionStep { noun, name, old, new });
         }
     }
-    let (source, old, new) = steps.pop_first().filter(|_| steps.is_empty())?;
-    let name = source.rsplit(['/', ' ']).next()?;
-    let is_plain = !name.is_empty() && old != new && [old, new].into_iter().all(is_version_or_size);
-    let noun = if is_chart { "chart" } else { "source" };
-    is_plain.then_some(VersionStep { noun, name, old, new })
+    steps
+}
+
+/// The version of each download that one side of a record lacks, or that only this side has.
+fn versions<'r>(side: &'r Value, other: &'r Value) -> BTreeMap<&'r str, &'r str> {
+    let names: Vec<&str> = match BuildGap::of_side(side).reason {
+        "" => downloads_only_in(side, other).into_iter().map(|(name, _)| name.as_str()).collect(),
+        reasons => reasons.split("; ").filter_map(missing_download).collect(),
+    };
+    // A download is named by a URL, and then perhaps a chart and a version.
+    names.into_iter().filter_map(|name| name.rsplit_once(' ')).collect_map()
 }
 
 /// What was not built, and what is downloaded anew.

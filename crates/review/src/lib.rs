@@ -41,7 +41,7 @@ mod ways_on;
 mod wrap;
 
 pub use approvals::{ApprovalsView, IgnoredApproval};
-pub use change_review::{ChangeContext, ChangeReview, Gap, Lead};
+pub use change_review::{ChangeContext, ChangeReview, Gap, Lead, fails_without_download};
 pub use cost::format_range as format_cost_range;
 pub use json::json;
 pub use log::receipts;

@@ -30,6 +30,21 @@ pub enum DiffLine {
     Text(Side, usize, String),
 }
 
+impl DiffLine {
+    /// Whether a hunk begins with it.
+    pub(super) fn is_header(&self) -> bool {
+        matches!(self, Self::Meta(text) if text.starts_with("@@"))
+    }
+}
+
+/// The texts of the lines that are on one side.
+pub(super) fn texts_on(wanted: Side, lines: &[DiffLine]) -> impl Iterator<Item = &str> {
+    lines.iter().filter_map(move |line| match line {
+        DiffLine::Text(side, _, text) if *side == wanted => Some(text.as_str()),
+        DiffLine::Text(..) | DiffLine::Meta(_) => None,
+    })
+}
+
 /// Diffs one file, under the title `name`.
 pub(super) fn diff_file(file: &FileChange, name: Span, detail: Detail) -> FileDiff {
     let title = title(file.before.is_some(), file.after.is_some(), name);

@@ -18,16 +18,16 @@ pub(super) fn images_of_one_repository(field: &FieldView) -> Option<[Image<'_>; 
     (is_whole_image && old.name == new.name).then_some([old, new])
 }
 
-/// A version with the start of its digest, or the start of a tag that is the id of a commit.
+/// A version with the start of its digest, or of the id of a commit that it ends with.
 pub(super) fn short_version(version: &str) -> String {
-    let is_commit =
-        version.len() == COMMIT_DIGITS && version.bytes().all(|c| c.is_ascii_hexdigit());
+    let prefix = version.trim_end_matches(|c: char| c.is_ascii_hexdigit());
+    let hex_end = version.strip_prefix(prefix).unwrap_or_default();
     let start = |digits: &str| String::from_iter(digits.chars().take(SHOWN_DIGITS));
     match version.split_once("sha256:") {
-        Some((tag, digest)) if digest.len() > SHOWN_DIGITS => {
+        Some((tag, digest)) if digest == hex_end && digest.len() > SHOWN_DIGITS => {
             format!("{tag}sha256:{}...", start(digest))
         }
-        None if is_commit => format!("{}...", start(version)),
+        None if hex_end.len() == COMMIT_DIGITS => format!("{prefix}{}...", start(hex_end)),
         Some(_) | None => version.to_owned(),
     }
 }

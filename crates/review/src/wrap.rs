@@ -66,11 +66,14 @@ impl Tone {
 pub(super) struct TerminalWriter {
     out: String,
     style: Style,
+    /// Whether the lines of diffs are not wrapped.
+    pub(super) keeps_long_lines: bool,
 }
 
 impl TerminalWriter {
     pub(super) fn new(style: Style) -> Self {
-        Self { out: String::new(), style: Style { width: style.width.max(MIN_WIDTH), ..style } }
+        let style = Style { width: style.width.max(MIN_WIDTH), ..style };
+        Self { out: String::new(), style, keeps_long_lines: false }
     }
 
     /// The detail level.
@@ -189,7 +192,8 @@ impl TerminalWriter {
     /// Writes a diff line, wrapped at the exact width and with continuation lines marked.
     pub(super) fn diff(&mut self, mut margin: &str, tone: Tone, sign: char, text: &str) {
         let indent = margin.width();
-        let room = self.width().saturating_sub(indent + 1).max(MIN_WIDTH / 2);
+        let width = if self.keeps_long_lines { usize::MAX } else { self.width() };
+        let room = width.saturating_sub(indent + 1).max(MIN_WIDTH / 2);
         let mut rest = text;
         let mut sign = String::from(sign);
         loop {

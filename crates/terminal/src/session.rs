@@ -141,9 +141,12 @@ impl<'s, 'w> Session<'s, 'w> {
     /// The style of the review of a change, which uses the whole width of a terminal.
     pub fn review_style(&self) -> Style {
         const WIDTH_IN_FILES: usize = 120;
-        let columns =
-            output::terminal_width(std::io::stdout()).filter(|_| self.process.real_streams);
-        Style { width: columns.unwrap_or(WIDTH_IN_FILES), ..self.style() }
+        Style { width: self.review_columns().unwrap_or(WIDTH_IN_FILES), ..self.style() }
+    }
+
+    /// The width of the terminal; `None` if stdout is a file or a pipe.
+    pub fn review_columns(&self) -> Option<usize> {
+        output::terminal_width(std::io::stdout()).filter(|_| self.process.real_streams)
     }
 
     /// A style that wraps lines only on a terminal, so that piped output can be searched.

@@ -5,11 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_change::request::ReadState;
 use countersign_commands::diff::{Diff, Draft, Rules};
 use countersign_commands::session::masker;
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_project::custody::masked::Masker;
 use countersign_review::escape::code_span;
 use countersign_review::html::{self, Html, HtmlOptions};
 use countersign_review::sanitize::sanitize_prose;
-use countersign_review::{ChangeContext, ChangeReview, Detail, Gap, Page, Untrusted};
+use countersign_review::{
+    ChangeContext, ChangeReview, Detail, Gap, Page, Untrusted, fails_without_download,
+};
 use countersign_terminal::options::OutputFormat;
 use countersign_terminal::session::Session;
 use serde_json::json;
@@ -114,6 +117,8 @@ impl Report<'_> {
         let edits = self.diff.unplanned_edits();
         let renderer_messages = self.renderer_messages(masker);
         let build_notes = Vec::from_iter(self.diff.build_notes.iter().cloned());
+        let downloads = self.diff.missing_downloads.iter();
+        let downloads = Vec::from_iter(downloads.map(|url| masker.mask_message(url).to_string()));
         let settings =
             self.rules.config().all_targets().filter_map(|(.., target)| target.render_settings());
         let clusters = settings.filter(|settings| settings.renderer.is_controller());
@@ -124,6 +129,8 @@ impl Report<'_> {
             renderer_messages: &renderer_messages,
             subject: subject.as_str(),
             sources: &sources,
+            missing_downloads: &downloads,
+            keeps_long_lines: session.review_columns().is_none(),
             gaps: &gaps,
             gap_summary: gap_summary.as_deref(),
             environments_are_guessed: !self.rules.is_project(),
@@ -142,6 +149,18 @@ impl Report<'_> {
         }
         let messages = merge_notes(&self.diff.build_notes).into_iter();
         messages.map(|message| masker.mask_message(&message).to_string()).collect()
+    }
+
+    /// The notes of builds, without those that only follow from a missing download.
+    fn notes_about_edit(&self) -> BTreeSet<String> {
+        let mut notes = self.diff.build_notes.clone();
+        let changes =
+            self.diff.drafts.iter().flat_map(|draft| &draft.plan.document().effect.changes);
+        for record in changes.filter(|change| fails_without_download(change)) {
+            let start = format!("{}: ", BuildGap::of_side(&record.after).application);
+            notes.retain(|note| !note.starts_with(&start));
+        }
+        notes
     }
 
     /// The worst of the gaps that may hide an effect.
@@ -163,8 +182,7 @@ impl Report<'_> {
 
     /// What the plans do not show.
     fn gaps(&self, masker: &Masker) -> Vec<Gap> {
-        let Diff { modules, failures, build_notes, missing_downloads, suggested_options, .. } =
-            self.diff;
+        let Diff { modules, failures, suggested_options, .. } = self.diff;
         let mut gaps = Vec::new();
         if let Some(details) = self.diff.new_entry_points.clone() {
             gaps.push(Gap { lead: "No target", details, advice: "" });
@@ -174,7 +192,7 @@ impl Report<'_> {
             gaps.push(Gap { lead: "NOT REVIEWED", details, advice: "" });
         }
         if !self.diff.is_broken() {
-            for details in merge_notes(build_notes) {
+            for details in merge_notes(&self.notes_about_edit()) {
                 gaps.push(Gap { lead: "Not built", details, advice: "" });
             }
         }
@@ -185,14 +203,9 @@ impl Report<'_> {
         {
             ""
         } else {
-            "Nothing could read these files, but they may be deployed. If a command renders them, name it: `--render 'COMMAND'`"
+            "No overlay, chart or application was seen to use such a file. If a command renders it, add `--render 'COMMAND'`."
         };
         let lists = [
-            (
-                "Not downloaded",
-                list(missing_downloads),
-                "Add `--download` to fetch these and review their objects too.",
-            ),
             (
                 "Root modules that change, and were not run",
                 list(modules),

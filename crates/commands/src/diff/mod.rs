@@ -16,7 +16,7 @@ mod trees;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{ReadState, SourceChange};
-use countersign_core::document::source_edit::SourceEdit;
+use countersign_core::document::source_edit::{SourceContent, SourceEdit};
 use countersign_gate::policy::evaluate::{WorkerLimits, evaluate_plan};
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Class;
@@ -38,7 +38,7 @@ use crate::Session;
 use crate::plan::planner::Planned;
 
 /// The unchanged lines around an edit that is shown as text.
-const CONTEXT_LINES: usize = 2;
+const CONTEXT_LINES: usize = 3;
 
 /// A plan that is only shown.
 #[derive(Debug)]
@@ -157,6 +157,15 @@ impl Draft {
     }
 }
 
+fn shown_edit(change: &SourceChange) -> SourceEdit {
+    let mut edit = change.edit(CONTEXT_LINES);
+    if is_named_like_a_secret(&change.path) {
+        // Even a digest would let a reader guess the secret.
+        edit.content = SourceContent::Digests { before: None, after: None };
+    }
+    edit
+}
+
 /// A file that has nothing but a secret has no key that would give it away, only its own name.
 fn is_named_like_a_secret(path: &str) -> bool {
     const WORDS: [&str; 5] = ["secret", "passw", "token", "credential", ".key"];
@@ -188,8 +197,7 @@ impl Diff {
         let deployed = self.unplanned.iter().filter(|change| {
             self.paths.get(&change.path).is_some_and(|state| *state != ReadState::NotDeployed)
         });
-        let readable = deployed.filter(|change| !is_named_like_a_secret(&change.path));
-        readable.map(|change| change.edit(CONTEXT_LINES)).collect()
+        deployed.map(shown_edit).collect()
     }
 
     /// Whether a part of the change could not be built, so that any effect may hide in it.

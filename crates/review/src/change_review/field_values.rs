@@ -23,7 +23,9 @@ impl ShownField {
         if field.is_text {
             return Self::Lines(line_diff(field, detail));
         }
-        let short = (detail == Detail::Folded).then(|| shorten_image(field)).flatten();
+        let short = (detail == Detail::Folded)
+            .then(|| shorten_image(field).or_else(|| shorten_ciphertext(field)))
+            .flatten();
         let values = show_values(short.as_ref().unwrap_or(field), detail);
         Self::Values(Untrusted::name(&field.label).to_string(), values)
     }
@@ -39,12 +41,33 @@ impl ShownField {
 
 /// `registry.example/web: 1.4 -> 1.5`, with the start of each digest.
 fn shorten_image(field: &FieldView) -> Option<FieldView> {
-    let [old, new] = images_of_one_repository(field)?;
-    let [before, after] = [old.version?, new.version?].map(short_version);
+    let (name, versions) = match images_of_one_repository(field) {
+        Some([old, new]) => (format!("{}: ", old.name), [old.version?, new.version?]),
+        None if field.is_image() => {
+            (String::new(), [field.before.as_deref()?, field.after.as_deref()?])
+        }
+        None => return None,
+    };
+    let [before, after] = versions.map(short_version);
     // Digests that begin alike must not read as equal.
     (before != after).then(|| FieldView {
-        before: Some(format!("{}: {before}", old.name)),
+        before: Some(name + &before),
         after: Some(after),
+        ..field.clone()
+    })
+}
+
+/// Nobody can read the values of a SealedSecret.
+fn shorten_ciphertext(field: &FieldView) -> Option<FieldView> {
+    let is_ciphertext = |text: &String| {
+        excerpt::is_long(text)
+            && text.bytes().all(|c| c.is_ascii_alphanumeric() || b"+/=".contains(&c))
+    };
+    let is_sealed = field.path.as_str().starts_with("/spec/encryptedData/")
+        && field.before.iter().chain(&field.after).all(is_ciphertext);
+    is_sealed.then(|| FieldView {
+        before: field.before.as_ref().map(|_| "(encrypted, old)".to_owned()),
+        after: field.after.as_ref().map(|_| "(encrypted, new)".to_owned()),
         ..field.clone()
     })
 }

@@ -7,14 +7,16 @@ use countersign_manifest::document::edited_file;
 use countersign_project::config::is_production;
 use unicode_width::UnicodeWidthStr as _;
 
+use super::edits::Edit;
 use super::object::Restart;
-use super::opening::{Opening, about_one, chart_upgrade, danger, new_images, plans_where};
+use super::opening::{
+    Opening, about_one, chart_upgrade, danger, new_images, plans_where, replaced_value,
+};
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::Entry;
-use super::{ChangeContext, ChangeReview, edits};
+use super::{ChangeContext, ChangeReview};
 use crate::span::{Line, Span, plain};
-use crate::text_diff::FileDiff;
 use crate::{Detail, labels};
 
 /// A sentence that is not needed is left out if the line would be wider than this.
@@ -55,7 +57,7 @@ impl ChangeReview<'_> {
 pub(crate) fn headline(
     plans: &[PlanChanges<'_>],
     entries: &[Entry<'_>],
-    diffs: &[FileDiff],
+    edits: &[Edit],
     places: &Places,
     context: ChangeContext<'_>,
 ) -> Headline {
@@ -77,28 +79,22 @@ pub(crate) fn headline(
         None => (None, chart_upgrade(plans, &entries).or_else(|| new_images(&entries))),
     };
     let Some(opening) = opening.or_else(|| about_one(0, &entries)) else {
-        let mut line = without_rows(plans, context);
-        if let Some(version) =
-            edits::new_version(diffs).filter(|_| gap_sentence(plans, context).is_some())
-        {
-            let sentence = [Span::text(" Sets version "), Span::name(version), Span::text(".")];
-            if width(&line) + width(&sentence) <= MAX_COLUMNS {
-                line.extend(sentence);
-            }
-        }
+        let line = unrendered_edits(plans, edits, places, context)
+            .unwrap_or_else(|| without_rows(plans, context));
         return Headline { line, ..Headline::default() };
     };
-    let gap = gap_sentence(plans, context).unwrap_or_default();
-    let room = MAX_COLUMNS.saturating_sub(alarm.as_ref().map_or(0, String::len) + gap.len());
-    let mut line = first_sentence(&opening, alarm.is_some(), places, room);
+    let gap = gap_sentence(plans, &(&plans_of(&entries) | &opening.plans), places, context);
+    let room = MAX_COLUMNS.saturating_sub(alarm.as_ref().map_or(0, String::len) + width(&gap));
+    let others = others(&entries, &opening.told).map(|count| vec![Span::text(count)]);
+    let count_width = others.as_deref().map_or(0, width);
+    let reserved = if alarm.is_some() { 0 } else { count_width };
+    let mut line = first_sentence(&opening, alarm.is_some(), places, room.saturating_sub(reserved));
     let mut reach = also_changes(&entries, &opening.plans, places);
     let may_hide_production =
         context.environments_are_guessed && !places.reach_production(&plans_of(&entries));
     if may_hide_production {
         reach.extend(production_namespace(&entries, &line));
     }
-    let others = others(&entries, &opening.told).map(|count| vec![Span::text(count)]);
-    let count_width = others.as_deref().map_or(0, width);
     let restarts = restarts(&entries).map(|count| vec![Span::text(count)]);
 
     // These are added as far as they fit.
@@ -129,7 +125,7 @@ pub(crate) fn headline(
             line.extend(sentence);
         }
     }
-    line.push(Span::text(gap));
+    line.extend(gap);
     Headline { alarm, line, errors }
 }
 
@@ -242,10 +238,40 @@ fn others(entries: &[&Entry<'_>], told: &BTreeSet<usize>) -> Option<String> {
     }
 }
 
-fn gap_sentence(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Option<String> {
-    let has_unread = plans.iter().any(|plan| plan.first_unread.is_some());
-    let sentence = context.gap_summary.or(has_unread.then_some("A part was not built."))?;
-    Some(format!(" {sentence}"))
+/// It names the places that only a gap reaches, because no row has them.
+fn gap_sentence(
+    plans: &[PlanChanges<'_>],
+    told: &PlanSet,
+    places: &Places,
+    context: ChangeContext<'_>,
+) -> Line {
+    let unread = plans_where(plans, |plan| plan.first_unread.is_some());
+    if !places.besides(&unread, told).is_empty() {
+        let start = vec![Span::text(" A part was not built")];
+        return [start, places.in_sentence(&unread), vec![Span::text(".")]].concat();
+    }
+    let sentence = context.gap_summary.or((!unread.is_empty()).then_some("A part was not built."));
+    Vec::from_iter(sentence.map(|sentence| Span::text(format!(" {sentence}"))))
+}
+
+/// `Changes tag 1.4 -> 1.5 in prod. Not rendered, so the effect is unknown.`, where only diffs follow.
+fn unrendered_edits(
+    plans: &[PlanChanges<'_>],
+    edits: &[Edit],
+    places: &Places,
+    context: ChangeContext<'_>,
+) -> Option<Line> {
+    let unread = plans_where(plans, |plan| plan.first_unread.is_some());
+    if (unread.is_empty() && context.gap_summary.is_none()) || edits.iter().all(Edit::is_rendered) {
+        return None;
+    }
+    let sentence = |what: Line| {
+        let end = vec![Span::text(". Not rendered, so the effect is unknown.")];
+        [vec![Span::text("Changes ")], what, places.in_sentence(&unread), end].concat()
+    };
+    let of_value = replaced_value(edits).map(sentence).filter(|line| width(line) <= MAX_COLUMNS);
+    let count = labels::count(edits.len() as u64, "source file");
+    Some(of_value.unwrap_or_else(|| sentence(vec![Span::text(count)])))
 }
 
 /// Never claims that nothing changes if a part was not read.

@@ -365,6 +365,9 @@ fn field(label: &str, values: &[Option<Excerpt>; 2]) -> String {
 }
 
 fn fenced(diff: &FileDiff) -> String {
+    if diff.lines.is_empty() {
+        return String::new();
+    }
     let line = |line: &DiffLine| {
         let line = match line {
             DiffLine::Meta(text) => text.clone(),

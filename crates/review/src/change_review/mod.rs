@@ -5,7 +5,9 @@
 //! The printers only lay out what is here.
 
 mod bulk;
+mod comments;
 mod edits;
+mod file_diffs;
 mod field_values;
 mod findings;
 mod headline;
@@ -34,7 +36,7 @@ use countersign_core::document::source_edit::SourceEdit;
 use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
 use countersign_project::custody::masked::Masker;
 
-use self::edits::ShownEdits;
+use self::edits::{Edit, ShownEdits};
 pub(crate) use self::field_values::ShownField;
 pub(crate) use self::findings::{PolicyFinding, Severity};
 use self::headline::Headline;
@@ -45,7 +47,8 @@ use self::places::Places;
 use self::plan_changes::PlanChanges;
 pub(crate) use self::plan_status::PlanStatus;
 pub(crate) use self::rows::Row;
-use crate::span::{Line, Span};
+pub use self::unread::fails_without_download;
+use crate::span::{Line, Span, comma_list};
 use crate::text_diff::{DiffLine, FileDiff};
 use crate::{Detail, Page};
 
@@ -65,6 +68,8 @@ pub struct ChangeContext<'c> {
     pub renderer_messages: &'c [String],
     /// What programs said about the other parts that were not built, which `gaps` tell.
     pub build_notes: &'c [String],
+    /// Where the charts and bases come from that `--download` would get. Untrusted text, which is masked already.
+    pub missing_downloads: &'c [String],
     /// What the plans do not show.
     pub gaps: &'c [Gap],
     /// A sentence for the first line, if the gaps may hide an effect: `1 file was not understood.`
@@ -79,6 +84,8 @@ pub struct ChangeContext<'c> {
     pub shows_sources: bool,
     /// Whether the rules behind classes and findings are named.
     pub is_verbose: bool,
+    /// Whether the lines of diffs stay whole, because no terminal shows the text.
+    pub keeps_long_lines: bool,
     /// Hides secrets, for a review that leaves the machine.
     pub masker: Option<&'c Masker>,
 }
@@ -133,12 +140,13 @@ impl<'c> ChangeReview<'c> {
         }
         let entries = rows::merge_places(&plans, &places);
         let rows = releases::nest(rows::rows(&entries, &places, context.detail));
-        let ShownEdits { diffs: mut sources, comments } = if context.shows_sources {
-            ShownEdits { diffs: distinct_sources(&plans), comments: Vec::new() }
-        } else {
-            edits::unexplained(plans.iter().flat_map(|plan| &plan.edits), &entries, context.detail)
-        };
-        sources.extend(edits::unplanned(context.unplanned_edits, context));
+        let ShownEdits { mut edits, comments } =
+            edits::unexplained(plans.iter().flat_map(|plan| &plan.edits), &entries, context.detail);
+        edits.extend(edits::unplanned(context));
+        let mut sources = distinct_sources(&plans);
+        sources.extend(file_diffs::arrange(&edits, context.detail));
+        let mut unread = places.merge(plans.iter().map(|plan| plan.unread.clone()));
+        unread.extend(unread::missing_downloads(&plans, context).map(Placed::everywhere));
 
         let mut notes = Vec::from_iter(comments.into_iter().map(Placed::everywhere));
         notes.extend(places.merge(plans.iter().map(|plan| plan.notes.clone())));
@@ -153,16 +161,17 @@ impl<'c> ChangeReview<'c> {
         let how_to_accept = findings::how_to_accept(&findings).filter(|_| statuses.is_empty());
         Self {
             context,
-            headline: headline::headline(&plans, &entries, &sources, &places, context),
+            headline: headline::headline(&plans, &entries, &edits, &places, context),
             rows,
             omitted: noise::omitted_line(&entries),
-            origin: origin(context).filter(|_| !pages.is_empty()),
+            origin: origin(&edits, context)
+                .filter(|_| !pages.is_empty() || context.gap_summary.is_some()),
             findings,
             notes,
             closing: how_to_accept.into_iter().chain(totals::line(&plans, context)).collect(),
             sources,
             statuses,
-            unread: places.merge(plans.iter().map(|plan| plan.unread.clone())),
+            unread,
         }
     }
 
@@ -181,7 +190,7 @@ impl<'c> ChangeReview<'c> {
 }
 
 /// Edits that no target binds have a plan in every environment, and may be those of a base that a
-/// target builds. Their objects are told once.
+/// target builds. Their objects are told once, and a draft says that no build has them.
 fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
     let (of_edits, of_targets): (Vec<_>, Vec<_>) =
         plans.iter_mut().partition(|plan| plan.page.plan.effect.target.is_edits());
@@ -202,6 +211,15 @@ fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
             let is_built = is_of_files && built.contains(&(object.id.clone(), &object.description));
             !is_built && told.insert((target, object.id.clone(), object.description.clone()))
         });
+        let as_written = Vec::from_iter(plan.objects.iter().filter(|object| object.has_effect()));
+        if is_of_files && plan.page.draft.is_some() && !as_written.is_empty() {
+            let start = vec![Span::text(
+                "Read from files without a build, so perhaps not deployed like this: ",
+            )];
+            let names =
+                comma_list(&as_written, Detail::Folded, |object| Span::Object(object.id.clone()));
+            plan.notes.push(Part::Note([start, names].concat()));
+        }
     }
 }
 
@@ -226,9 +244,14 @@ fn distinct_sources(plans: &[PlanChanges<'_>]) -> Vec<FileDiff> {
     distinct
 }
 
-/// `From base/web.yaml, in the uncommitted edits.`
-fn origin(context: ChangeContext<'_>) -> Option<Line> {
+/// `From base/web.yaml, in the uncommitted edits.` If all files have diffs, those name them.
+fn origin(shown: &[Edit], context: ChangeContext<'_>) -> Option<Line> {
     let mut line = vec![Span::text("From ")];
+    let has_diff: HashSet<&String> = shown.iter().map(|edit| &edit.path).collect();
+    if !shown.is_empty() && context.sources.iter().all(|path| has_diff.contains(path)) {
+        line.push(Span::explanation(context.subject));
+        return Some(line).filter(|_| !context.subject.is_empty());
+    }
     match context.sources {
         [] => return None,
         few if few.len() <= MAX_SOURCES => {

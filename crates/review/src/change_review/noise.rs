@@ -114,6 +114,14 @@ impl NoiseFilter {
             }
             None => changed_fields(change),
         };
+        for [old, new] in &self.generations {
+            if old.namespace == change.id.namespace
+                && change.class < Class::Outage
+                && take_renamed_item(&mut fields, &old.name, &new.name)
+            {
+                *omitted.entry(Omission::GeneratedName).or_default() += 1;
+            }
+        }
         fields.retain(|field| {
             let Some(kind) = self.kind_of(field, change) else { return true };
             *omitted.entry(kind).or_default() += 1;
@@ -160,6 +168,21 @@ impl NoiseFilter {
         }
         is_empty_against_absent(field, &segments, change).then_some(Omission::EmptyField)
     }
+}
+
+/// A list item that only gets another name is one field that goes and one that comes. Takes out both, and
+/// returns whether there was such an item.
+fn take_renamed_item(fields: &mut Vec<FieldView>, old: &str, new: &str) -> bool {
+    let [old, new] = [old, new].map(|name| format!("[{name}]"));
+    let gone = fields.iter().find(|field| field.after.is_none() && field.label.ends_with(&old));
+    let Some(gone) = gone.cloned() else { return false };
+    let label = gone.label.replace(&old, &new);
+    let successor = FieldView { label, before: None, after: gone.before.clone(), ..gone.clone() };
+    let is_renamed = fields.contains(&successor);
+    if is_renamed {
+        fields.retain(|field| *field != gone && *field != successor);
+    }
+    is_renamed
 }
 
 /// The generated objects of which the plan replaces one generation with another, and nothing is lost.

@@ -9,7 +9,7 @@ use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
 use countersign_plan::built::BUILT_RULE;
 use countersign_risk::objects::assessment::{Assessment, Reason};
 
-use super::noise::Omitted;
+use super::noise::{Omission, Omitted};
 use crate::built::{self, Story};
 use crate::change::ChangeItem;
 use crate::field_change::FieldView;
@@ -186,9 +186,13 @@ pub(crate) struct ObjectChange {
 }
 
 impl ObjectChange {
-    /// Whether an object is known to change, if only by noise.
+    /// Whether an object is known to change, if only by noise. A default that is spelt out is no change.
     pub(crate) fn has_effect(&self) -> bool {
-        !self.description.is_file && (!self.description.is_silent() || !self.omitted.is_empty())
+        let is_respelled =
+            self.description.parts.is_empty() && self.omitted.keys().eq([&Omission::Default]);
+        !self.description.is_file
+            && !is_respelled
+            && (!self.description.is_silent() || !self.omitted.is_empty())
     }
 }
 

@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use countersign_manifest::document::effect::{Certainty, Class};
 use countersign_manifest::document::json::text;
 
+use super::edits::Edit;
 use super::object::{Mark, ObjectChange};
 use super::places::PlanSet;
 use super::plan_changes::PlanChanges;
+use super::row_values::only_replacement;
 use super::rows::Entry;
 use super::{group_by, new_object, refusals, renames};
 use crate::built::{self, VersionStep};
@@ -91,28 +93,60 @@ pub(super) fn danger(
 pub(super) fn chart_upgrade(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<Opening> {
     let mut steps = Vec::new();
     for (position, plan) in plans.iter().enumerate() {
-        match built::version_step(&plan.page.plan.effect) {
-            Some(VersionStep { noun, name, old, new }) => {
-                steps.push(((noun, name, old, new), position))
-            }
-            None => steps
-                .extend(plan.objects.iter().filter_map(chart_step).map(|step| (step, position))),
+        let mut own = built::version_steps(&plan.page.plan.effect);
+        if own.is_empty() {
+            own.extend(plan.objects.iter().filter_map(chart_step));
         }
+        steps.extend(own.into_iter().map(|step| (step, position)));
     }
-    let [((noun, name, old, new), plans)] = <[_; 1]>::try_from(group_by(steps)).ok()?;
+    let [(step, upgraded)] = <[_; 1]>::try_from(group_by(steps)).ok()?;
+    let VersionStep { noun, name, old, new } = step;
+    if name.is_empty() || !is_version_or_size(old) || !is_version_or_size(new) {
+        return None;
+    }
     let action =
         [vec![Span::text(format!("{noun} ")), Span::name(name)], old_to_new(old, new)].concat();
-    // The sentence does not say which objects are the chart's, so it counts none as others.
-    Some(Opening {
-        action,
-        brief_action: None,
-        plans: PlanSet::from_iter(plans),
-        told: (0..entries.len()).collect(),
-    })
+    // The sentence does not say which objects are the chart's, so it counts none as others. But a chart
+    // that is not downloaded has none.
+    let has_objects = plans.iter().all(|plan| plan.awaiting_download.is_empty());
+    let told =
+        entries.iter().enumerate().filter(|(_, entry)| has_objects || only_sets(entry.first, new));
+    let told = told.map(|(position, _)| position).collect();
+    Some(Opening { action, brief_action: None, plans: PlanSet::from_iter(upgraded), told })
+}
+
+/// Whether an object changes in nothing but this version.
+fn only_sets(object: &ObjectChange, version: &str) -> bool {
+    let mut values =
+        object.description.fields().map(|field| field.after.as_deref().unwrap_or_default());
+    object.description.verb == Verb::Update && values.all(|value| value.contains(version))
+}
+
+/// `tag 1.4 -> 1.5`, if that is all that the edits change.
+pub(super) fn replaced_value(edits: &[Edit]) -> Option<Line> {
+    let mut replacements = edits.iter().map(|edit| only_replacement(&edit.diff.lines));
+    let first = replacements.next()??;
+    if replacements.any(|other| other.as_ref() != Some(&first)) {
+        return None;
+    }
+    let [name, old, new] = &first;
+    Some([vec![Span::name(short_label(name)?)], short_step(old, new)?].concat())
+}
+
+/// ` 1.4 -> 1.5`, if both values are short words that differ without their digests.
+fn short_step(old: &str, new: &str) -> Option<Line> {
+    let [old, new] = [old, new].map(|value| {
+        let value = value.trim_matches('"');
+        short_version(value.split_once("@sha256:").map_or(value, |(tag, _)| tag))
+    });
+    let are_words = [&old, &new]
+        .iter()
+        .all(|value| (1..=MAX_FIELD_BYTES).contains(&value.len()) && !value.contains(' '));
+    (are_words && old != new).then(|| old_to_new(&old, &new))
 }
 
 /// The chart and its two versions, from the label `helm.sh/chart: NAME-VERSION`.
-fn chart_step(object: &ObjectChange) -> Option<(&'static str, &str, &str, &str)> {
+fn chart_step(object: &ObjectChange) -> Option<VersionStep<'_>> {
     let [old, new] = [&object.change.before, &object.change.after].map(|side| {
         let label = text(side, "/metadata/labels/helm.sh~1chart");
         let mut splits = label
@@ -121,7 +155,7 @@ fn chart_step(object: &ObjectChange) -> Option<(&'static str, &str, &str, &str)>
         splits.find(|(_, version)| is_version_or_size(version) && version.contains('.'))
     });
     let ((name, old), (new_name, new)) = old.zip(new)?;
-    (name == new_name && old != new).then_some(("chart", name, old, new))
+    (name == new_name && old != new).then_some(VersionStep { noun: "chart", name, old, new })
 }
 
 /// `image web 1.4 -> 1.5`, or `3 images change`.
@@ -141,7 +175,7 @@ pub(super) fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
     if uses.iter().any(|(_, position, _)| is_rendered(*position)) {
         uses.retain(|(_, position, _)| is_rendered(*position));
     }
-    let (first, ..) = uses.first()?;
+    let (first, position, _) = uses.first()?;
     let distinct: BTreeSet<_> =
         uses.iter().map(|(field, ..)| (&field.before, &field.after)).collect();
     let names: BTreeSet<_> = uses
@@ -151,16 +185,13 @@ pub(super) fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
     let action = match (images_of_one_repository(first), distinct.len()) {
         (Some([old, new]), 1) => {
             let name = vec![Span::text("image "), Span::name(old.program())];
-            match old.tag.map(short_version).zip(new.tag.map(short_version)) {
-                Some((old, new)) if old != new && old.len().max(new.len()) <= MAX_FIELD_BYTES => {
-                    [name, old_to_new(&old, &new)].concat()
-                }
-                Some(_) | None => [name, vec![Span::text(" changes")]].concat(),
-            }
+            let step = old.tag.zip(new.tag).and_then(|(old, new)| short_step(old, new));
+            [name, step.unwrap_or_else(|| vec![Span::text(" changes")])].concat()
         }
         (Some([old, _]), _) if names.len() == 1 => {
             vec![Span::text("image "), Span::name(old.program()), Span::text(" changes")]
         }
+        (None, 1) if uses.len() == 1 => tag_in_values(first, entries.get(*position)?.first)?,
         (None, 1) => return None,
         // A tag in the values of a chart is not counted, so the count would pass for too much.
         _ if entries.iter().any(|entry| has_uncounted_tag(entry.first)) => return None,
@@ -168,6 +199,18 @@ pub(super) fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
     };
     let plans = uses.iter().flat_map(|(.., plans)| plans.iter().copied()).collect();
     Some(Opening { action, brief_action: None, plans, told })
+}
+
+/// `image web 1.4 -> 1.5`, if the values of a release have a repository beside the tag.
+fn tag_in_values(tag: &FieldView, release: &ObjectChange) -> Option<Line> {
+    // The sentence would pass for all that changes in the release.
+    if release.description.fields().count() > 1 {
+        return None;
+    }
+    let image = release.change.after.pointer(tag.path.as_str().strip_suffix("/tag")?)?;
+    let name = image.get("repository")?.as_str()?.rsplit('/').next()?;
+    let step = short_step(tag.before.as_deref()?, tag.after.as_deref()?)?;
+    Some([vec![Span::text("image "), Span::name(name)], step].concat())
 }
 
 /// Whether an image changes in a document that is a text of the object.

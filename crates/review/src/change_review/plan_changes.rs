@@ -16,6 +16,7 @@ use super::findings::{self, PolicyFinding};
 use super::noise::{NoiseFilter, Omission, Omitted};
 use super::object::{self, Description, Mark, ObjectChange, Part, Restart, Risk};
 use super::plan_status::PlanStatus;
+use super::rows::without_namespace;
 use super::{ChangeContext, bulk, new_object, refusals, renames, unread};
 use crate::built;
 use crate::change::{self, ChangeItem};
@@ -43,6 +44,8 @@ pub(crate) struct PlanChanges<'p> {
     pub(super) closing_notes: Vec<Part>,
     /// What could not be built.
     pub(super) unread: Vec<Line>,
+    /// What `--download` would build.
+    pub(super) awaiting_download: Vec<Span>,
     /// The first application or folder that could not be built.
     pub(super) first_unread: Option<Span>,
     /// The diffs of the sources, if the review shows them all.
@@ -84,7 +87,10 @@ impl<'p> PlanChanges<'p> {
             Some(_) => items.iter().map(|item| describer.describe(item)).collect(),
             None => parallel::map(&items, |item| describer.describe(item)),
         };
-        let objects = renames::pair(objects.into_iter().flatten().collect(), &describer);
+        let mut objects = renames::pair(objects.into_iter().flatten().collect(), &describer);
+        if page.draft == Some(DraftOf::Target) {
+            objects.retain(|object| !is_only_text(&object.description, effect));
+        }
         let (sources, edits) = if context.shows_sources {
             (source_diffs::of_plan(page.plan, context.detail, masker.as_ref()), Vec::new())
         } else {
@@ -97,16 +103,34 @@ impl<'p> PlanChanges<'p> {
             closing_notes: closing_notes(page, context),
             objects,
             unread: unread::lines(effect, &unread_items, context),
+            awaiting_download: unread::awaiting_download(effect, &unread_items),
             first_unread: unread::first_name(effect, &unread_items),
             sources,
             edits,
             status: PlanStatus::new(page, masker.as_ref()),
             errors: refusals::errors(effect),
         };
+        if context.environments_are_guessed
+            && page.draft == Some(DraftOf::Target)
+            && !effect.target.is_entry_point()
+        {
+            plan.hide_assumed_namespace();
+        }
         if let Some(masker) = &masker {
             plan.mask(masker);
         }
         plan
+    }
+
+    /// Without a project or an application, `default` only stands in for the namespace that is used.
+    fn hide_assumed_namespace(&mut self) {
+        let objects = self.objects.iter_mut().filter(|object| object.renamed_to.is_none());
+        let of_findings = self.findings.iter_mut().filter_map(|(_, id)| id.as_mut());
+        for id in objects.map(|object| &mut object.id).chain(of_findings) {
+            if id.namespace == "default" {
+                *id = without_namespace(id);
+            }
+        }
     }
 
     /// Masks all but the fields, which come from masked objects.
@@ -363,6 +387,17 @@ impl Describer<'_> {
         }
         notes
     }
+}
+
+/// Whether the row of a file would say no more than its diff and the gaps of the review.
+fn is_only_text(description: &Description, effect: &Effect) -> bool {
+    let Description { risk, effects, is_file, .. } = description;
+    let has_no_remark = if effect.target.unbuilt_reason().is_empty() {
+        risk.flags.is_empty() && effects.is_empty()
+    } else {
+        risk.flags.iter().all(|flag| *flag == Flag::EffectUnknown)
+    };
+    *is_file && has_no_remark && risk.word.is_none() && !risk.is_blocked
 }
 
 /// What the changes of a plan do as a whole.

@@ -5,8 +5,9 @@ use std::collections::{HashMap, HashSet};
 use countersign_plan::diff::{self, Segment, Side};
 use serde_json::Value;
 
+use super::comments::{comment_in, without_comment};
 use super::rows::Entry;
-use crate::text_diff::DiffLine;
+use crate::text_diff::{DiffLine, texts_on};
 
 /// A value that comes or goes, with the name of its field. An item of a list has no name.
 #[derive(PartialEq, Eq, Hash)]
@@ -14,6 +15,23 @@ struct Assignment {
     is_new: bool,
     name: String,
     value: String,
+}
+
+impl Assignment {
+    /// Reads a line as `name: value` or `name = value`; `None` if it only opens or closes a block, or is
+    /// a comment.
+    fn parse(is_new: bool, line: &str, separator: char) -> Option<Self> {
+        let text = without_comment(line).trim();
+        let text = text.strip_prefix("- ").unwrap_or(text);
+        let (name, value) = text.split_once(&format!("{separator} ")).unwrap_or(("", text));
+        if matches!(value, "" | "---" | "}" | "]" | "|" | "|-") || text.ends_with([separator, '{'])
+        {
+            return None;
+        }
+        let [name, value] = [name, value.trim_end_matches(',')]
+            .map(|part| part.trim().trim_matches(['"', '\'']).to_owned());
+        Some(Self { is_new, name, value })
+    }
 }
 
 /// The changed values of all rows.
@@ -25,6 +43,8 @@ pub(super) struct RowValues {
     terms: HashSet<String>,
     /// Their words, and those in the names of the objects.
     words: HashSet<String>,
+    /// The comments inside their texts.
+    comments: HashSet<String>,
 }
 
 impl RowValues {
@@ -59,18 +79,29 @@ impl RowValues {
         };
         self.words.extend(words(&value).map(str::to_owned));
         self.terms.insert(value.clone());
+        if value.contains('\n') {
+            self.comments.extend(value.lines().filter_map(comment_in).map(str::to_owned));
+            for line in value.lines().filter_map(|line| Assignment::parse(is_new, line, ':')) {
+                *self.assignments.entry(line).or_default() += 1;
+            }
+        }
         let assignment = Assignment { is_new, name: name.to_owned(), value };
         *self.assignments.entry(assignment).or_default() += 1;
     }
 
     /// Whether a word that a diff adds or removes is in the rows.
     pub(super) fn share_a_word_with(&self, lines: &[DiffLine]) -> bool {
-        let [old, new] = [false, true].map(|wanted| -> HashSet<&str> {
-            let side = changed_lines(lines).filter(|(is_new, _)| *is_new == wanted);
-            let code = side.filter(|(_, text)| !text.starts_with('#'));
-            code.flat_map(|(_, text)| words(text)).collect()
-        });
-        old.symmetric_difference(&new).any(|word| self.words.contains(*word))
+        changed_words(lines).iter().any(|word| self.words.contains(*word))
+    }
+
+    /// Whether a diff adds or removes words, and none of them is in the rows.
+    pub(super) fn lack_all_words_of(&self, lines: &[DiffLine]) -> bool {
+        !changed_words(lines).is_empty() && !self.share_a_word_with(lines)
+    }
+
+    /// Whether a comment is part of a text that a row shows.
+    pub(super) fn have_comment(&self, comment: &str) -> bool {
+        self.comments.contains(comment)
     }
 
     /// Whether each changed line is a field of a row, with the same value. A field counts only once.
@@ -115,23 +146,28 @@ fn changed_lines(lines: &[DiffLine]) -> impl Iterator<Item = (bool, &str)> {
     })
 }
 
-/// Reads the changed lines as `name: value` or `name = value`. Leaves out those that only open or close
-/// a block. A comment stays a part of its line, which then equals no field.
+/// The words that are on one side only, outside comments.
+fn changed_words(lines: &[DiffLine]) -> Vec<&str> {
+    let [old, new] = [Side::Before, Side::After].map(|side| -> HashSet<&str> {
+        texts_on(side, lines).map(without_comment).flat_map(words).collect()
+    });
+    old.symmetric_difference(&new).copied().collect()
+}
+
 fn assignments(lines: &[DiffLine], separator: char) -> Vec<Assignment> {
-    let mut found = Vec::new();
-    for (is_new, text) in changed_lines(lines) {
-        let text = text.strip_prefix("- ").unwrap_or(text);
-        let is_frame = matches!(text, "" | "---" | "}" | "]") || text.ends_with([separator, '{']);
-        if is_frame && !text.contains('#') {
-            continue;
-        }
-        let parts = text.split_once(&format!("{separator} ")).filter(|_| !text.contains(" #"));
-        let (name, value) = parts.unwrap_or(("", text));
-        let [name, value] =
-            [name, value].map(|part| part.trim().trim_matches(['"', '\'']).to_owned());
-        found.push(Assignment { is_new, name, value });
-    }
-    found
+    changed_lines(lines)
+        .filter_map(|(is_new, text)| Assignment::parse(is_new, text, separator))
+        .collect()
+}
+
+/// The name of a field with its old and new value, if a diff changes nothing else but comments.
+pub(super) fn only_replacement(lines: &[DiffLine]) -> Option<[String; 3]> {
+    let code = changed_lines(lines).filter(|(_, text)| !without_comment(text).is_empty());
+    let [(false, old), (true, new)] = *Vec::from_iter(code).as_slice() else { return None };
+    let separator = if old.contains(" = ") { '=' } else { ':' };
+    let old = Assignment::parse(false, old, separator)?;
+    let new = Assignment::parse(true, new, separator)?;
+    (old.name == new.name && !old.name.is_empty()).then_some([old.name, old.value, new.value])
 }
 
 #[cfg(test)]

@@ -25,6 +25,7 @@ impl ChangeReview<'_> {
     /// The review as text.
     pub fn text(&self, style: Style) -> String {
         let mut out = TerminalWriter::new(Style { detail: self.context.detail, ..style });
+        out.keeps_long_lines = self.context.keeps_long_lines;
         let alarm = self.headline.alarm.as_deref().unwrap_or_default();
         out.hanging(0, Tone::Critical, alarm, &out.plain(&self.headline.line), 2);
         for error in &self.headline.errors {

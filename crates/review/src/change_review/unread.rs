@@ -1,12 +1,13 @@
 //! Tells of the parts of a plan that could not be built. Policies count their objects as deleted,
 //! and a review must not read as if they were.
 
-use countersign_manifest::document::build_gap::BuildGap;
+use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 
+use super::plan_changes::PlanChanges;
 use super::{ChangeContext, group_by};
-use crate::built::Story;
+use crate::built::{Story, missing_download};
 use crate::change::ChangeItem;
 use crate::span::{Line, Span, comma_list};
 use crate::{Detail, labels, unbuilt};
@@ -60,15 +61,17 @@ pub(super) fn lines(
         let applications = items.iter().filter(|item| is_application(item));
         let reasons =
             applications.filter_map(|item| Some((reason_of(effect, item, context)?, &item.id)));
-        for (reason, ids) in group_by(reasons) {
-            let mut line = vec![Span::text("EFFECT-UNKNOWN: ")];
+        for (reason, mut ids) in group_by(reasons) {
+            ids.sort();
+            ids.dedup();
+            let mut line = vec![Span::text("Not built: ")];
             line.extend(comma_list(&ids, context.detail, |id| Span::Object((*id).clone())));
             line.extend(reason);
             lines.push(line);
         }
         let reason = effect.target.unbuilt_reason();
-        if !reason.is_empty() {
-            lines.push(vec![Span::text("EFFECT-UNKNOWN: "), Span::prose(reason)]);
+        if !reason.is_empty() && !reason.split("; ").all(lacks_download) {
+            lines.push(vec![Span::text("Not built: "), Span::prose(reason)]);
         }
     }
     let notes = items.iter().filter(|item| is_application(item)).flat_map(|item| &item.notes);
@@ -90,13 +93,72 @@ pub(super) fn lines(
     lines
 }
 
+fn lacks_download(reason: &str) -> bool {
+    missing_download(reason).is_some()
+}
+
+/// Whether the record of a gap lacks a download on both sides, and the renderer fails on what is left.
+/// Its message then says nothing about the edit.
+pub fn fails_without_download(record: &Change) -> bool {
+    [&record.before, &record.after].into_iter().all(|side| {
+        let gap = BuildGap::of_side(side);
+        gap.cause == Some(GapCause::RendererFailed) && lacks_download(gap.reason)
+    })
+}
+
+/// The applications, or the directory, that `--download` would build.
+pub(super) fn awaiting_download(effect: &Effect, items: &[ChangeItem]) -> Vec<Span> {
+    let mut names = Vec::new();
+    for item in items.iter().filter(|item| is_application(item)) {
+        let change = effect.changes.get(item.index);
+        let gap = change.map(|change| BuildGap::of(&change.before, &change.after));
+        if gap.is_some_and(|gap| lacks_download(gap.reason)) {
+            names.push(Span::Object(item.id.clone()));
+        }
+    }
+    if lacks_download(effect.target.unbuilt_reason()) {
+        names.push(Span::text("the edited chart or overlay"));
+    }
+    names
+}
+
+/// One line for all that is not downloaded, in whichever plan.
+pub(super) fn missing_downloads(
+    plans: &[PlanChanges<'_>],
+    context: ChangeContext<'_>,
+) -> Option<Line> {
+    let users = plans.iter().flat_map(|plan| &plan.awaiting_download);
+    let users = group_by(users.map(|name| (name, ())));
+    let mut line = vec![Span::text("Not downloaded: ")];
+    match context.missing_downloads {
+        [] if users.is_empty() => return None,
+        [] => line.push(Span::text("a chart or base")),
+        sources => line.extend(comma_list(sources, context.detail, |source| Span::name(source))),
+    }
+    if !users.is_empty() {
+        line.push(Span::text(", for "));
+        line.extend(comma_list(&users, context.detail, |(name, _)| Span::clone(name)));
+    }
+    line.extend([Span::text(". Add "), Span::Command("--download".to_owned()), Span::text(".")]);
+    Some(line)
+}
+
 /// Why an application cannot be built, after its name; `None` if the gaps of the review tell all that.
 fn reason_of(effect: &Effect, item: &ChangeItem, context: ChangeContext<'_>) -> Option<Line> {
     let change = effect.changes.get(item.index)?;
     let gap = BuildGap::of(&change.before, &change.after);
-    let reasons = gap.reasons_beyond(context.build_notes);
-    if reasons.is_empty() {
+    let mut reasons = gap.reasons_beyond(context.build_notes);
+    reasons.retain(|reason| !lacks_download(reason));
+    if reasons.is_empty() || fails_without_download(change) {
         return None;
+    }
+    if gap.cause == Some(GapCause::Conflict)
+        && context.environments_are_guessed
+        && context.detail == Detail::Folded
+    {
+        return Some(vec![Span::text(
+            ": objects have several definitions, and the rows show only the first (--full names them)",
+        )]);
     }
     let qualifier = if change.after.is_null() {
         ", before this change: "

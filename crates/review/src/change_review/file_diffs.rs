@@ -1,0 +1,121 @@
+//! Lays out the diffs of edited files: a moved file is one diff, and so is an edit that several files get.
+
+use std::collections::HashSet;
+
+use countersign_plan::diff::{self, Side};
+
+use super::edits::Edit;
+use super::group_by;
+use crate::span::{Span, comma_list};
+use crate::text_diff::{DiffLine, FileDiff, texts_on};
+use crate::{Detail, labels};
+
+/// A longer diff of one file is cut.
+const MAX_DIFF_LINES: usize = 400;
+/// With more pairs of a deleted and a new file than this, moves are not looked for.
+const MAX_COMPARISONS: usize = 10_000;
+
+pub(super) fn arrange(edits: &[Edit], detail: Detail) -> Vec<FileDiff> {
+    let moves = find_moves(edits);
+    let moved: HashSet<&String> = moves.iter().flatten().map(|edit| &edit.path).collect();
+    let others = edits.iter().filter(|edit| !moved.contains(&edit.path));
+
+    let mut diffs = Vec::new();
+    for (_, alike) in group_by(others.map(|edit| (likeness(edit, detail), edit))) {
+        let Some((first, rest)) = alike.split_first() else { continue };
+        let mut diff = first.diff.clone();
+        if !rest.is_empty() {
+            diff.title.push(Span::text(", and the same lines in "));
+            diff.title.extend(comma_list(rest, Detail::Full, |edit| Span::name(&edit.path)));
+        }
+        diffs.push(diff);
+    }
+    diffs.extend(moves.iter().map(|[old, new]| diff_of_move(old, new)));
+    diffs.into_iter().map(|diff| shorten(diff, detail)).collect()
+}
+
+/// Whether a diff has no note, as it has for a hidden value, an excerpt or a symlink.
+fn is_literal(diff: &FileDiff) -> bool {
+    diff.lines.iter().all(|line| line.is_header() || matches!(line, DiffLine::Text(..)))
+}
+
+/// Equal for the edits that can share a diff: they change the same lines under the same keys.
+fn likeness(edit: &Edit, detail: Detail) -> Vec<(char, &str)> {
+    if detail == Detail::Full || !is_literal(&edit.diff) {
+        return vec![('/', edit.path.as_str())];
+    }
+    let lines = edit.diff.lines.iter().filter_map(|line| match line {
+        DiffLine::Meta(header) => Some(('@', header.as_str())),
+        DiffLine::Text(Side::Both, ..) => None,
+        DiffLine::Text(side, _, text) => Some((side.sign(), text.as_str())),
+    });
+    lines.collect()
+}
+
+/// The files that exist only on one side, with their lines.
+fn files_only_on(side: Side, edits: &[Edit]) -> Vec<(&Edit, HashSet<&str>)> {
+    // The diff of such a file has no header.
+    let whole = edits
+        .iter()
+        .filter(|edit| texts_on(side, &edit.diff.lines).count() == edit.diff.lines.len());
+    whole.map(|edit| (edit, texts_on(side, &edit.diff.lines).collect())).collect()
+}
+
+/// Pairs deleted and new files that share more than half of their lines, the most similar first.
+fn find_moves(edits: &[Edit]) -> Vec<[&Edit; 2]> {
+    let deleted = files_only_on(Side::Before, edits);
+    let added = files_only_on(Side::After, edits);
+    if deleted.len().saturating_mul(added.len()) > MAX_COMPARISONS {
+        return Vec::new();
+    }
+    let mut candidates = Vec::new();
+    for (old, old_lines) in &deleted {
+        for (new, new_lines) in &added {
+            let size = old_lines.len().max(new_lines.len()).max(1);
+            let percent = old_lines.intersection(new_lines).count() * 100 / size;
+            if percent > 50 {
+                candidates.push((percent, [*old, *new]));
+            }
+        }
+    }
+    candidates.sort_by_key(|(percent, _)| std::cmp::Reverse(*percent));
+    let mut taken: HashSet<&String> = HashSet::new();
+    let mut moves = Vec::new();
+    for (_, [old, new]) in candidates {
+        if !taken.contains(&old.path) && !taken.contains(&new.path) {
+            taken.extend([&old.path, &new.path]);
+            moves.push([old, new]);
+        }
+    }
+    moves
+}
+
+fn diff_of_move(old: &Edit, new: &Edit) -> FileDiff {
+    let [before, after] = [(Side::Before, old), (Side::After, new)]
+        .map(|(side, edit)| Vec::from_iter(texts_on(side, &edit.diff.lines)).join("\n") + "\n");
+    let mut lines = Vec::new();
+    // Both texts are masked and sanitized already.
+    for hunk in diff::hunks(&before, &after) {
+        lines.push(DiffLine::Meta(hunk.header));
+        for line in hunk.lines {
+            lines.push(DiffLine::Text(line.side, line.number, line.text.to_owned()));
+        }
+    }
+    let title = vec![
+        Span::text("Moved: "),
+        Span::name(&old.path),
+        Span::text(" -> "),
+        Span::name(&new.path),
+    ];
+    FileDiff { title, lines, cut: false }
+}
+
+fn shorten(mut diff: FileDiff, detail: Detail) -> FileDiff {
+    if let more @ 1.. = diff.lines.len().saturating_sub(detail.limit(MAX_DIFF_LINES)) {
+        diff.lines.truncate(MAX_DIFF_LINES);
+        let more = labels::count(more as u64, "more line");
+        diff.lines.push(DiffLine::Meta(format!("\\ {more} (--full shows them)")));
+        diff.cut = true;
+    }
+    diff
+}
