@@ -203,7 +203,7 @@ impl Report<'_> {
         {
             ""
         } else {
-            "No overlay, chart or application was seen to use such a file. If a command renders it, add `--render 'COMMAND'`."
+            "Nothing that was rendered uses such a file. If a command renders it, add `--render 'COMMAND'`."
         };
         let lists = [
             (

@@ -79,7 +79,10 @@ fn a_root_module_is_named_and_not_run() {
     let report = shop.run(&["diff", "-o", "json"]).exits(0).json();
     assert_eq!(report["modulesNotRun"], serde_json::json!(["infra"]));
     shop.run(&["diff", "--fail-on", "deny"]).exits(1).says(&["has no review"]);
-    assert_prints(&shop.run(&["diff"]).exits(0), &["No review of", "terraform show -json"]);
+    assert_prints(
+        &shop.run(&["diff"]).exits(0),
+        &["Not rendered: effect unknown", "terraform show -json"],
+    );
 }
 
 #[test]

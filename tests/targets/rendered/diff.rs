@@ -83,7 +83,7 @@ fn nothing_is_downloaded_unasked() {
         format!("{}dependencies: [{{name: db, version: 1.0.0, repository: '{url}'}}]\n", CHART.1);
     let team = without_project(&[(CHART.0, &chart)]);
     let script = with_programs("echo 'db: {size: 2}' > chart/values.yaml; cs diff");
-    assert!(team.says(&script, 0, "Not downloaded").contains("EFFECT-UNKNOWN"));
+    assert!(team.says(&script, 0, "Not downloaded").contains("Not rendered: effect unknown"));
     assert!(listener.accept().is_err());
 }
 

@@ -15,6 +15,7 @@ mod one_planner;
 mod one_review;
 mod overlays;
 mod previews;
+mod review_rules;
 mod warnings;
 mod will_not_apply;
 mod partly_read;

@@ -189,3 +189,22 @@ fn a_plan_of_a_module_shows_an_edited_provisioner() {
     let printed = team.says(&with_programs(plan), 0, "echo late");
     assert!(printed.contains("one -> two") && !printed.contains("input = "), "{printed}");
 }
+
+#[test]
+fn a_chart_that_is_not_downloaded_has_its_versions_in_the_first_line_and_one_gap() {
+    let remote = application("{}")
+        .replace("https://git.example/shop", "https://charts.example")
+        .replace("path: chart", "chart: relay, targetRevision: 1.0.0");
+    let team = without_project(&[("root/web.yaml", &remote)]);
+    let printed = team.ok(&with_programs("sed -i s/1.0.0/1.1.0/ root/web.yaml; cs -q diff"));
+    assert!(printed.starts_with("Chart relay 1.0.0 -> 1.1.0."), "{printed}");
+    assert_eq!(printed.matches("downloaded").count(), 1, "{printed}");
+}
+
+#[test]
+fn a_secret_provider_class_keeps_its_namespace() {
+    let class = "apiVersion: secrets-store.csi.x-k8s.io/v1\nkind: SecretProviderClass\n\
+        metadata: {name: keys, namespace: shop}\nspec: {provider: azure}\n";
+    let team = without_project(&[("clusters/prod/app.yaml", FLUX), ("app/keys.yaml", class)]);
+    team.says(&with_programs("sed -i s/azure/vault/ app/keys.yaml; cs diff"), 0, "shop/keys");
+}

@@ -149,12 +149,18 @@ fn with_charts(
     is_candidate: &dyn Fn(&str) -> bool,
 ) -> Vec<Build> {
     let mut charts = find_charts(files, is_candidate);
-    // Kustomize inflates these charts itself.
+    // Kustomize inflates these charts itself, or deploys a remote one in their place.
     charts.retain(|chart| {
         let file = format!("{}{}Chart.yaml", files.prefix(), chart.path.prefix());
-        !builds.iter().any(|overlay| overlay.path != chart.path && overlay.reads(&file))
+        !builds.iter().any(|overlay| {
+            if overlay.path == chart.path {
+                !overlay.sources.is_empty()
+            } else {
+                overlay.reads(&file)
+            }
+        })
     });
-    // Like Argo CD, take a folder that is both for a chart.
+    // Take any other folder that is both for a chart.
     builds.retain(|overlay| !charts.iter().any(|chart| chart.path == overlay.path));
     builds.append(&mut charts);
     builds.sort_by(|a, b| a.path.cmp(&b.path));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::IdParts;
 use countersign_manifest::document::edited_file;
+use countersign_manifest::kustomization::split;
 use countersign_project::config::is_production;
 use unicode_width::UnicodeWidthStr as _;
 
@@ -76,7 +77,7 @@ pub(crate) fn headline(
 
     let (alarm, opening) = match danger(plans, &entries, errors.len()) {
         Some((word, opening)) => (Some(word), Some(opening)),
-        None => (None, chart_upgrade(plans, &entries).or_else(|| new_images(&entries))),
+        None => (None, chart_upgrade(plans, &entries, edits).or_else(|| new_images(&entries))),
     };
     let Some(opening) = opening.or_else(|| about_one(0, &entries)) else {
         let line = unrendered_edits(plans, edits, places, context)
@@ -100,7 +101,7 @@ pub(crate) fn headline(
     // These are added as far as they fit.
     let sentences = if alarm.is_some() {
         line.extend(reach);
-        let upgrade = chart_upgrade(plans, &entries).map(|upgrade| {
+        let upgrade = chart_upgrade(plans, &entries, edits).map(|upgrade| {
             [vec![Span::text(" ")], capitalize(upgrade.action), vec![Span::text(".")]].concat()
         });
         // Beside a danger, other dangers matter more than restarts.
@@ -254,7 +255,7 @@ fn gap_sentence(
     Vec::from_iter(sentence.map(|sentence| Span::text(format!(" {sentence}"))))
 }
 
-/// `Changes tag 1.4 -> 1.5 in prod. Not rendered, so the effect is unknown.`, where only diffs follow.
+/// `Changes tag 1.4 -> 1.5 in prod. Not rendered: effect unknown.`, where only diffs follow.
 fn unrendered_edits(
     plans: &[PlanChanges<'_>],
     edits: &[Edit],
@@ -266,12 +267,17 @@ fn unrendered_edits(
         return None;
     }
     let sentence = |what: Line| {
-        let end = vec![Span::text(". Not rendered, so the effect is unknown.")];
+        let end = vec![Span::text(". Not rendered: effect unknown.")];
         [vec![Span::text("Changes ")], what, places.in_sentence(&unread), end].concat()
     };
-    let of_value = replaced_value(edits).map(sentence).filter(|line| width(line) <= MAX_COLUMNS);
+    let mut candidates = Vec::from_iter(replaced_value(edits));
+    if let [only] = edits {
+        candidates
+            .extend([only.path.as_str(), split(&only.path).1].map(|name| vec![Span::name(name)]));
+    }
+    let fitting = candidates.into_iter().map(sentence).find(|line| width(line) <= MAX_COLUMNS);
     let count = labels::count(edits.len() as u64, "source file");
-    Some(of_value.unwrap_or_else(|| sentence(vec![Span::text(count)])))
+    Some(fitting.unwrap_or_else(|| sentence(vec![Span::text(count)])))
 }
 
 /// Never claims that nothing changes if a part was not read.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::{Certainty, Class};
 use countersign_manifest::document::json::text;
+use countersign_plan::diff::Side;
 
 use super::edits::Edit;
 use super::object::{Mark, ObjectChange};
@@ -16,6 +17,7 @@ use crate::built::{self, VersionStep};
 use crate::field_change::FieldView;
 use crate::labels;
 use crate::span::{Line, Span};
+use crate::text_diff::texts_on;
 use crate::verb::Verb;
 use crate::version_change::{images_of_one_repository, is_version_or_size, short_version};
 
@@ -90,7 +92,11 @@ pub(super) fn danger(
 }
 
 /// `chart argo-cd 9.5.0 -> 9.7.1`, if exactly one chart or base gets another version.
-pub(super) fn chart_upgrade(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<Opening> {
+pub(super) fn chart_upgrade(
+    plans: &[PlanChanges<'_>],
+    entries: &[&Entry<'_>],
+    edits: &[Edit],
+) -> Option<Opening> {
     let mut steps = Vec::new();
     for (position, plan) in plans.iter().enumerate() {
         let mut own = built::version_steps(&plan.page.plan.effect);
@@ -109,6 +115,11 @@ pub(super) fn chart_upgrade(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -
     // The sentence does not say which objects are the chart's, so it counts none as others. But a chart
     // that is not downloaded has none.
     let has_objects = plans.iter().all(|plan| plan.awaiting_download.is_empty());
+    let sets_version =
+        |edit: &Edit| texts_on(Side::After, &edit.diff.lines).any(|line| line.contains(new));
+    if !has_objects && !edits.iter().all(sets_version) {
+        return None;
+    }
     let told =
         entries.iter().enumerate().filter(|(_, entry)| has_objects || only_sets(entry.first, new));
     let told = told.map(|(position, _)| position).collect();

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use countersign_manifest::document::json::text;
 use countersign_plan::diff::{self, Segment, Side};
 use serde_json::Value;
 
@@ -21,15 +22,16 @@ impl Assignment {
     /// Reads a line as `name: value` or `name = value`; `None` if it only opens or closes a block, or is
     /// a comment.
     fn parse(is_new: bool, line: &str, separator: char) -> Option<Self> {
-        let text = without_comment(line).trim();
+        // A diff has its tabs escaped.
+        let text = without_comment(line).trim().trim_end_matches("\\u{9}").trim_end_matches(',');
         let text = text.strip_prefix("- ").unwrap_or(text);
         let (name, value) = text.split_once(&format!("{separator} ")).unwrap_or(("", text));
         if matches!(value, "" | "---" | "}" | "]" | "|" | "|-") || text.ends_with([separator, '{'])
         {
             return None;
         }
-        let [name, value] = [name, value.trim_end_matches(',')]
-            .map(|part| part.trim().trim_matches(['"', '\'']).to_owned());
+        let [name, value] =
+            [name, value].map(|part| part.trim().trim_matches(['"', '\'']).to_owned());
         Some(Self { is_new, name, value })
     }
 }
@@ -53,7 +55,18 @@ impl RowValues {
         for entry in entries.iter().filter(|entry| entry.first.has_effect()) {
             let change = &entry.first.change;
             values.words.extend(words(&change.id.name).map(str::to_owned));
+            let mut edited_texts = HashSet::new();
             for difference in diff::structural(&change.before, &change.after) {
+                // A document inside a text has many differences, all with the path of that text.
+                let texts = [&change.before, &change.after]
+                    .map(|side| text(side, difference.path.as_str()));
+                if texts.iter().all(|text| text.trim_end().contains('\n')) {
+                    values.terms.extend(difference.path.segments().last());
+                    if edited_texts.insert(difference.path.clone()) {
+                        values.add_edited_text(texts);
+                    }
+                    continue;
+                }
                 let name = match difference.segments.last() {
                     Some(Segment::Member(name)) => name.as_str(),
                     Some(Segment::Item(_) | Segment::OnlyItem(_)) | None => "",
@@ -64,6 +77,21 @@ impl RowValues {
             }
         }
         values
+    }
+
+    fn add_edited_text(&mut self, [before, after]: [&str; 2]) {
+        let lines = diff::hunks(before, after).into_iter().flat_map(|hunk| hunk.lines);
+        for line in lines.filter(|line| line.side != Side::Both) {
+            self.add_line(line.side == Side::After, line.text);
+        }
+    }
+
+    fn add_line(&mut self, is_new: bool, line: &str) {
+        self.words.extend(words(line).map(str::to_owned));
+        self.comments.extend(comment_in(line).map(str::to_owned));
+        if let Some(assignment) = Assignment::parse(is_new, line, ':') {
+            *self.assignments.entry(assignment).or_default() += 1;
+        }
     }
 
     fn add(&mut self, is_new: bool, name: &str, value: &Value) {
@@ -80,10 +108,7 @@ impl RowValues {
         self.words.extend(words(&value).map(str::to_owned));
         self.terms.insert(value.clone());
         if value.contains('\n') {
-            self.comments.extend(value.lines().filter_map(comment_in).map(str::to_owned));
-            for line in value.lines().filter_map(|line| Assignment::parse(is_new, line, ':')) {
-                *self.assignments.entry(line).or_default() += 1;
-            }
+            value.lines().for_each(|line| self.add_line(is_new, line));
         }
         let assignment = Assignment { is_new, name: name.to_owned(), value };
         *self.assignments.entry(assignment).or_default() += 1;

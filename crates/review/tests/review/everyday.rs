@@ -167,7 +167,7 @@ fn an_edit_that_was_not_rendered_leads_with_its_version_and_has_a_true_place() {
         ..ChangeContext::default()
     };
     let [text, _] = print(&[], context);
-    assert!(text.lines().next().unwrap().ends_with(" Sets version 1.5.0."), "{text}");
+    assert!(text.starts_with("Changes tag 1.4.0 -> 1.5.0. Not rendered"), "{text}");
     assert!(text.contains("@@ web\n"), "{text}");
 }
 
@@ -195,4 +195,47 @@ fn a_withheld_file_of_values_has_no_diff_that_leaves_the_machine() {
     for printed in print(&[], ChangeContext { masker: Some(&masker), ..context }) {
         assert!(printed.contains("(hidden, new)") && !printed.contains("CANARY"), "{printed}");
     }
+}
+
+#[test]
+fn equal_edits_and_a_moved_file_are_one_diff_each() {
+    let sized = |name: &str, size: &str| format!("name: {name}\nsize: {size}\nzone: a\n");
+    let edits = [
+        edit("dev.yaml", &sized("dev", "1"), &sized("dev", "2")),
+        edit("qa.yaml", &sized("qa", "1"), &sized("qa", "2")),
+        edit("prod.yaml", &sized("prod", "1"), &sized("prod", "3")),
+        SourceEdit { after: None, ..edit("old.yaml", &sized("db", "4"), "") },
+        SourceEdit { before: None, ..edit("new.yaml", "", &sized("db", "5")) },
+    ];
+    let context = ChangeContext {
+        unplanned_edits: &edits,
+        gap_summary: Some("5 files were not understood."),
+        ..ChangeContext::default()
+    };
+    assert_snapshot!(print(&[], context)[0]);
+}
+
+#[test]
+fn a_hunk_without_effect_is_shown_beside_one_that_a_row_explains() {
+    let values = |size: &str, zone: &str| {
+        format!("size: {size}\na: 1\nb: 2\nc: 3\nd: 4\ne: 5\nzone: {zone}\n")
+    };
+    let edits = [edit("values.yaml", &values("small", "north"), &values("large", "south"))];
+    let sized = |size: &str| json!({"data": {"size": size}});
+    let plan = plan("prod", &[update("/ConfigMap/shop/web", sized("small"), sized("large"))]);
+    let [text, _] = print(&with_edits(plan, &edits), ChangeContext::default());
+    assert!(text.contains("+zone: south") && !text.contains("+size"), "{text}");
+}
+
+#[test]
+fn only_ciphertext_and_whole_digests_are_shortened() {
+    let object = |letter: &str| {
+        let image = format!("{letter}@sha256:{} and-more", letter.repeat(64));
+        json!({"spec": {"encryptedData": {"key": letter.repeat(700)}, "image": image}})
+    };
+    let text = text_of(&[update("bitnami.com/SealedSecret/shop/db", object("a"), object("b"))]);
+    assert!(
+        text.contains("(encrypted, old) -> (encrypted, new)") && text.contains("and-more"),
+        "{text}"
+    );
 }

@@ -71,9 +71,7 @@ impl Search<'_> {
                 .any(|name| self.is_reached(&format!("{above}/{name}")))
         });
         // The empty path stands for all that an application might read.
-        let has_unseen = survey.reached.contains("")
-            || !survey.unread_repositories.is_empty()
-            || !survey.unbuilt.is_empty();
+        let has_unseen = survey.reached.contains("") || !survey.unbuilt.is_empty();
         has_unseen && !is_left_out
     }
 
