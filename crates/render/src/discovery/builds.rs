@@ -16,7 +16,7 @@ use super::environment::{
     environment_in, environment_of_folder, environment_of_variant, is_environment_name,
 };
 use super::names::MANIFESTS;
-use super::repository::{RepositoryFiles, ancestors};
+use super::repository::{RepositoryFiles, ancestors, ancestors_and_root};
 use crate::gitops::source_prefix;
 
 /// The default namespace of `kubectl`.
@@ -79,7 +79,7 @@ impl Build {
 
     /// Whether it reads a file, given from the repository root.
     pub fn reads(&self, path: &str) -> bool {
-        ancestors(path).chain([""]).any(|above| self.reads.contains(above))
+        ancestors_and_root(path).any(|above| self.reads.contains(above))
     }
 
     /// Whether it reads anything in a folder, given from the repository root.
@@ -149,12 +149,18 @@ fn with_charts(
     is_candidate: &dyn Fn(&str) -> bool,
 ) -> Vec<Build> {
     let mut charts = find_charts(files, is_candidate);
-    // Kustomize inflates these charts itself.
+    // Kustomize inflates these charts itself, or deploys a remote one in their place.
     charts.retain(|chart| {
         let file = format!("{}{}Chart.yaml", files.prefix(), chart.path.prefix());
-        !builds.iter().any(|overlay| overlay.path != chart.path && overlay.reads(&file))
+        !builds.iter().any(|overlay| {
+            if overlay.path == chart.path {
+                !overlay.sources.is_empty()
+            } else {
+                overlay.reads(&file)
+            }
+        })
     });
-    // Like Argo CD, take a folder that is both for a chart.
+    // Take any other folder that is both for a chart.
     builds.retain(|overlay| !charts.iter().any(|chart| chart.path == overlay.path));
     builds.append(&mut charts);
     builds.sort_by(|a, b| a.path.cmp(&b.path));
@@ -243,7 +249,7 @@ impl<'f> Kustomizations<'f> {
                 .any(|entry| !is_within(entry, folder) && self.by_folder.contains_key(entry))
         };
         is_environment_name(name)
-            && !ancestors(above).chain([""]).any(|outer| self.includes(outer, folder))
+            && !ancestors_and_root(above).any(|outer| self.includes(outer, folder))
             && self.by_folder.get(folder).is_some_and(includes_neighbour)
     }
 
