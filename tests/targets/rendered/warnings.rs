@@ -112,3 +112,55 @@ fn a_stricter_definition_names_the_objects_that_no_longer_fit() {
         assert_one_warning(&team, "sed -i s/90/50/ app/definition.yaml", "schema_mismatch", phrase);
     }
 }
+
+#[test]
+fn a_values_file_of_several_charts_may_have_keys_for_the_others() {
+    let application = |chart: &str| {
+        let helm = json!({"valueFiles": ["/common.yaml"], "valuesObject": {"days": 400}});
+        let source =
+            json!({"repoURL": "https://git.example/shop.git", "path": chart, "helm": helm});
+        let destination = json!({"server": "https://kubernetes.default.svc", "namespace": chart});
+        json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Application",
+            "metadata": {"name": chart, "namespace": "argocd"},
+            "spec": {"project": "default", "source": source, "destination": destination}})
+    };
+    let team = without_project(&[
+        ("apps/a.yaml", &application("a").to_string()),
+        ("apps/b.yaml", &application("b").to_string()),
+        ("common.yaml", "region: north\n"),
+        ("a/Chart.yaml", CHART),
+        ("a/templates/vault.yaml", TEMPLATE),
+        ("b/Chart.yaml", CHART),
+        ("b/templates/vault.yaml", &TEMPLATE.replace("$all.copies", "$all.zone")),
+    ]);
+    let edit = "echo 'zone: one' >> common.yaml; sed -i s/days/dyas/ apps/a.yaml";
+    assert_one_warning(&team, edit, "unused_value", "the value dyas changes nothing");
+}
+
+#[test]
+fn a_likely_mistake_is_a_warning_where_nothing_shows_a_new_refusal() {
+    let object = |version: &str, kind: &str, rest: &str| {
+        format!(
+            "---\napiVersion: {version}\nkind: {kind}\nmetadata: {{name: a, namespace: shop}}\n{rest}\n"
+        )
+    };
+    let old = object("v1", "ConfigMap", "date: {a: one}");
+    let team = without_project(&[("clusters/prod/app.yaml", FLUX), ("app/a.yaml", &old)]);
+    let rules = "rules: [{apiGroups: [apps/v1], resources: [deployments], verbs: [get]}]";
+    let new = [
+        old.replace("one", "two"),
+        object("rbac.authorization.k8s.io/v1", "Role", rules),
+        object("cert-manager.io/v1", "Certificate", "spec: {dnsName: [a]}"),
+        object("shop.example/v1beta1", "ServiceAccount", ""),
+        object("shop.example/v1beta", "Coupon", "spec: {}"),
+        object("other.example/v1beta", "Service", "spec: {}"),
+    ];
+    let edit = format!("printf %s '{}' > app/a.yaml", new.concat());
+    let found = warnings(&team, &edit, "schema_mismatch");
+    let phrases =
+        ["as it was before", "apps/v1 is no API group", "`dnsNames`", "`v1`", "/v1beta1`"];
+    assert_eq!(found.len(), phrases.len(), "{found:#?}");
+    for phrase in phrases {
+        assert!(found.iter().any(|warning| warning.contains(phrase)), "{phrase}: {found:#?}");
+    }
+}

@@ -2,7 +2,7 @@
 //! such as a chart that was not downloaded, is not the change's fault. Also warns of edited releases
 //! that probably do not work.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_manifest::document::effect::{ApplyErrorCause, PlanWarning, PlanWarningCause};
@@ -10,8 +10,9 @@ use serde_json::Value;
 
 use super::application::Kind;
 use super::discover::Node;
-use super::engine::Engine;
+use super::engine::{Engine, in_parallel};
 use super::failure::{Blame, Failure};
+use super::helm::SharedValues;
 use super::inputs::Inputs;
 use super::manifests::Layout;
 use super::value::{Fields, UNKNOWN};
@@ -64,12 +65,31 @@ pub(super) fn new_refusals(
 }
 
 impl Engine {
+    /// What probably does not work in the edited releases of all applications.
+    pub(super) fn warnings_of_releases(&self, old: &[&Node], new: &[&Node]) -> Vec<PlanWarning> {
+        let key = |node: &Node| (node.application.id(), node.application.destination.clone());
+        let mut earlier: BTreeMap<_, Vec<&Inputs>> = BTreeMap::new();
+        for node in old {
+            earlier.entry(key(node)).or_default().push(&node.inputs);
+        }
+        let releases = new.iter().flat_map(|node| node.inputs.releases.values());
+        let shared = SharedValues::among(releases.map(Arc::as_ref));
+        let warnings = in_parallel(new, |node| {
+            // Applications of one name differ in the files that they read.
+            let namesakes = earlier.get(&key(node)).into_iter().flatten().copied();
+            let before = namesakes.max_by_key(|old| likeness(old, &node.inputs));
+            self.release_warnings(&node.application.id(), before, &node.inputs, &shared)
+        });
+        warnings.concat()
+    }
+
     /// What probably does not work in the edited releases of an application.
     pub(super) fn release_warnings(
         &self,
         application: &str,
         before: Option<&Inputs>,
         after: &Inputs,
+        shared: &SharedValues,
     ) -> Vec<PlanWarning> {
         let mut found = BTreeSet::new();
         for (name, new) in &after.releases {
@@ -90,7 +110,7 @@ impl Engine {
                 continue;
             }
             // A release that does not render is reported as that.
-            let ignored = self.ignored_values(old, new).unwrap_or_default();
+            let ignored = self.ignored_values(old, new, shared).unwrap_or_default();
             for key in ignored.no_longer_read {
                 let message = format!(
                     "the new chart no longer reads the value {key}; look for its new name in the chart's values"
@@ -109,6 +129,14 @@ impl Engine {
             .map(|(cause, message)| PlanWarning { cause, subject: application.to_owned(), message })
             .collect()
     }
+}
+
+/// How many releases, and then how many files, two builds have in common.
+fn likeness(old: &Inputs, new: &Inputs) -> (usize, usize) {
+    let same_releases = new.releases.iter().filter(|(name, release)| {
+        old.releases.get(*name).is_some_and(|earlier| earlier.is_same(release))
+    });
+    (same_releases.count(), new.paths.intersection(&old.paths).count())
 }
 
 /// The gaps that the files have caused, and that were not there before.

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
-use countersign_manifest::document::effect::PlanWarning;
 use countersign_manifest::emit;
 use countersign_project::config::{Config, DirectoryTarget};
 use serde_json::{Value, json};
@@ -336,17 +335,6 @@ impl Engine {
         found.report = BuildReport { warnings: found.report.warnings, ..report };
         (found.before, found.after) = (to_manifests(old_files), to_manifests(new_files));
         Ok(found)
-    }
-
-    fn warnings_of_releases(&self, old: &[&Node], new: &[&Node]) -> Vec<PlanWarning> {
-        let key = |node: &Node| (node.application.id(), node.application.destination.clone());
-        let earlier: BTreeMap<_, _> =
-            old.iter().map(|node| (key(node), &node.inputs)).collect_map();
-        let warnings = in_parallel(new, |node| {
-            let before = earlier.get(&key(node)).copied();
-            self.release_warnings(&node.application.id(), before, &node.inputs)
-        });
-        warnings.concat()
     }
 
     fn lay_out<'d>(&self, nodes: &[&'d Node], scopes: &Scopes) -> Built<Layout<'d>> {

@@ -39,7 +39,7 @@ pub(super) fn schema(api_version: &str, kind: &str) -> Option<Arc<Schema>> {
     compile(ObjectType::of_kind(api_version, kind)?, api_version, kind)
 }
 
-/// The schema of a kind of Flux or Argo CD; `None` for any other.
+/// The schema of a kind of Flux, Argo CD or cert-manager; `None` for any other.
 pub(super) fn controller_schema(api_version: &str, kind: &str) -> Option<Arc<Schema>> {
     compile(ObjectType::of_controller_kind(api_version, kind)?, api_version, kind)
 }

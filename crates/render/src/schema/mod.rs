@@ -5,6 +5,7 @@
 
 mod builtin;
 mod custom;
+pub(crate) mod doubts;
 mod embedded;
 mod hints;
 pub mod kind_names;
@@ -97,20 +98,34 @@ pub fn introduced(before: &Value, after: &Value) -> Vec<Mismatch> {
     if found.is_empty() { found } else { without_known(found, &mismatches(before)) }
 }
 
-/// All that a change adds to what keeps an object from applying. `definitions` are the candidates for
-/// its kind, if that is a custom one.
+/// What keeps an object from applying.
+#[derive(Default)]
+pub(crate) struct Refusals {
+    /// What the change adds.
+    pub(crate) new: Vec<Mismatch>,
+    /// What was wrong before, in a field that the change edits.
+    pub(crate) edited: Vec<Mismatch>,
+}
+
+/// `definitions` are the candidates for the object's kind, if that is a custom one.
 pub(crate) fn refusals(
     before: &Value,
     after: &Value,
     form: Form,
     definitions: &[CustomKind],
-) -> Vec<Mismatch> {
+) -> Refusals {
     if is_encrypted(after) {
-        return Vec::new();
+        return Refusals::default();
     }
     let mut found = faults(after, form, definitions);
+    let mut edited = Vec::new();
     if !found.is_empty() && !before.is_null() {
         let known = faults(before, form, definitions);
+        for fault in found.iter().filter(|fault| !fault.is_omission && known.contains(fault)) {
+            if before.pointer(fault.pointer.as_str()) != after.pointer(fault.pointer.as_str()) {
+                edited.push(fault.clone());
+            }
+        }
         // An object that needed no patch to be complete is taken to get none.
         let was_complete = form == Form::Base && !known.iter().any(|fault| fault.is_omission);
         found = without_known(found, &known);
@@ -120,11 +135,11 @@ pub(crate) fn refusals(
     }
     found.extend(server::smaller_claim(before, after));
     found.extend(syntax_errors(before, after));
-    found
+    Refusals { new: found, edited }
 }
 
-/// The mismatches that a change introduces in an object of Flux or Argo CD, by the releases that this
-/// program knows.
+/// The mismatches that a change introduces in an object of Flux, Argo CD or cert-manager, by the
+/// releases that this program knows.
 pub(crate) fn introduced_in_controller_kind(before: &Value, after: &Value) -> Vec<Mismatch> {
     let schema = builtin::controller_schema(text(after, "/apiVersion"), text(after, "/kind"));
     let Some(schema) = schema.filter(|_| !is_encrypted(after)) else { return Vec::new() };

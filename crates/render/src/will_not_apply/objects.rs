@@ -19,7 +19,7 @@ use super::definitions::Definitions;
 use super::sources::{Place, SourceFile, Sources};
 use super::{Findings, Origin};
 use crate::gitops::{UNKNOWN, forces_replacement, path_of};
-use crate::schema::{self, Form, Mismatch};
+use crate::schema::{self, Form, Mismatch, doubts};
 
 /// Examines the objects of one plan.
 struct Examiner<'p> {
@@ -33,6 +33,8 @@ struct Examiner<'p> {
     warnings: Vec<PlanWarning>,
     /// What was found in the plan, so that its source is not reported again.
     seen: BTreeSet<(String, String)>,
+    /// The same for warnings, which must not hide an equal error of another object.
+    warned: BTreeSet<(String, String)>,
 }
 
 pub(super) fn find(
@@ -58,6 +60,7 @@ pub(super) fn find(
         errors: Vec::new(),
         warnings: Vec::new(),
         seen: BTreeSet::new(),
+        warned: BTreeSet::new(),
     };
     for change in effect.changes.iter().filter(|change| writes_object(change)) {
         examiner.examine_change(change, replace)?;
@@ -138,21 +141,38 @@ impl Examiner<'_> {
         after: &Value,
         form: Form,
     ) -> Result<Vec<Mismatch>, WorkflowError> {
-        let definitions = self.definitions.of(after)?;
-        if definitions.is_empty() && is_for_a_cluster(after) {
-            // The cluster may run a later release than this program knows, so these only warn.
-            let mismatches = schema::introduced_in_controller_kind(before, after).into_iter();
-            let unseen = mismatches.filter(|mismatch| self.seen.insert(mismatch.stable_key()));
-            self.warnings.extend(
-                unseen.map(|mismatch| warning(after, "probably will not apply", &mismatch)),
-            );
-        }
-        // In a file that no target reads, a kind without a schema may be the settings of any tool.
-        let is_unknown = definitions.is_empty() && !schema::is_known(after);
-        if !is_for_a_cluster(after) || (is_unknown && self.effect.target.is_edits()) {
+        if !is_for_a_cluster(after) {
             return Ok(Vec::new());
         }
-        Ok(schema::refusals(before, after, form, definitions))
+        let definitions = self.definitions.of(after)?;
+        let is_unknown = definitions.is_empty() && !schema::is_known(after);
+        let refusals = schema::refusals(before, after, form, definitions);
+        if is_unknown {
+            // The cluster may have other definitions than this program knows, so these only warn.
+            let mut mismatches = schema::introduced_in_controller_kind(before, after);
+            let has_new_version = before.get("apiVersion") != after.get("apiVersion");
+            if has_new_version && form != Form::Patch && refusals.new.is_empty() {
+                let others = self.effect.changes.iter();
+                let versions = others.map(|other| text(&other.after, "/apiVersion"));
+                mismatches.extend(doubts::doubtful_version(after, versions));
+            }
+            self.warn(after, "probably will not apply", mismatches);
+            // In a file that no target reads, a kind without a schema may be the settings of any tool.
+            if self.effect.target.is_edits() {
+                return Ok(Vec::new());
+            }
+        }
+        self.warn(after, "a rule grants nothing", doubts::idle_rules(before, after));
+        self.warn(after, "the edited field is invalid, as it was before", refusals.edited);
+        Ok(refusals.new)
+    }
+
+    fn warn(&mut self, object: &Value, effect: &str, mismatches: Vec<Mismatch>) {
+        for mismatch in mismatches {
+            if self.warned.insert(mismatch.stable_key()) {
+                self.warnings.push(warning(object, effect, &mismatch));
+            }
+        }
     }
 
     fn form_of(&self, file: &SourceFile) -> Form {

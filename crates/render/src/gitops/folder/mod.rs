@@ -218,7 +218,8 @@ impl Engine {
         report: &mut BuildReport,
     ) -> Result<(), RenderError> {
         report.faults.extend(super::faults::new_refusals("", Some(&old.inputs), &new.inputs));
-        report.warnings = self.release_warnings("", Some(&old.inputs), &new.inputs);
+        report.warnings =
+            self.release_warnings("", Some(&old.inputs), &new.inputs, &Default::default());
         self.conclude(Ok(()))
     }
 

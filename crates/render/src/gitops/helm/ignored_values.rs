@@ -4,7 +4,7 @@
 //! A key is ignored if the chart renders the same without it, and with another value. Each question
 //! takes a run of Helm, so the text of the chart first selects the keys that are in doubt.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use regex::Regex;
@@ -31,6 +31,25 @@ pub(in crate::gitops) struct IgnoredValues {
     pub(in crate::gitops) no_longer_read: BTreeSet<String>,
     /// The change adds or edits them.
     pub(in crate::gitops) without_effect: BTreeSet<String>,
+}
+
+/// The ids of the values files that several charts get. Each chart reads only a part of such a file.
+#[derive(Debug, Default)]
+pub(in crate::gitops) struct SharedValues(BTreeSet<String>);
+
+impl SharedValues {
+    pub(in crate::gitops) fn among<'r>(releases: impl Iterator<Item = &'r ChartRelease>) -> Self {
+        let mut first_charts = BTreeMap::new();
+        let mut shared = BTreeSet::new();
+        for ChartRelease { chart, release } in releases {
+            for file in &release.values {
+                if *first_charts.entry(file.id()).or_insert(&chart.digest) != &chart.digest {
+                    shared.insert(file.id().to_owned());
+                }
+            }
+        }
+        Self(shared)
+    }
 }
 
 /// A release before or after the change.
@@ -102,6 +121,7 @@ impl Engine {
         &self,
         old: Option<&ChartRelease>,
         new: &ChartRelease,
+        shared: &SharedValues,
     ) -> Built<IgnoredValues> {
         let old = old.map(|old| self.side(old)).transpose()?;
         let new = self.side(new)?;
@@ -109,6 +129,12 @@ impl Engine {
         let mut search = Search { old: old.as_ref(), new: &new, settled, doubts: Vec::new() };
         search.visit(&[], &new.values);
         let mut doubts = search.doubts;
+        for file in new.source.values_files().filter(|file| shared.0.contains(file.id())) {
+            let values = parse("values", self.bytes(file)?)?;
+            doubts.retain(|(doubt, path)| {
+                *doubt == Doubt::Dropped || value_at(&values, path).is_none()
+            });
+        }
         doubts.sort();
 
         let mut ignored = IgnoredValues::default();

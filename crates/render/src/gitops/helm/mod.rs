@@ -21,6 +21,7 @@ pub(crate) use varying::{TIME_ZONES, mask_value, placeholder};
 
 use countersign_project::config::HelmOptions;
 
+pub(super) use self::ignored_values::SharedValues;
 use super::engine::Engine;
 use super::failure::{Built, Failure};
 use super::inputs::Inputs;
