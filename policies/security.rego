@@ -95,7 +95,7 @@ notable := {
 	"privilege": "grants new permissions; check who gets them",
 	"renamed": "is deleted and created again under a new address; add a `moved` block to keep it",
 	"runs-commands": "runs programs on the machine that plans or applies; read them before you approve",
-	"secret-access": "reads a secret that it did not read before; check that it needs it",
+	"secret-access": "gets access to a secret; check that it needs it",
 	"unlocked-provider": ".terraform.lock.hcl has no checksum of its provider; run `init` of tofu or terraform, and commit that file",
 	"unmarks-secret": "a value is no longer marked as secret, so plans and logs show it; check that it is none",
 	"unpinned-reference": "looks a value up without a version, so it can change after approval; name a version",

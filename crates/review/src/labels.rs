@@ -100,6 +100,9 @@ pub(super) fn flag_name(of: Flag) -> &'static str {
     flag(of).split_once(' ').map_or("", |(name, _)| name)
 }
 
+/// The gravity of what everyday changes do, such as a new password. A warning says it, but no alarm.
+const EVERYDAY: usize = 1;
+
 /// How dangerous a flag makes a change whatever its class; 0 if it only qualifies it.
 pub(super) fn gravity(flag: Flag) -> usize {
     use Flag::*;
@@ -119,13 +122,23 @@ pub(super) fn gravity(flag: Flag) -> usize {
         UnpinnedModule,
         UnpinnedReference,
     ];
-    let rank = RISING.iter().position(|one| *one == flag).map_or(1, |at| at + 2);
-    if MINOR.contains(&flag) { 0 } else { rank }
+    let rank = RISING.iter().position(|one| *one == flag).map_or(2, |at| at + 3);
+    if MINOR.contains(&flag) {
+        0
+    } else if matches!(flag, Admission | Irreversible | SecretAccess) {
+        EVERYDAY
+    } else {
+        rank
+    }
 }
 
 /// The worst of the flags that make a change dangerous.
 pub(super) fn grave_flag<'f>(flags: impl IntoIterator<Item = &'f Flag>) -> Option<Flag> {
-    flags.into_iter().copied().filter(|flag| gravity(*flag) > 0).max_by_key(|flag| gravity(*flag))
+    flags
+        .into_iter()
+        .copied()
+        .filter(|flag| gravity(*flag) > EVERYDAY)
+        .max_by_key(|flag| gravity(*flag))
 }
 
 /// What a deletion does to dependents, if it sets a propagation policy.

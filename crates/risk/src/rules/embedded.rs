@@ -10,7 +10,7 @@ const MAX_DEPTH: usize = 32;
 
 impl Embedded {
     /// Merges the parts. Returns `None` if one cannot be read.
-    pub(super) fn assemble(&self, resource: &Value) -> Option<Value> {
+    pub(crate) fn assemble(&self, resource: &Value) -> Option<Value> {
         let mut whole = json!({});
         for part in self.paths.iter().flat_map(|path| path.find(resource)) {
             json_patch::merge(&mut whole, &parse(part.value).filter(Value::is_object)?);

@@ -101,3 +101,21 @@ fn a_part_of_a_folder_shows_only_names_that_replace_its_own() {
     let renamed = folder([pool, user]).update(thing, "/spec/addressPools", json!(["other"]));
     assert_eq!(partial(&renamed), ["AddressPool other"]);
 }
+
+#[test]
+fn the_values_of_an_unbuilt_chart_name_config_maps() {
+    let release = |values: Value| {
+        let spec = json!({"values": values});
+        folder([]).create(named("helm.toolkit.fluxcd.io/v2", "HelmRelease", "mail", spec))
+    };
+    let unbuilt = |trial: &Trial| missing_in(FolderContents::WithoutApplications, trial);
+    let volumes = json!([{"configMap": {"name": "flag"}}, {"configMap": {"name": "flags"}}]);
+    assert_eq!(unbuilt(&release(json!({"volumes": volumes}))), ["ConfigMap flag"]);
+    assert_eq!(missing(&release(json!({"volumes": volumes}))), NONE);
+    assert_eq!(unbuilt(&release(json!({"volumes": volumes, "configMaps": {"flag": {}}}))), NONE);
+
+    let helm = json!({"values": "files: {type: configMap, name: flag}"});
+    let spec = json!({"source": {"helm": helm}, "destination": {"namespace": "shop"}});
+    let application = named("argoproj.io/v1alpha1", "Application", "mail", spec);
+    assert_eq!(unbuilt(&folder([]).create(application)), ["ConfigMap flag"]);
+}

@@ -313,6 +313,12 @@ impl Findings {
         }
     }
 
+    /// Takes back the findings of some rules, and the flags that they set.
+    pub(crate) fn withdraw(&mut self, rules: &[&str], flags: &[Flag]) {
+        self.reasons.retain(|(rule, ..), _| !rules.contains(&rule.as_str()));
+        self.flags.retain(|flag| !flags.contains(flag));
+    }
+
     /// Records that no rule examined the change, or one of its fields.
     pub fn mark_unexamined(&mut self) {
         self.unexamined = true;

@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::declared_links::edge;
 use super::edge_types::{self, edge_label};
 use super::graph::{Graph, Node, Side};
-use super::{host_names, references, required_lists};
+use super::{host_names, references, required_lists, value_references};
 use crate::objects::assessment::ChangeView;
 use crate::objects::object_fields::{has_text, id, members, text};
 use crate::objects::observed::FolderContents;
@@ -70,6 +70,9 @@ const NAME_FIELDS: [&str; 6] = [
     "/spec/values/fullnameOverride",
     "/spec/values/nameOverride",
 ];
+
+/// The field of the references in the values of a chart.
+const VALUES: &str = "values";
 
 /// Starts the part of a name that a build could not know.
 const PLACEHOLDER: &str = "unknown--";
@@ -145,6 +148,15 @@ fn references_of(graph: &Graph<'_>, own: &ResourceId, object: &Value) -> BTreeSe
             is_doubtful,
         }));
     }
+    if let Some(namespace) = target_namespace(own, object) {
+        let config_maps = value_references::config_maps(&resources, object, namespace);
+        all.extend(config_maps.into_iter().map(|name| Reference {
+            field: VALUES.to_owned(),
+            candidates: vec![name],
+            key: String::new(),
+            is_doubtful: false,
+        }));
+    }
     all.extend(host_names::addresses(own, object).into_iter().map(|address| Reference {
         field: "host".to_owned(),
         candidates: vec![address.service],
@@ -178,6 +190,10 @@ impl Check<'_, '_> {
             return names.iter().any(|name| self.lacks_key(name, &added.key));
         }
         if names.iter().any(is_outside_git) || graph.exists(names, Side::After) {
+            return false;
+        }
+        // The pods of a rendered chart have the reference themselves.
+        if added.field == VALUES && !is_unbuilt(graph, user) {
             return false;
         }
         let is_expected =
@@ -265,7 +281,9 @@ pub(super) fn may_be_created(graph: &Graph<'_>, user: &ResourceId, name: &Resour
         }
     });
     let is_by_operator = graph.in_namespace(&name.namespace).any(|node| {
+        // No rule file says what these provide.
         let has_unknown_objects = graph.is_unknown_kind(node.id)
+            || node.id.kind == "SecretProviderClass"
             || (node.id.kind == "StatefulSet" && name.kind == "PersistentVolumeClaim");
         has_unknown_objects
             && node.id != user
@@ -299,9 +317,15 @@ fn is_unbuilt(graph: &Graph<'_>, application: &ResourceId) -> bool {
 fn may_deploy(application: &Node<'_>, name: &ResourceId) -> bool {
     let Some(object) = application.after else { return false };
     let field = |pointer: &&str| Some(text(object, pointer)).filter(|text| !text.is_empty());
-    let stated = ["/spec/targetNamespace", "/spec/destination/namespace"].iter().find_map(field);
-    let own = (application.id.kind == "HelmRelease").then_some(application.id.namespace.as_str());
-    let namespace = stated.or(own);
+    let namespace = target_namespace(application.id, object);
     namespace.is_none_or(|namespace| namespace == name.namespace || as_stored(name) != *name)
         && NAME_FIELDS.iter().filter_map(field).any(|part| name.name.contains(part))
+}
+
+/// The namespace to which an application deploys, if it has one.
+fn target_namespace<'a>(own: &'a ResourceId, object: &'a Value) -> Option<&'a str> {
+    let stated =
+        ["/spec/targetNamespace", "/spec/destination/namespace"].map(|at| text(object, at));
+    let default = (own.kind == "HelmRelease").then_some(own.namespace.as_str());
+    stated.into_iter().find(|namespace| !namespace.is_empty()).or(default)
 }

@@ -25,6 +25,7 @@ mod fetch_loop;
 mod implicit_dependents;
 mod declared_links;
 mod host_names;
+mod value_references;
 mod outage_dependents;
 pub mod topology;
 

@@ -141,7 +141,10 @@ pub(in crate::objects::class) fn is_held(
     if others.iter().any(|other| other.role == grant.role) {
         return true;
     }
-    let rules = rules_of(context, &grant.role, side.other()).filter(|_| !others.is_empty());
+    // Nobody loses anything with a deleted role that had no rules.
+    let is_deleted = context.change_for(&grant.role).is_some_and(|role| role.after.is_null());
+    let is_comparable = !others.is_empty() || (is_deleted && side == Side::After);
+    let rules = rules_of(context, &grant.role, side.other()).filter(|_| is_comparable);
     rules.is_some_and(|rules| beyond(context, grant, rules, side).first.is_none())
 }
 

@@ -19,6 +19,13 @@ use crate::objects::facts::{Side, edge_types};
 use crate::objects::object_fields::{labels, list, members, text};
 use crate::rules::quote;
 
+/// The roles of Kubernetes with which a server checks its callers, by kind, namespace and name. They
+/// allow no takeover. Source: Kubernetes documentation, "Configure the Aggregation Layer".
+const MODEST_ROLES: [(&str, &str, &str); 2] = [
+    ("ClusterRole", "", "system:auth-delegator"),
+    ("Role", "kube-system", "extension-apiserver-authentication-reader"),
+];
+
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     match (context.group(), context.kind()) {
         ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => check_role(context, out),
@@ -220,12 +227,19 @@ fn describe_escalation(context: &RuleContext<'_>, is_for_everybody: bool) -> Opt
     {
         return Some("which can read Secrets and run pods".to_owned());
     }
-    if role.kind == "ClusterRole" && role.name.starts_with("system:") {
+    let rules = grants::rules_of(context, &role, Side::After);
+    let is_as_installed = rules.is_none() && context.change_for(&role).is_none();
+    let key = (role.kind.as_str(), role.namespace.as_str(), role.name.as_str());
+    let is_modest = MODEST_ROLES.contains(&key) && !is_for_everybody;
+    if is_modest && is_as_installed {
+        return None;
+    }
+    if !is_modest && role.kind == "ClusterRole" && role.name.starts_with("system:") {
         return Some(
             "which is one of Kubernetes' own roles and may be enough to take over".to_owned(),
         );
     }
-    let Some(rules) = grants::rules_of(context, &role, Side::After) else { return unseen() };
+    let Some(rules) = rules else { return unseen() };
     let reach = if is_for_everybody { Reach::Wide } else { Reach::of_role(&role.kind) };
     let permissions = added_permissions(&[], rules);
     permissions.takeover(reach).map(|permission| format!("which may {permission}"))

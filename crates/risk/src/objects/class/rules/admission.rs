@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::{Flag, Known};
+use countersign_manifest::object::is_builtin;
 use serde_json::Value;
 
-use crate::objects::class::aliases::{ADDITIVE, CERTAIN, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::aliases::{ADDITIVE, CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
@@ -79,28 +80,48 @@ fn check_fail_closed(
         }
         return;
     }
-    let says = "every write that it matches fails, because its Service is not there";
-    match backend_exists(context, hook.pointer("/clientConfig/service")) {
-        Known::No => out.add(OUTAGE, CERTAIN, "webhook.no-backend", says),
-        Known::Unread => out.add(OUTAGE, UNKNOWN, "webhook.no-backend", says),
-        Known::Yes => {}
-    }
     let wider = old.is_none_or(|old| {
         !fails_closed(old)
             || !expand_rules(hook).is_subset(&expand_rules(old))
             || !selects_all_of(old, hook)
-            || ["clientConfig", "matchConditions", "matchPolicy"]
+            || !is_same_client(old.get("clientConfig"), hook.get("clientConfig"))
+            || ["matchConditions", "matchPolicy"]
                 .iter()
                 .any(|member| old.get(member) != hook.get(member))
     });
-    if wider {
-        out.add(
-            OUTAGE,
-            POSSIBLE,
-            "webhook.closed",
-            "all writes that it matches fail while its webhook is down, even those that would repair it",
-        );
+    if !wider {
+        return;
     }
+    let rule = "webhook.no-backend";
+    match backend_exists(context, hook.pointer("/clientConfig/service")) {
+        Known::No => {
+            let says = "every write that it matches fails, because its Service is not there";
+            out.add(OUTAGE, CERTAIN, rule, says);
+        }
+        Known::Unread => {
+            let says = "every write that it matches fails, unless its Service comes from elsewhere";
+            out.add(OUTAGE, UNKNOWN, rule, says);
+        }
+        Known::Yes => {}
+    }
+    // An operator that checks only custom resources cannot keep its own pods from starting.
+    if expand_rules(hook).iter().all(|[group, ..]| group.contains('.') && !is_builtin(group)) {
+        let says =
+            "the custom resources that it matches cannot be written while its webhook is down";
+        out.add(DISRUPTIVE, POSSIBLE, "webhook.closed", says);
+    } else {
+        let says = "all writes that it matches fail while its webhook is down, even those that would repair it";
+        out.add(OUTAGE, POSSIBLE, "webhook.closed", says);
+    }
+}
+
+/// Whether the API server calls a webhook as it did. A chart that makes its own certificate renders
+/// another placeholder for the authority with every edit.
+pub(super) fn is_same_client(old: Option<&Value>, new: Option<&Value>) -> bool {
+    let Some((old, new)) = old.zip(new) else { return old == new };
+    let is_generated = |client| text(client, "/caBundle").starts_with("unknown--varies-");
+    ["service", "url"].iter().all(|member| old.get(member) == new.get(member))
+        && (old.get("caBundle") == new.get("caBundle") || (is_generated(old) && is_generated(new)))
 }
 
 fn is_loosened(old: &Value, new: &Value) -> bool {
@@ -204,7 +225,7 @@ fn check_api_service(context: &RuleContext<'_>, out: &mut Findings) {
         }
         return;
     }
-    if !service(context.after()) {
+    if !service(context.after()) || !context.differs("/spec/service") {
         return;
     }
     let says = "while its Service is not there, no namespace can be deleted";

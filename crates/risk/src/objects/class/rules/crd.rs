@@ -6,7 +6,7 @@ use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::{Flag, Known};
 use serde_json::Value;
 
-use super::admission::backend_exists;
+use super::admission::{backend_exists, is_same_client};
 use super::stricter_schema::is_stricter;
 use crate::objects::class::aliases::{
     CERTAIN, DATA_LOSS, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
@@ -248,7 +248,13 @@ fn describe_path(path: &str) -> String {
 }
 
 fn check_conversion(context: &RuleContext<'_>, out: &mut Findings) {
-    if !context.differs("/spec/conversion") {
+    let [old, new] = [context.before(), context.after()]
+        .map(|side| side.pointer("/spec/conversion/webhook/clientConfig"));
+    let webhook = |object| text(object, "/spec/conversion/strategy") == "Webhook";
+    if webhook(context.before()) == webhook(context.after())
+        && is_same_client(old, new)
+        && !context.differs("/spec/conversion/webhook/conversionReviewVersions")
+    {
         return;
     }
     out.flag(
@@ -256,7 +262,6 @@ fn check_conversion(context: &RuleContext<'_>, out: &mut Findings) {
         "crd.conversion",
         "changes how its objects are converted between versions",
     );
-    let webhook = |object| text(object, "/spec/conversion/strategy") == "Webhook";
     let rule = "crd.conversion";
     let says = "other versions cannot be read while the webhook does not answer";
     if webhook(context.after()) {

@@ -1,13 +1,14 @@
 //! Lowers the warnings that the other objects of a folder show to be unfounded.
 
-use countersign_manifest::document::effect::{Class, PreviewState};
+use countersign_manifest::document::effect::{Class, Flag, PreviewState};
 
 use crate::objects::assessment::SUBJECT_REMOVED_RULE;
-use crate::objects::class::aliases::{ADDITIVE, DISRUPTIVE, MUTATING};
+use crate::objects::class::aliases::{ADDITIVE, DISRUPTIVE, MUTATING, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{Evidence, edge_types};
 use crate::objects::object_fields::id;
 use crate::rules::quote;
+use crate::rules::references::type_name;
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     for edge in context.outgoing(edge_types::EVIDENCE) {
@@ -24,7 +25,13 @@ fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut
     // A project may use a built-in product name, and its own rules are never lowered.
     let mut rules = answered_rules(evidence).to_vec();
     rules.retain(|rule| !context.case.rules.is_own(rule));
-    out.lower(&rules, remaining_class(context, evidence), &describe(evidence, witness));
+    let says = describe(evidence, witness);
+    if evidence != Evidence::GuardedGone {
+        out.lower(&rules, remaining_class(context, evidence), &says);
+    } else if !context.case.rules.has_own_entry(&type_name(&context.case.id)) {
+        out.withdraw(&rules, &[Flag::Exposure, Flag::GuardRemoved]);
+        out.add(MUTATING, POSSIBLE, "plan.guarded-gone", says);
+    }
 }
 
 /// Whether the plan also creates the namespace of the object. A cluster shows that itself, but a
@@ -93,6 +100,22 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "serviceaccount.delete",
             "storageclass.delete",
         ],
+        Evidence::GuardedGone => &[
+            "cilium.policy-deleted",
+            "istio.deleted",
+            "istio.policy-deleted",
+            "istio.tokens-unread",
+            "networkpolicy.delete",
+            "platform.middleware-removed",
+            "poddisruptionbudget.delete",
+            "policy.narrowed",
+        ],
+        Evidence::OtherWriter => &[
+            "config.needed",
+            "external-secrets.secret-deleted",
+            "other-operators.sealed-deleted",
+            "secret.deleted",
+        ],
         Evidence::AbsentAccounts => &[SUBJECT_REMOVED_RULE],
         Evidence::DefaultMoves => {
             &["kubernetes.default-class-gained", "kubernetes.default-class-lost"]
@@ -103,7 +126,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
 fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
     // What belongs to the whole cluster often has users in other repositories.
     let is_for_cluster = evidence == Evidence::Unnamed && context.case.id.namespace.is_empty();
-    if is_for_cluster || evidence == Evidence::AbsentAccounts {
+    if is_for_cluster || matches!(evidence, Evidence::AbsentAccounts | Evidence::OtherWriter) {
         DISRUPTIVE
     } else if context.before().is_null() {
         ADDITIVE
@@ -118,6 +141,8 @@ fn describe(evidence: Evidence, witness: &str) -> String {
         Evidence::AlreadyRestricted => {
             format!("only allows more, since {witness} already denies the rest")
         }
+        Evidence::GuardedGone => "what it no longer protects is removed too".to_owned(),
+        Evidence::OtherWriter => format!("{witness} takes its place; their keys and values were not compared"),
         Evidence::NewNamespace => "applies only to a new namespace".to_owned(),
         Evidence::SelectsNothing => "selected no workload of this directory".to_owned(),
         Evidence::WithinQuota => {

@@ -75,7 +75,11 @@ fn check_secret_access(context: &RuleContext<'_>, out: &mut Findings) {
             || earlier
                 .is_some_and(|earlier| old.contains(&(namespace.clone(), earlier.name.clone())))
     };
-    if !named(context.after()).iter().all(was_read) {
-        out.flag(Flag::SecretAccess, "secret.access", "reads a Secret that it did not read before");
+    if let Some((_, name)) = named(context.after()).iter().find(|secret| !was_read(secret)) {
+        out.flag(
+            Flag::SecretAccess,
+            "secret.access",
+            format!("reads Secret {}", quote::name(name)),
+        );
     }
 }

@@ -82,6 +82,10 @@ fn named_target_ports(object: &Value) -> BTreeSet<&str> {
     names.filter(|name| !name.is_empty()).collect()
 }
 
+fn ports_leading_to<'a>(service: &'a Value, name: &str) -> Vec<&'a Value> {
+    list(service, "/spec/ports").iter().filter(|port| text(port, "/targetPort") == name).collect()
+}
+
 fn check_ports(context: &RuleContext<'_>, out: &mut Findings) {
     super::service_ports::check(context, out);
     if !context.differs("/spec/ports") && !context.differs("/spec/selector") {
@@ -90,10 +94,15 @@ fn check_ports(context: &RuleContext<'_>, out: &mut Findings) {
     if !selected_workloads(context).iter().any(|one| one.after) {
         return;
     }
+    let had_pods = selected_workloads(context).iter().any(|one| one.before);
     for name in named_target_ports(context.after()) {
-        let mut ports = context.selects(&context.case.id, edge_types::PORT);
-        let declared = ports.any(|one| one.after && edge_types::part(one.by) == name);
-        if !declared {
+        let ports = context.selects(&context.case.id, edge_types::PORT);
+        let ports: Vec<_> = ports.filter(|port| edge_types::part(port.by) == name).collect();
+        let led_nowhere = had_pods
+            && !context.differs("/spec/selector")
+            && !ports.iter().any(|port| port.before)
+            && ports_leading_to(context.before(), name) == ports_leading_to(context.after(), name);
+        if !led_nowhere && !ports.iter().any(|port| port.after) {
             let says = format!("none of its pods has a port named {}", quote::name(name));
             out.add(OUTAGE, CERTAIN, "service.port-undeclared", says);
         }
@@ -151,7 +160,9 @@ fn check_exposure(context: &RuleContext<'_>, out: &mut Findings) {
     let open = |object| matches!(text(object, "/spec/type"), "LoadBalancer" | "NodePort");
     let kind = |object| text(object, "/spec/type");
     let rule = "service.exposed";
-    if open(context.after()) && kind(context.before()) != kind(context.after()) {
+    // A load balancer has node ports too.
+    let was_as_open = [kind(context.after()), "LoadBalancer"].contains(&kind(context.before()));
+    if open(context.after()) && !was_as_open {
         out.flag(Flag::Exposure, rule, "is reached from outside the cluster");
     }
     let ips = |object| strings_at(object, "/spec/externalIPs");

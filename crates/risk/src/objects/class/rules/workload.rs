@@ -249,13 +249,30 @@ fn check_daemon_set_rollout(context: &RuleContext<'_>, out: &mut Findings) {
 }
 
 fn narrower_placement(before: &Value, after: &Value) -> bool {
-    let at = |object: &'static str| format!("/spec/template/spec/{object}");
-    let (node, affinity, tolerations) = (at("nodeSelector"), at("affinity"), at("tolerations"));
-    let kept = list(after, &tolerations);
-    let labels = |object| members(object, &node).collect::<Vec<_>>();
-    labels(after).iter().any(|wanted| !labels(before).contains(wanted))
-        || before.pointer(&affinity) != after.pointer(&affinity)
-        || list(before, &tolerations).iter().any(|old| !kept.contains(old))
+    let [old, new] =
+        [before, after].map(|side| side.pointer("/spec/template/spec").unwrap_or(&Value::Null));
+    // Charts add this selector to keep pods off the nodes on which their image never ran.
+    let is_linux = |(key, value): &(&str, &Value)| *key == "kubernetes.io/os" && *value == "linux";
+    let needs_new_label = members(new, "/nodeSelector")
+        .filter(|label| {
+            !is_linux(label) || old.pointer("/nodeSelector/kubernetes.io~1os").is_some()
+        })
+        .any(|label| !members(old, "/nodeSelector").any(|known| known == label));
+    let needs_new_affinity =
+        ["nodeAffinity", "podAffinity", "podAntiAffinity"].iter().any(|kind| {
+            let at = format!("/affinity/{kind}/requiredDuringSchedulingIgnoredDuringExecution");
+            new.pointer(&at).is_some() && new.pointer(&at) != old.pointer(&at)
+        });
+    let loses_toleration = list(old, "/tolerations")
+        .iter()
+        .any(|lost| !list(new, "/tolerations").iter().any(|kept| tolerates_as_much(kept, lost)));
+    needs_new_label || needs_new_affinity || loses_toleration
+}
+
+fn tolerates_as_much(wide: &Value, narrow: &Value) -> bool {
+    let covers = |field| ["", text(narrow, field)].contains(&text(wide, field));
+    let is_open = text(wide, "/operator") == "Exists" && wide.get("tolerationSeconds").is_none();
+    wide == narrow || (is_open && covers("/key") && covers("/effect"))
 }
 
 /// Checks a change to the replica count. An autoscaler may override it, except that a count of 0

@@ -6,6 +6,7 @@
 
 mod absent_accounts;
 mod admissions;
+mod guards;
 mod listeners;
 mod restrictions;
 mod unnamed;
@@ -51,10 +52,14 @@ pub(crate) enum Evidence {
     NewNamespace,
     /// The subjects that a binding loses are accounts which nothing creates or uses.
     AbsentAccounts,
+    /// A protection goes together with all that it protected.
+    GuardedGone,
+    /// Another object starts to write the Secret that a deleted one was, or wrote.
+    OtherWriter,
 }
 
 impl Evidence {
-    const NAMES: [(Self, &'static str); 13] = [
+    const NAMES: [(Self, &'static str); 15] = [
         (Self::OnlyNewPods, "only-new-pods"),
         (Self::AlreadyRestricted, "already-restricted"),
         (Self::SelectsNothing, "selects-nothing"),
@@ -68,6 +73,8 @@ impl Evidence {
         (Self::DefaultMoves, "default-moves"),
         (Self::NewNamespace, "new-namespace"),
         (Self::AbsentAccounts, "absent-accounts"),
+        (Self::GuardedGone, "guarded-gone"),
+        (Self::OtherWriter, "other-writer"),
     ];
 
     /// The evidence in an edge of the type [`edge_types::EVIDENCE`].
@@ -95,7 +102,10 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> 
         edges.extend(capacity::room::evidence(graph, change));
         edges.extend(default_moves(graph, change));
         edges.extend(absent_accounts::evidence(graph, change));
+        edges.extend(other_writer(graph, change));
+        edges.extend(guards::of_pods(graph, change));
         if !change.before.is_null() && !change.after.is_null() {
+            edges.extend(guards::of_routes(graph, change));
             edges.extend(admissions::compare(graph, change));
             edges.extend(listeners::compare(graph, change));
         }
@@ -155,6 +165,22 @@ pub(super) fn known_workloads<'g, 'a>(graph: &'g Graph<'a>, namespace: &str) -> 
     }
     let nodes = graph.in_namespace(namespace);
     nodes.filter(|node| node.workload.is_some() && node.after.is_some()).collect()
+}
+
+fn other_writer(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    let gone = graph.node(&change.id).filter(|node| node.after.is_none())?;
+    let [secret] = <[_; 1]>::try_from(written_secrets(graph, gone, Side::Before)).ok()?;
+    let writer = graph.in_namespace(&secret.namespace).find(|node| {
+        node.before.is_none() && written_secrets(graph, node, Side::After).contains(&secret)
+    })?;
+    Some(Evidence::OtherWriter.edge(gone.id, writer.id))
+}
+
+fn written_secrets(graph: &Graph<'_>, node: &Node<'_>, side: Side) -> Vec<ResourceId> {
+    let mut written = graph.provided(node, side);
+    written.push(node.id.clone());
+    written.retain(|id| id.group.is_empty() && id.kind == "Secret");
+    written
 }
 
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";

@@ -28,10 +28,11 @@ const ADDED_LABELS: [&str; 7] = [
 ];
 
 /// The pods that an object selects in its own namespace; `None` if it chooses them in another way.
-fn selection(id: &ResourceId, object: &Value) -> Option<Requirements> {
+pub(super) fn selection(id: &ResourceId, object: &Value) -> Option<Requirements> {
     let selector = match type_name(id).as_str() {
         "/LimitRange" | "/ResourceQuota" => return Some(Requirements::default()),
         "networking.k8s.io/NetworkPolicy" => "podSelector",
+        "policy/PodDisruptionBudget" => "selector",
         "cilium.io/CiliumNetworkPolicy" if object.get("specs").is_none() => "endpointSelector",
         "networking.istio.io/Sidecar" if id.namespace != MESH_ROOT => "workloadSelector",
         _ if id.group == "security.istio.io" && id.namespace != MESH_ROOT => "selector",
@@ -51,8 +52,9 @@ fn is_selected(workload: &Node<'_>, selection: &Requirements) -> bool {
 
 pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     let namespace = change.id.namespace.as_str();
-    // The rule for a NetworkPolicy asks for running pods itself.
-    if !change.before.is_null() || namespace.is_empty() || change.id.kind == "NetworkPolicy" {
+    // The rule for a NetworkPolicy asks for running pods itself, and a new budget stops none.
+    let needs_none = matches!(change.id.kind.as_str(), "NetworkPolicy" | "PodDisruptionBudget");
+    if !change.before.is_null() || namespace.is_empty() || needs_none {
         return None;
     }
     let affected: Vec<&Node<'_>> = match text(change.after, "/spec/scaleTargetRef/name") {
@@ -69,7 +71,7 @@ pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
 }
 
 /// A selection of all pods has more than the folder shows, unless the namespace is new too.
-fn selected_workloads<'g, 'a>(
+pub(super) fn selected_workloads<'g, 'a>(
     graph: &'g Graph<'a>,
     namespace: &str,
     selection: &Requirements,

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{Evidence, has_unseen_pods};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node, Side};
-use crate::objects::facts::required_lists;
+use crate::objects::facts::{references, required_lists};
 use crate::objects::object_fields::{has_text, is_true_at, members};
 use crate::rules::references::type_name;
 
@@ -66,7 +66,18 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     if others().any(|node| node.after.is_some_and(is_naming)) {
         return None;
     }
-    let former_user = others().find(|node| node.after.and(node.before).is_some_and(is_naming));
+    // A deleted workload shows whom an object served just as well as one that stops naming it.
+    let former_user = others().find(|node| {
+        if node.after.is_some() {
+            return node.before.is_some_and(is_naming);
+        }
+        let mut links = node.before.into_iter().flat_map(|old| references::extract(node.id, old));
+        node.workload.is_some()
+            && !gone.id.namespace.is_empty()
+            && links.any(|link| {
+                provided.iter().chain([gone.id]).any(|id| references::key(id) == link.to)
+            })
+    });
     let witness = match former_user {
         Some(user) => user,
         // Only these have all their users in the namespace.

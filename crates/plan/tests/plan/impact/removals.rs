@@ -1,0 +1,97 @@
+//! What goes together with its users, or is taken over by another object, raises no alarm of its own.
+
+use countersign_manifest::document::effect::Flag;
+use serde_json::{Value, json};
+
+use super::harness::{Table, Trial};
+use super::neighbors::custom;
+use super::rows::object;
+
+const WORKLOAD: &str = "apps/Deployment/shop/x";
+
+fn directory(objects: impl IntoIterator<Item = Value>) -> Trial {
+    objects.into_iter().fold(Trial::empty().tree(), Trial::with)
+}
+
+fn deployment(app: &str, pod: Value) -> Value {
+    let template = json!({"metadata": {"labels": {"app": app}}, "spec": pod});
+    let rest = json!({"metadata": {"name": app}, "spec": {"template": template}});
+    object("apps/v1", "Deployment", "shop", rest)
+}
+
+#[test]
+fn a_middleware_may_go_with_its_route_unless_another_route_gets_the_requests() {
+    let route = |rule: &str, service: &str| json!({"match": rule, "services": [{"name": service}]});
+    let mut guarded = route("Host(`a`) && PathPrefix(`/admin`)", "admin");
+    guarded["middlewares"] = json!([{"name": "login"}]);
+    for (other, was_there, is_flagged) in [
+        (route("Host(`a`)", "web"), true, false),
+        (route("Host(`b`)", "admin"), true, false),
+        (route("Host(`a`)", "admin"), true, true),
+        (route("Host(`b`) || Path(`/admin`)", "admin"), true, true),
+        (route("Host(`b`)", "admin"), false, true),
+        (route("Host(`a`) && PathPrefix(`/admin`)", "admin-2"), false, true),
+    ] {
+        let routes = if was_there { json!([guarded, other]) } else { json!([guarded]) };
+        let old = custom("traefik.io/v1alpha1", "IngressRoute", json!({"routes": routes}));
+        let name = "traefik.io/IngressRoute/shop/x";
+        let outcome = directory([old]).update(name, "/spec/routes", json!([other])).run();
+        assert_eq!(outcome.of(name).flags.contains(&Flag::GuardRemoved), is_flagged, "{other}");
+    }
+}
+
+#[test]
+fn a_protection_may_go_with_all_its_pods() {
+    let claim = json!({"volumes": [{"name": "a", "persistentVolumeClaim": {"claimName": "a"}}]});
+    for (group, kind, selector) in [
+        ("policy", "PodDisruptionBudget", "selector"),
+        ("networking.k8s.io", "NetworkPolicy", "podSelector"),
+        ("cilium.io", "CiliumNetworkPolicy", "endpointSelector"),
+        ("security.istio.io", "AuthorizationPolicy", "selector"),
+    ] {
+        let name = format!("{group}/{kind}/shop/x");
+        let spec = json!({selector: {"matchLabels": {"app": "x"}}});
+        let guard = custom(&format!("{group}/v1"), kind, spec);
+        let unguarded = |pod| directory([guard.clone(), deployment("x", pod)]).delete(&name);
+        let together = unguarded(json!({})).delete(WORKLOAD);
+        assert!(together.run().of(&name).flags.is_empty(), "{kind}");
+
+        let relabelled = together.create(deployment("y", json!({})));
+        let with_data = unguarded(claim.clone()).delete(WORKLOAD);
+        for trial in [unguarded(json!({})), relabelled, with_data] {
+            assert!(!trial.run().of(&name).flags.is_empty(), "{kind}: {:?}", trial.edits);
+        }
+    }
+}
+
+#[test]
+fn a_secret_may_go_with_its_reader_or_get_another_writer() {
+    let mut table = Table::default();
+    let reader = deployment("x", json!({"volumes": [{"secret": {"secretName": "x"}}]}));
+    let sealed = custom("bitnami.com/v1alpha1", "SealedSecret", json!({}));
+    let deleted = directory([reader, sealed]).delete("bitnami.com/SealedSecret/shop/x");
+    let writing = |name: &str| {
+        let spec = json!({"target": {"name": name}});
+        deleted.clone().create(custom("external-secrets.io/v1", "ExternalSecret", spec))
+    };
+    table.says(&writing("x"), "R~", "ExternalSecret x takes its place");
+    table.row("another Secret", &writing("y"), "O~", ".");
+    table.row("with its reader", &deleted.delete(WORKLOAD), "M~", ".");
+    table.end();
+}
+
+#[test]
+fn nobody_misses_a_role_without_rules() {
+    let mut table = Table::default();
+    let role = "rbac.authorization.k8s.io/Role/shop/x";
+    let rbac = |kind, rest| object("rbac.authorization.k8s.io/v1", kind, "shop", rest);
+    let reads = json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]);
+    for (rules, class) in [(json!([]), "M!"), (reads, "O~")] {
+        let subjects = json!([{"kind": "Group", "name": "team"}]);
+        let binding = json!({"roleRef": {"kind": "Role", "name": "x"}, "subjects": subjects});
+        let both = directory([rbac("Role", json!({"rules": rules})), rbac("RoleBinding", binding)]);
+        let deleted = both.delete("rbac.authorization.k8s.io/RoleBinding/shop/x").delete(role);
+        table.row("the binding", &deleted, class, ".");
+    }
+    table.end();
+}

@@ -1,0 +1,78 @@
+//! An edit is not blamed for what was so before, nor for what takes nothing away.
+
+use countersign_manifest::document::effect::{Class, Flag};
+use countersign_manifest::document::operation::ResourceRef;
+use serde_json::{Value, json};
+
+use super::harness::Trial;
+use super::neighbors::{custom, folder};
+use super::rows::object;
+
+fn is_outage(old: &Value, pointer: &str, value: Value) -> bool {
+    let name = ResourceRef::from_object(old).unwrap().id().to_string();
+    folder([old.clone()]).update(&name, pointer, value).run().of(&name).class >= Class::Outage
+}
+
+#[test]
+fn a_backend_outside_the_directory_counts_only_when_more_depends_on_it() {
+    let service = json!({"namespace": "elsewhere", "name": "a"});
+    let client = json!({"service": service, "caBundle": "unknown--varies-1"});
+    let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["*"]});
+    let hooks = json!({"webhooks": [{"name": "a", "clientConfig": client, "rules": [rule]}]});
+    let hook =
+        object("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "", hooks);
+    assert!(!is_outage(&hook, "/webhooks/0/timeoutSeconds", json!(20)));
+    assert!(!is_outage(&hook, "/webhooks/0/clientConfig/caBundle", json!("unknown--varies-2")));
+    assert!(is_outage(&hook, "/webhooks/0/clientConfig/caBundle", json!("YQ==")));
+    assert!(is_outage(&hook, "/webhooks/0/rules/0/resources", json!(["*"])));
+
+    let api = object(
+        "apiregistration.k8s.io/v1",
+        "APIService",
+        "",
+        json!({"spec": {"service": service}}),
+    );
+    assert!(!is_outage(&api, "/metadata/labels/chart", json!("a-2")));
+    assert!(is_outage(&api, "/spec/service/name", json!("b")));
+}
+
+#[test]
+fn a_port_that_led_nowhere_is_not_lost() {
+    let idle = json!({"port": 81, "targetPort": "metrics"});
+    let service = custom("v1", "Service", json!({"selector": {"app": "web"}, "ports": [idle]}));
+    assert!(!is_outage(&service, "/spec/ports", json!([idle, {"port": 80}])));
+    assert!(is_outage(&service, "/spec/ports/0/targetPort", json!("other")));
+}
+
+#[test]
+fn a_daemon_set_leaves_nodes_only_for_a_new_demand() {
+    let affinity = json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {}}});
+    let pod = json!({"affinity": affinity, "tolerations": [{"key": "gpu", "effect": "NoExecute"}]});
+    let agent = custom("apps/v1", "DaemonSet", json!({"template": {"spec": pod}}));
+    for (field, value, leaves) in [
+        ("affinity", Value::Null, false),
+        ("nodeSelector", json!({"kubernetes.io/os": "linux"}), false),
+        ("nodeSelector", json!({"kubernetes.io/os": "windows"}), true),
+        ("tolerations", json!([{"operator": "Exists"}]), false),
+        ("tolerations", json!([{"operator": "Exists", "effect": "NoSchedule"}]), true),
+    ] {
+        assert_eq!(
+            is_outage(&agent, &format!("/spec/template/spec/{field}"), value),
+            leaves,
+            "{field}"
+        );
+    }
+}
+
+#[test]
+fn checking_the_tokens_of_callers_is_no_takeover() {
+    for (role, escalates) in [("system:auth-delegator", false), ("system:node", true)] {
+        let subjects = json!([{"kind": "ServiceAccount", "namespace": "shop", "name": "web"}]);
+        let rest = json!({"roleRef": {"kind": "ClusterRole", "name": role}, "subjects": subjects});
+        let binding = object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", rest);
+        let outcome = Trial::empty().tree().create(binding).run();
+        let flags = &outcome.of("rbac.authorization.k8s.io/ClusterRoleBinding//x").flags;
+        assert!(flags.contains(&Flag::Privilege));
+        assert_eq!(flags.contains(&Flag::Escalation), escalates, "{role}");
+    }
+}

@@ -1,0 +1,91 @@
+//! Evidence that a protection is removed together with all that it protected.
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::document::effect::Edge;
+use serde_json::Value;
+
+use super::Evidence;
+use super::restrictions::{selected_workloads, selection};
+use crate::objects::assessment::ChangeView;
+use crate::objects::facts::graph::{Graph, Node};
+use crate::objects::facts::required_lists;
+use crate::objects::object_fields::{is_stateful, list, text};
+
+/// For a deleted policy or budget whose pods are all deleted too.
+pub(super) fn of_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    if !change.after.is_null() {
+        return None;
+    }
+    let namespace = change.id.namespace.as_str();
+    let protected = selected_workloads(graph, namespace, &selection(&change.id, change.before)?);
+    let witness = protected.first()?;
+    // Volumes outlive their pods.
+    let leaves_nothing = |workload: &&Node<'_>| {
+        workload.after.is_none()
+            && workload.before.is_some_and(|old| !is_stateful(workload.id, old))
+    };
+    // A new workload may be the old one under other labels, and now without the protection.
+    let has_successor =
+        graph.in_namespace(namespace).any(|node| node.workload.is_some() && node.before.is_none());
+    (protected.iter().all(leaves_nothing) && !has_successor)
+        .then(|| Evidence::GuardedGone.edge(&change.id, witness.id))
+}
+
+/// For an IngressRoute of Traefik that loses middlewares only with the routes that had them.
+pub(super) fn of_routes(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    let own = &change.id;
+    // An edit of the metadata may lift another protection.
+    if own.kind != "IngressRoute" || change.differs("/metadata") {
+        return None;
+    }
+    let mut removed: Vec<&Value> = routes(change.before).iter().collect();
+    removed.retain(|route| !routes(change.after).contains(route));
+    if removed.iter().all(|route| list(route, "/middlewares").is_empty()) {
+        return None;
+    }
+    graph.request(|lists| required_lists::add_kind(lists, (&own.group, &own.kind), ""));
+    for (_, node) in graph.of_kind(&own.group, &own.kind) {
+        for route in node.after.into_iter().flat_map(routes) {
+            let is_new = node.before.is_none_or(|old| !routes(old).contains(route));
+            if removed.iter().any(|old| bypasses(route, is_new, old)) {
+                return None;
+            }
+        }
+    }
+    Some(Evidence::GuardedGone.edge(own, own))
+}
+
+fn routes(object: &Value) -> &[Value] {
+    list(object, "/spec/routes")
+}
+
+/// Whether a route may take the requests of a removed one, and lacks one of its middlewares.
+fn bypasses(route: &Value, is_new: bool, removed: &Value) -> bool {
+    let shares_service = !services(route).is_disjoint(&services(removed));
+    let shares_host =
+        hosts(route).zip(hosts(removed)).is_none_or(|(own, others)| !own.is_disjoint(&others));
+    // A new route may be the removed one with another host or backend.
+    let takes_over =
+        if is_new { shares_service || shares_host } else { shares_service && shares_host };
+    let middlewares = list(route, "/middlewares");
+    takes_over && list(removed, "/middlewares").iter().any(|old| !middlewares.contains(old))
+}
+
+fn services(route: &Value) -> BTreeSet<&str> {
+    list(route, "/services").iter().map(|service| text(service, "/name")).collect()
+}
+
+/// The hosts to which a route is limited; `None` if it may match any.
+fn hosts(route: &Value) -> Option<BTreeSet<String>> {
+    let mut hosts = BTreeSet::new();
+    for alternative in text(route, "/match").split("||") {
+        let (names, _) = alternative.trim().strip_prefix("Host(")?.split_once(')')?;
+        if names.contains('*') {
+            return None;
+        }
+        hosts
+            .extend(names.split(',').map(|name| name.trim_matches([' ', '`', '"']).to_lowercase()));
+    }
+    Some(hosts)
+}
