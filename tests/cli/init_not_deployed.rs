@@ -80,6 +80,8 @@ fn only_what_is_recognized_as_not_deployed_is_listed() {
         assert_eq!(config.not_deployed.matches(path, false), is_listed, "{path}");
     }
     assert!(config.not_deployed.matches("services/web/requirements.txt", false));
+    assert!(config.not_deployed.matches("docs/guides/a.txt", false));
+    assert!(!config.not_deployed.matches("docs/CODEOWNERS", false));
     for later in ["new/a.yaml", "new/main.go", "notes.md/a.yaml", "LICENSE/a.yaml", "k8s/go.mod"] {
         assert!(!config.not_deployed.matches(later, false), "{later}");
     }
@@ -150,4 +152,26 @@ fn each_environment_gets_the_paths_that_only_it_has() {
     let written = shop.text("shop/countersign.toml");
     assert!(written.contains(r#"paths = ["/hooks/prod", "/overlays/prod"]"#), "{written}");
     assert!(written.contains(r#"paths = ["/overlays/staging"]"#), "{written}");
+}
+
+#[test]
+fn an_environment_of_root_modules_gets_no_manifests() {
+    let overlay = "resources: [../../base]\n";
+    let shop = git_repository(&[
+        ("base/a.yaml", MANIFEST),
+        ("base/kustomization.yaml", "resources: [a.yaml]\n"),
+        ("overlays/prod/kustomization.yaml", "resources: [../../base, ../../tools/dev]\n"),
+        ("overlays/staging/kustomization.yaml", overlay),
+        ("tools/dev/kustomization.yaml", "configMapGenerator: [{name: b, literals: [a=b]}]\n"),
+        ("infra/dev/main.tf", "terraform {\n  backend \"local\" {}\n}\n"),
+    ]);
+    shop.run(&["init"]).exits(0);
+    let written = shop.text("shop/countersign.toml");
+    for paths in [
+        r#"paths = ["/infra/dev"]"#,
+        r#"paths = ["/base", "/overlays/prod", "/tools"]"#,
+        r#"paths = ["/base", "/overlays/staging", "/tools"]"#,
+    ] {
+        assert!(written.contains(paths), "{written}");
+    }
 }

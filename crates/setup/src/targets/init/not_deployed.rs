@@ -26,6 +26,8 @@ const RULE_FOLDERS: [&str; 8] = [
 ];
 /// Top-level folders with these names hold documentation, whatever its format.
 const DOCUMENTATION_FOLDERS: [&str; 3] = ["doc", "docs", "documentation"];
+/// The Git hosts also look for `CODEOWNERS` in this folder, so that file is never listed, even if it is absent.
+const OWNERS_FOLDER: &str = "docs";
 /// How far below a top-level folder with manifests to look for folders of application code.
 const MAX_DEPTH: usize = 2;
 /// How many of those are listed for each top-level folder, to keep the list readable.
@@ -73,7 +75,7 @@ impl NotDeployed {
         Self {
             exceptions,
             files: patterns,
-            folders: folders.iter().map(|folder| format!("/{}/", escape(folder))).collect(),
+            folders: folders.into_iter().map(folder_pattern).collect(),
         }
     }
 
@@ -94,6 +96,15 @@ impl NotDeployed {
             .push("  \"!*/\",                      # those mean files, not directories".to_owned());
         lines.extend(wrap(&self.exceptions));
         lines.extend(wrap(&self.folders));
+        if self
+            .folders
+            .iter()
+            .any(|pattern| pattern.eq_ignore_ascii_case(&folder_pattern(OWNERS_FOLDER)))
+        {
+            lines.push(format!(
+                "  \"!/{OWNERS_FOLDER}/CODEOWNERS\",        # it says who must review"
+            ));
+        }
         lines.push("]".to_owned());
         lines
     }
@@ -245,6 +256,12 @@ impl<'f> Survey<'f> {
         }
         exceptions
     }
+}
+
+fn folder_pattern(folder: &str) -> String {
+    // No exception is possible inside a directory that matches as a whole.
+    let contents = if folder.eq_ignore_ascii_case(OWNERS_FOLDER) { "*" } else { "" };
+    format!("/{}/{contents}", escape(folder))
 }
 
 /// A path as a pattern that matches only itself.
