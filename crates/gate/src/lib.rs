@@ -34,6 +34,7 @@ pub use authorize::{
 };
 pub use countersign_verify::approval;
 pub use drift::{CurrentPlan, ensure_files_unchanged, ensure_no_drift};
+pub use key_recovery::is_key_recovery;
 pub use pipeline::is_shared_planner;
 pub use planner::verify_planner;
 pub use quorum::{quorum_class, required_quorum};
@@ -41,7 +42,7 @@ pub use refusal::{Refusal, Refusals};
 pub use scope::check_trust_root;
 pub use signed_receipt::verify_receipt;
 pub use submission::{Author, Submission};
-pub use unsigned::obstacle_to_sign_from;
+pub use unsigned::{NeedsSignature, obstacle_to_sign_from};
 pub use verify::{
     CheckedApproval, ClearedPlan, OfflineChecks, PastInputs, UncountedApproval, VerifyInputs,
     verify_offline, verify_past,

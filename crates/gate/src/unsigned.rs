@@ -13,6 +13,7 @@ use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, PreviewState};
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
+use countersign_plan::built::records::Record;
 use countersign_project::config::Config;
 use countersign_project::trusted::Trusted;
 use countersign_risk::objects::assessment::Assessment;
@@ -28,7 +29,7 @@ const NOBODY: &str = "unsigned";
 
 /// Why a plan needs signatures in spite of `sign-from`. Names in it are untrusted text.
 #[derive(Debug, Error)]
-pub(crate) enum NeedsSignature {
+pub enum NeedsSignature {
     /// Its environment lacks the setting.
     #[error("environment {0} has no `sign-from`")]
     NoSetting(Label),
@@ -50,6 +51,15 @@ pub(crate) enum NeedsSignature {
     /// The class cannot tell who still needs a permission.
     #[error("{0} takes a permission away")]
     TakesPermission(String),
+    /// The selector changes at once, and the pods that it selects may start much later.
+    #[error("{0} gets another selector, and may have no ready pod for a while")]
+    Selector(String),
+    /// A chart asks the cluster, which a build cannot do.
+    #[error("an edited chart may render other objects in the cluster than in the check")]
+    DependsOnCluster,
+    /// Nobody can tell what the new values of a secret do.
+    #[error("{0} changes, and its values are hidden from the check")]
+    Secret(String),
     /// No rule knows what a change does, or a file cannot be read.
     #[error("the effect of {0} is not fully known")]
     Unknown(String),
@@ -84,20 +94,23 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
     if effect.changes.is_empty() {
         return Err(NeedsSignature::Unknown("an edit that changes no object".to_owned()));
     }
-    // The refusal names the worst change.
+    // The refusal names the worst change, and a known danger before a doubt.
     let mut changes = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
     changes.sort_by_key(|(change, _)| Reverse(change.class));
-    changes.iter().try_for_each(|(change, found)| ensure_harmless(change, found, sign_from))
+    for (change, assessment) in &changes {
+        ensure_no_known_danger(change, assessment, sign_from)?;
+    }
+    changes.iter().try_for_each(|(change, assessment)| ensure_understood(change, assessment))
 }
 
 /// What in a plan keeps it from passing under the `sign-from` of its environment. Untrusted text.
 /// `None` proves nothing: the check also looks at the policies and at each edited file.
-pub fn obstacle_to_sign_from(plan: &Plan, config: &Config) -> Option<String> {
+pub fn obstacle_to_sign_from(plan: &Plan, config: &Config) -> Option<NeedsSignature> {
     let sign_from = config.sign_from(&plan.document().proposal.environment)?;
-    ensure_below(plan, sign_from, config).err().map(|reason| reason.to_string())
+    ensure_below(plan, sign_from, config).err()
 }
 
-fn ensure_harmless(
+fn ensure_no_known_danger(
     change: &Change,
     assessment: &Assessment,
     sign_from: Class,
@@ -106,22 +119,43 @@ fn ensure_harmless(
     if change.class >= sign_from {
         return Err(NeedsSignature::Class(name, change.class));
     }
+    if matches!(change.id.kind.as_str(), "Secret" | "SealedSecret") {
+        return Err(NeedsSignature::Secret(name));
+    }
     if let Some(flag) = change.flags.iter().find(|flag| !HARMLESS_FLAGS.contains(flag)) {
         return Err(NeedsSignature::Flag(name, *flag));
     }
     if assessment.takes_permissions() {
         return Err(NeedsSignature::TakesPermission(name));
     }
+    if changes_service_selector(change) {
+        return Err(NeedsSignature::Selector(name));
+    }
+    Ok(())
+}
+
+fn changes_service_selector(change: &Change) -> bool {
+    let Change { id, before, after, .. } = change;
+    let is_update = !before.is_null() && !after.is_null();
+    id.kind == "Service"
+        && is_update
+        && before.pointer("/spec/selector") != after.pointer("/spec/selector")
+}
+
+fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), NeedsSignature> {
     let is_object =
         edited_file::path_of(&change.id).is_none() && !edited_file::is_unknown_effect(&change.id);
     let is_previewed = matches!(change.preview.state, PreviewState::Server | PreviewState::Local)
         && change.unknown.is_empty()
         && change.force.is_empty();
     let is_examined = !assessment.is_in_doubt() && !assessment.is_guess();
-    let has_hidden_values = matches!(change.id.kind.as_str(), "Secret" | "SealedSecret");
-    if is_object && is_previewed && is_examined && !has_hidden_values {
+    if is_object && is_previewed && is_examined {
         return Ok(());
     }
+    if Record::of(&change.id) == Some(Record::BuildInputs) {
+        return Err(NeedsSignature::DependsOnCluster);
+    }
+    let name = display_id(&change.id);
     let mut doubts = assessment.reasons.iter().filter(|why| why.certainty == Certainty::Unknown);
     Err(NeedsSignature::Unknown(match doubts.find_map(|why| why.path.segments().last()) {
         Some(field) => format!("the field {field} of {name}"),

@@ -52,7 +52,7 @@ pub(super) fn preview(state: PreviewState) -> Option<&'static str> {
 }
 
 /// A flag and what it means.
-pub(super) fn flag(flag: Flag) -> &'static str {
+pub fn flag(flag: Flag) -> &'static str {
     match flag {
         Flag::Admission => "admission (changes what the API accepts or rewrites)",
         Flag::Adopts => "adopts (an object that is there already is managed from now on)",

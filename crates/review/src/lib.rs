@@ -44,6 +44,7 @@ pub use approvals::{ApprovalsView, IgnoredApproval};
 pub use change_review::{ChangeContext, ChangeReview, Gap, Lead};
 pub use cost::format_range as format_cost_range;
 pub use json::json;
+pub use labels::flag as describe_flag;
 pub use log::receipts;
 pub use masking::mask_file;
 pub use message::{error_entry, error_text, listing, message};

@@ -85,7 +85,7 @@ fn the_comment_status_and_approve_say_one_sentence() {
 fn under_sign_from_the_verdict_names_the_change_that_needs_people() {
     let team = with_sign_from("prod staging");
     for (name, edit, reason) in [
-        ("script", "echo true > deploy.sh", "the effect of editing deploy.sh is unknown"),
+        ("script", "echo true > deploy.sh", "no target shows an effect of editing deploy.sh"),
         (
             "rules",
             "echo '# more' >> countersign.toml",
@@ -96,6 +96,12 @@ fn under_sign_from_the_verdict_names_the_change_that_needs_people() {
             "echo '{apiVersion: example.com/v1, kind: Wipe, metadata: {name: all, namespace: shop}}' > manifests/new.yaml",
             "in prod, the effect of Wipe",
         ),
+        (
+            "open",
+            "echo '{apiVersion: a.example/v1, kind: Any, metadata: {name: a, namespace: shop}}' > manifests/any.yaml
+            echo '{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: web, namespace: shop}, spec: {rules: [{host: shop.example}]}}' > manifests/new.yaml",
+            "in prod, Ingress shop/web has the flag exposure (reachable from more",
+        ),
     ] {
         team.says(&format!("branch {name}; {edit}; check"), 11, "");
         let text = comment(&team);
@@ -104,6 +110,17 @@ fn under_sign_from_the_verdict_names_the_change_that_needs_people() {
         assert!(!text.contains("RULE-CHANGE** in"), "{text}");
         team.says("git clean -qfd; cs status --requests", 0, reason);
     }
+}
+
+#[test]
+fn nobody_is_asked_to_sign_what_has_to_be_split() {
+    let team = with_sign_from("prod staging");
+    let edits = "sed -i s/w1/w2/ overlay/kustomization.yaml; echo '# more' >> countersign.toml";
+    team.says(&format!("{edits}; check"), 16, "split it");
+    let text = comment(&team);
+    let verdict = "Needs two pull requests";
+    assert!(text.contains(verdict) && !text.contains("To read and sign"), "{text}");
+    team.says("git clean -qfd; cs status --requests", 0, verdict);
 }
 
 #[test]
@@ -189,7 +206,10 @@ fn an_approval_that_ended_for_one_of_two_plans_is_not_listed_as_given() {
     assert!(text.contains(ended) && !text.contains("Approved by bob"), "{text}");
 
     let for_bob = team.ok(&format!("git checkout -q .; git clean -qfd; {SIGN}sign bob"));
-    assert_order(&for_bob, &["Changed since your approval at", "ConfigMap shop/b", ended]);
+    assert_order(
+        &for_bob,
+        &["Changed since your approval at", "or another", "ConfigMap shop/b", ended],
+    );
     assert!(!for_bob.split_once(ended).unwrap().0.contains("shop/a"), "{for_bob}");
     team.ok("git pull -q origin one; check");
     assert!(comment(&team).contains("- Approved by bob."), "{}", comment(&team));

@@ -1,5 +1,6 @@
 //! A team survives a lost key, a leaver and its own set-up.
 
+use super::briefing::{SIGN, team_with_refs};
 use super::exceptions::{Office, try_attacks_on};
 use super::team::Team;
 
@@ -36,6 +37,45 @@ fn the_only_signature_of_a_replacement_is_asked_of_the_third_person() {
     office.says("cs plan", 0, "Missing: 1 approver (bob).");
     office.says("approve alice", 1, "eligible approvers: bob Caused by");
     office.says("approve bob; check; land", 0, "Applied plans/one-rules");
+}
+
+/// Carol's pull request revokes the key of bob, and alice has yet to sign.
+fn revocation_in_a_ref() -> Team {
+    let team = team_with_refs();
+    team.ok("git tag start main; cs trust revoke $(ssh-keygen -lf ../bob.pub | cut -d' ' -f2)");
+    team.says("check", 11, "");
+    team.ok(&format!("git clean -qfd; {SIGN}sign carol"));
+    team
+}
+
+const THIEF_REJECTS: &str = "git clean -qfd; cs reject --pr one --key ../bob --reason";
+
+#[test]
+fn a_key_cannot_reject_its_own_revocation_before_any_judge() {
+    let team = revocation_in_a_ref();
+    team.says(&format!("{THIEF_REJECTS} mine; check"), 11, "");
+    let comment = team.read("../comment").replace('`', "");
+    assert!(comment.contains("The rejection by bob is set aside"), "{comment}");
+    assert_eq!(comment.matches("“mine”").count(), 1, "{comment}");
+    let (code, said) = team.run(&format!("git clean -qfd; {SIGN}sign alice"));
+    assert!(code != 0 && said.contains("--acknowledge rejection"), "{said}");
+    team.ok(&format!("{SIGN}sign alice --acknowledge rejection; check"));
+
+    // No check sees this one.
+    team.says(&format!("{THIEF_REJECTS} again; land"), 0, "Applied");
+    team.ok("git clean -qfd; cs audit");
+    assert!(team.verify("start", None).passed);
+}
+
+#[test]
+fn any_other_rejection_of_a_revocation_stands() {
+    let team = revocation_in_a_ref();
+    let both =
+        format!("{THIEF_REJECTS} mine; cs reject --pr one --key ../alice --reason no; check");
+    team.says(&both, 12, "");
+    assert!(team.read("../comment").replace('`', "").contains("because alice rejected it"));
+    team.says("git clean -qfd; echo '# more' >> countersign.toml; check", 12, "");
+    assert!(team.read("../comment").replace('`', "").contains("because alice and bob rejected it"));
 }
 
 #[test]

@@ -76,6 +76,20 @@ fn a_lost_permission_needs_people_at_any_class() {
     team.says("check", 11, "takes a permission away");
 }
 
+#[test]
+fn a_selector_that_is_ahead_of_its_pods_needs_people() {
+    let fixture = include_str!("../../../fixtures/risk/core-selector-ahead-of-rollout.toml");
+    let fixture: toml::Table = fixture.parse().unwrap();
+    let team = with_sign_from("prod staging");
+    for (side, script) in [("before", "branch service"), ("after", "merge; branch relabel")] {
+        team.ok(script);
+        for (name, text) in fixture[side].as_table().unwrap() {
+            team.write(&format!("manifests/{name}"), text.as_str().unwrap());
+        }
+    }
+    team.says("check", 11, "gets another selector");
+}
+
 fn with_limits_and_probes() -> String {
     deployment("cart")
         + "        resources: {limits: {cpu: 100m, memory: 256Mi, example.com/gpu: 1}, requests: {memory: 64Mi}}

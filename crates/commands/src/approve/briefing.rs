@@ -20,6 +20,8 @@ pub(crate) struct RequestFacts<'a> {
     /// The valid rejections of the whole pull request.
     pub(crate) rejections: Vec<&'a Approval>,
     pub(crate) lapsed_rejections: &'a [LapsedRejection],
+    /// Whether it changes both the configuration and a target.
+    pub(crate) must_be_split: bool,
     pub(crate) trusted: &'a Trusted,
     pub(crate) now: Instant,
 }

@@ -31,8 +31,8 @@ pub struct ListedDecision {
     is_partial: bool,
 }
 
-/// What has become of a decision. Of two that were signed at once, the one with the first state is listed.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// What has become of a decision.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DecisionState {
     /// It counts.
     Counts,
@@ -48,8 +48,39 @@ pub enum DecisionState {
     Removed,
     /// The key of a rejection is revoked, or trust.json lacks it.
     KeyRevoked,
+    /// The pull request itself revokes the key of this rejection.
+    SetAside,
     /// The gate refuses it, as when it has expired, or would refuse it. This says why.
     Invalid(String),
+}
+
+impl DecisionState {
+    fn counts(&self) -> bool {
+        matches!(self, Self::Counts | Self::Emergency)
+    }
+
+    /// Whether the gate does not take the signature.
+    fn is_refused(&self) -> bool {
+        matches!(self, Self::KeyRevoked | Self::SetAside | Self::Invalid(_))
+    }
+
+    /// Whether it was edited away, deleted or refused, and not just replaced or never asked for.
+    fn has_ended(&self) -> bool {
+        self.is_refused() || matches!(self, Self::Edited(_) | Self::Removed)
+    }
+
+    /// One signature can have a state for each plan. The one with the lowest rank is listed.
+    fn rank(&self) -> u8 {
+        match self {
+            Self::Counts => 0,
+            Self::Emergency => 1,
+            Self::Withdrawn => 2,
+            Self::NotEligible => 3,
+            Self::Edited(_) => 4,
+            Self::Removed => 5,
+            Self::KeyRevoked | Self::SetAside | Self::Invalid(_) => 6,
+        }
+    }
 }
 
 impl ListedDecision {
@@ -77,17 +108,12 @@ impl ListedDecision {
 
     /// Whether it is an approval that helps the pull request to pass.
     pub fn is_valid_approval(&self) -> bool {
-        self.decision == Decision::Approve && self.state <= DecisionState::Emergency
-    }
-
-    /// Whether it was edited away, deleted or refused, and not just replaced or never asked for.
-    fn has_ended(&self) -> bool {
-        self.state > DecisionState::NotEligible
+        self.decision == Decision::Approve && self.state.counts()
     }
 
     /// Whether it is a rejection that is no veto, and that signers have to confirm having seen.
     pub fn is_lapsed_rejection(&self) -> bool {
-        self.state == DecisionState::KeyRevoked
+        matches!(self.state, DecisionState::KeyRevoked | DecisionState::SetAside)
     }
 
     /// Who has decided, and what has become of that. It lacks the reason and the full stop.
@@ -118,6 +144,9 @@ impl ListedDecision {
             DecisionState::KeyRevoked => {
                 format!("{person} rejected this pull request, and that signature is revoked since")
             }
+            DecisionState::SetAside => {
+                format!("{subject} is set aside, because a key cannot block its own revocation")
+            }
             DecisionState::Invalid(why) if self.person.is_none() => {
                 format!("A decision by {person} does not count, because {why}")
             }
@@ -146,6 +175,9 @@ pub(super) fn list(
     }
     for lapsed in facts.lapsed_rejections {
         all.push(match &lapsed.decision {
+            Some(statement) if lapsed.is_set_aside => {
+                ListedDecision::new(statement, DecisionState::SetAside)
+            }
             Some(statement) => ListedDecision::new(statement, DecisionState::KeyRevoked),
             None => ListedDecision::anonymous(Decision::Reject, DecisionState::KeyRevoked),
         });
@@ -155,6 +187,11 @@ pub(super) fn list(
     }
     // The newest come first, so only a person's latest approval is compared.
     for decision in earlier.all() {
+        // To be set aside, a rejection is removed from its first place.
+        let mut lapsed = facts.lapsed_rejections.iter();
+        if lapsed.any(|lapsed| lapsed.decision.as_ref() == Some(&decision.statement)) {
+            continue;
+        }
         let listed = ListedDecision::new(&decision.statement, DecisionState::Removed);
         // A file may only have moved, from the ref to the branch.
         let is_current = facts.plans.iter().any(|checks| decision.is_about(checks));
@@ -163,10 +200,8 @@ pub(super) fn list(
             listed.decision == Decision::Approve && decision.is_renewed(facts) == Some(false);
         let is_replaced = all.iter().any(|other| {
             is_same_entry(other, &listed)
-                && (other.has_ended() || !is_missed)
-                && (is_current
-                    || other.signed_at > listed.signed_at
-                    || other.state <= DecisionState::Removed)
+                && (other.state.has_ended() || !is_missed)
+                && (is_current || other.signed_at > listed.signed_at || !other.state.is_refused())
         });
         if !is_replaced {
             let state = state_of_earlier(decision, &all, earlier, facts);
@@ -176,7 +211,8 @@ pub(super) fn list(
 
     let mut entries = without_replaced(all.clone());
     for approval in entries.iter_mut().filter(|entry| entry.is_valid_approval()) {
-        let ended = all.iter().find(|other| is_same_entry(other, approval) && other.has_ended());
+        let ended =
+            all.iter().find(|other| is_same_entry(other, approval) && other.state.has_ended());
         if let Some(ended) = ended {
             *approval = ListedDecision { is_partial: true, ..ended.clone() };
         }
@@ -197,10 +233,9 @@ fn list_for_plan(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Vec<Listed
 /// Sorts decisions, and keeps one for each entry: one that counts, or else the newest.
 fn without_replaced(mut all: Vec<ListedDecision>) -> Vec<ListedDecision> {
     // Anybody can add files, so what nobody has signed must not push the rest out of a comment.
-    all.sort_by_cached_key(|listed| {
-        let is_void = listed.state > DecisionState::Emergency;
-        let order = (Reverse(listed.decision == Decision::Reject), is_void);
-        (listed.person.is_none(), order, Reverse(listed.signed_at), listed.state.clone())
+    all.sort_by_key(|listed| {
+        let order = (Reverse(listed.decision == Decision::Reject), !listed.state.counts());
+        (listed.person.is_none(), order, Reverse(listed.signed_at), listed.state.rank())
     });
     let mut distinct: Vec<ListedDecision> = Vec::new();
     for listed in all {

@@ -112,6 +112,11 @@ impl<'t> EarlierDecisions<'t> {
         Self { tree, decisions, plan_prefix: None }
     }
 
+    /// Whether the names of its documents have its number. Another pull request can have had any other name.
+    pub(super) fn has_numbered_plans(&self) -> bool {
+        self.plan_prefix.is_some()
+    }
+
     pub(super) fn all(&self) -> &[EarlierDecision] {
         &self.decisions
     }

@@ -112,6 +112,7 @@ impl RequestPlans {
             proposed: &self.standing.proposed,
             rejections: self.rejections.values().chain(self.standing.rejections.values()).collect(),
             lapsed_rejections: &self.lapsed_rejections,
+            must_be_split: self.must_be_split,
             trusted,
             now,
         }
@@ -130,7 +131,10 @@ fn since_signature(
         (format!("You approved exactly this change at {at}."), Vec::new())
     } else {
         let approval = earlier.latest_approval_by(person, facts)?;
-        let at = approval.statement.approved_at;
+        let mut at = approval.statement.approved_at.to_string();
+        if !earlier.has_numbered_plans() {
+            at.push_str(" (for this or another pull request with a plan of this name)");
+        }
         let signed = earlier.signed_edits(approval, facts);
         match signed.map(|signed| Edits::of_checks(&facts.plans).compare_with(&signed).lines()) {
             None => {

@@ -8,12 +8,13 @@ use countersign_core::document::denial::Denial;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::{MissingApprovals, QuorumStatus};
 use countersign_gate::standing::{NotInForce, Standing, StandingError};
-use countersign_gate::{OfflineChecks, Refusal, obstacle_to_sign_from};
+use countersign_gate::{NeedsSignature, OfflineChecks, Refusal, obstacle_to_sign_from};
 use countersign_manifest::document::effect::{Class, Flag};
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
 use countersign_project::config::is_production;
 use countersign_review::approvals::who_must_sign;
+use countersign_review::describe_flag;
 
 use super::briefing::RequestFacts;
 
@@ -22,6 +23,8 @@ use super::briefing::RequestFacts;
 pub enum RequestVerdict {
     /// These people have to withdraw their rejections.
     Rejected(BTreeSet<Label>),
+    /// It changes both the configuration and a target, so no signature would help.
+    MustBeSplit,
     /// Enough people are left to give the signatures that it lacks.
     NeedsSignatures(Demand),
 }
@@ -78,6 +81,9 @@ impl RequestVerdict {
         if !rejecters.is_empty() {
             return Some(Self::Rejected(rejecters));
         }
+        if facts.must_be_split {
+            return Some(Self::MustBeSplit);
+        }
 
         let plans = facts.plans.iter().filter_map(|checks| waiting_plan(checks, facts));
         let rules = facts.proposed.iter().filter_map(|rule| waiting_rule(rule, facts));
@@ -115,6 +121,9 @@ impl fmt::Display for RequestVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Demand { missing, has_approvals, reason, .. } = match self {
             Self::NeedsSignatures(demand) => demand,
+            Self::MustBeSplit => {
+                return f.write_str("Needs two pull requests, because it changes both the configuration and a target.");
+            }
             Self::Rejected(people) => {
                 let people = Vec::from_iter(people.iter().map(Label::as_str)).join(" and ");
                 return write!(f, "Not to be merged, because {people} rejected it.");
@@ -202,6 +211,8 @@ fn danger(
         );
         return Some((ReasonKind::UnknownEffect, text));
     }
+    // No target shows the objects of other files, so the environment that signs them may not have them.
+    let place = if effect.target.is_edits() { String::new() } else { format!(" in {environment}") };
     let mut lost = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
     lost.retain(|(change, _)| change.class == Class::DataLoss);
     // A loss that a rule knows of is named first.
@@ -210,9 +221,9 @@ fn danger(
     {
         let name = display_id(&change.id);
         let text = if assessment.is_unexamined_deletion() {
-            format!("it deletes {name} in {environment}, and no rule knows what is lost")
+            format!("it deletes {name}{place}, and no rule knows what is lost")
         } else {
-            format!("{name} may lose data in {environment}")
+            format!("{name} may lose data{place}")
         };
         return Some((ReasonKind::DataLoss, text));
     }
@@ -224,7 +235,7 @@ fn danger(
         && let Some(change) = effect.changes.iter().find(|change| change.class == Class::Outage)
     {
         let name = display_id(&change.id);
-        let text = format!("the change of {name} may cause an outage in {environment}");
+        let text = format!("the change of {name} may cause an outage{place}");
         return Some((ReasonKind::Outage, text));
     }
     let raise = checks.verdict()?.require_approval.first()?;
@@ -273,7 +284,12 @@ fn obstacle(
     let text = match effect.changes.iter().find(|change| !change.replace_paths.is_empty()) {
         Some(change) => format!("it replaces {} in {environment}", display_id(&change.id)),
         None => {
-            format!("in {environment}, {}", obstacle_to_sign_from(plan, &facts.trusted.config)?)
+            let obstacle = obstacle_to_sign_from(plan, &facts.trusted.config)?;
+            if let NeedsSignature::Flag(name, flag) = &obstacle {
+                format!("in {environment}, {name} has the flag {}", describe_flag(*flag))
+            } else {
+                format!("in {environment}, {obstacle}")
+            }
         }
     };
     Some((ReasonKind::NotBelowSignFrom, text))
@@ -287,7 +303,7 @@ fn unexplained_file(plan: &Plan, environment: &Label, facts: &RequestFacts<'_>) 
         of_targets.flat_map(|document| &document.proposal.sources).map(|edit| &edit.path).collect();
     let edits = &plan.document().proposal.sources;
     if let Some(edit) = edits.iter().find(|edit| !read.contains(&edit.path)) {
-        return Some(format!("the effect of editing {} is unknown", edit.path));
+        return Some(format!("no target shows an effect of editing {}", edit.path));
     }
     // Only an environment that has nothing but manifests can be shown to stay as it is.
     let mut targets = facts.trusted.config.environments.get(environment)?.targets.iter();

@@ -101,6 +101,7 @@ impl RequestJob<'_> {
             proposed: &found.proposed_standing,
             rejections,
             lapsed_rejections: &found.lapsed_rejections,
+            must_be_split: matches!(found.judgement.mergeable(), Err(Objection::RulesAndTargets)),
             trusted: self.trusted,
             now,
         }

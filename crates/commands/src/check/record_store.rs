@@ -21,6 +21,7 @@ use crate::Session;
 use crate::approve::earlier::EarlierDecisions;
 use crate::plan::PullRequestOutcome;
 use crate::plan_files::removal;
+use crate::pull_requests::key_recovery::recovered_root;
 use crate::pull_requests::merged_records;
 use crate::pull_requests::rejections::RejectionCopies;
 
@@ -46,14 +47,19 @@ impl RecordStore {
             let records = merged_records::of_checkout(tree, base, trusted)?;
             return Ok(Self::ReadOnly(records.unwrap_or_default()));
         }
-        let beside = match job.number {
+        let mut beside = match job.number {
             Some(number) => RequestRef::read(tree, number.into())?,
             None => RemoteBranches::list(tree)?.ref_of(tree, &job.required_branch()?)?,
         };
         let merged = merge_result(repository, base, job.head_commit()?)?;
+        let differences = repository.differences(base, &merged)?;
         // After the merge, a late job would find no edits, and delete the plans before they are recorded.
-        if repository.differences(base, &merged)?.is_empty() {
+        if differences.is_empty() {
             return Ok(Self::ReadOnly(beside.records.only(|path| split_plan_path(path).is_none())));
+        }
+        if matches!(job.source, JobSource::Branch) {
+            let recovered = recovered_root(tree, &merged, &differences, trusted)?;
+            beside.set_rejections_aside(tree, recovered.as_ref(), trusted)?;
         }
         Ok(Self::Ref(beside))
     }

@@ -20,6 +20,7 @@ use countersign_verify::approval;
 use countersign_verify::beside::{EntryFormat, MergeEntry};
 
 use super::authors::fetch_push_records;
+use super::key_recovery::recovered_root;
 use crate::Session;
 use crate::history::add_late_decisions;
 use crate::ledger::selection::LedgerSelection;
@@ -111,7 +112,14 @@ pub fn record(
     let mut ids = earlier.map(|merge| merge.entry.requests.clone()).unwrap_or_default();
     // A ref may have been missing or damaged at the last try. That can be mended until an apply has begun.
     if !is_begun(&records, tree, trusted, session)? {
-        let requests = RequestRef::matching(tree, &differences, &recorded.without(&last), trusted)?;
+        let mut requests =
+            RequestRef::matching(tree, &differences, &recorded.without(&last), trusted)?;
+        // The revoked key may have rejected the pull request after its last check.
+        if let Some(recovered) = recovered_root(tree, &last, &differences, trusted)? {
+            for request in &mut requests {
+                request.set_rejections_aside(tree, Some(&recovered), trusted)?;
+            }
+        }
         if !requests.is_empty() {
             ids = requests.iter().map(|request| request.id.as_str().to_owned()).collect();
             records = Records::default();

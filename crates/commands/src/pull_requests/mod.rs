@@ -1,6 +1,7 @@
 //! What the commands read about pull requests from the remote.
 
 pub mod authors;
+pub(crate) mod key_recovery;
 pub mod merged_records;
 pub mod open_requests;
 pub mod own_clone;

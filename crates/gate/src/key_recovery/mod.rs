@@ -65,6 +65,11 @@ pub(super) fn count(
     Ok(recovery)
 }
 
+/// Whether the project has `key-recovery`, and `next` only replaces or revokes the keys of one person.
+pub fn is_key_recovery(trusted: &Trusted, next: &TrustRoot) -> bool {
+    trusted.config.key_recovery && replacement::replaced_person(&trusted.root, next).is_some()
+}
+
 /// The person whose key the plan replaces or removes, if that is all it does.
 fn recovered_person<'t>(plan: &Plan, trusted: &'t Trusted) -> Option<&'t Label> {
     let effect = &plan.document().effect;

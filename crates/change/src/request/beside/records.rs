@@ -14,6 +14,7 @@ use countersign_verify::records::{
     CHANGE_FILE, RecordFiles, approval_files, is_record, split_plan_path,
 };
 
+use super::lapsed::{SET_ASIDE, is_set_aside};
 use super::{MAX_BYTES, SUMMARY_FILE};
 use crate::request::{RecordSet, RequestError, WorkTree, is_document};
 
@@ -225,12 +226,13 @@ impl Records {
 
 /// The decision in a file, if it rejects the pull request in whose directory it is.
 pub(super) fn valid_rejection(file: &ApprovalFile, trusted: &Trusted) -> Option<Approval> {
-    let (request, _) = split_request_path(&file.name)?;
+    let (request, _) = split_request_path(&file.name).filter(|_| !is_set_aside(file))?;
     rejection_in(file, &trusted.config.name, request, &trusted.root)
 }
 
 /// The pull request that a file belongs to, and its path in that directory.
-fn split_request_path(path: &str) -> Option<(&str, &str)> {
+pub(super) fn split_request_path(path: &str) -> Option<(&str, &str)> {
     let (request, file) = path.strip_prefix(REQUESTS)?.strip_prefix('/')?.split_once('/')?;
-    (file == SUMMARY_FILE || file.starts_with("approvals/")).then_some((request, file))
+    (file == SUMMARY_FILE || file.starts_with("approvals/") || file.starts_with(SET_ASIDE))
+        .then_some((request, file))
 }

@@ -55,6 +55,8 @@ pub(crate) struct RequestPlans {
     pub(crate) rejections: BTreeMap<String, Approval>,
     /// Those that no longer count.
     pub(crate) lapsed_rejections: Vec<LapsedRejection>,
+    /// Whether it is open, and changes both the configuration and a target.
+    pub(crate) must_be_split: bool,
     pub(crate) files: Scratch,
 }
 
@@ -176,7 +178,15 @@ impl Origin {
         }
         follow_ups::replace_followed_plans(&mut plans, request, tree, &files, session)?;
         let standing = RequestStanding::read(changes, tree, &files, trusted, session.now())?;
+        // Without a build, only its plan shows that a rendered target changes.
+        let changes_target = judgement.coverage().changes_target
+            || opened.iter().any(|(_, plan)| {
+                let document = plan.document();
+                document.effect.target.source_scope().is_none()
+                    && !document.proposal.sources.is_empty()
+            });
         Ok(RequestPlans {
+            must_be_split: stage == Stage::Open && !changes.rules.is_empty() && changes_target,
             plans,
             unplanned,
             standing,

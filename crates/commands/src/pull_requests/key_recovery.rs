@@ -1,0 +1,30 @@
+//! Keeps a key from rejecting the pull request that revokes it.
+//!
+//! No judge makes an exception for that rejection. The jobs move its file instead, so that the check, the
+//! audit, the publisher and the verifier all read the same records.
+
+use countersign_change::request::{RequestError, WorkTree, is_plan_record};
+use countersign_core::trust::root::TrustRoot;
+use countersign_gate::is_key_recovery;
+use countersign_project::git::{Difference, ObjectId};
+use countersign_project::trusted::Trusted;
+use countersign_verify::rules::TRUST_FILE;
+
+const MAX_TRUST_BYTES: u64 = 16 << 20;
+
+/// The trust.json of `merged`, if the `differences` that lead there only replace or revoke one person's keys.
+pub(crate) fn recovered_root(
+    tree: &WorkTree,
+    merged: &ObjectId,
+    differences: &[Difference],
+    trusted: &Trusted,
+) -> Result<Option<TrustRoot>, RequestError> {
+    let trust_file = format!("{}{TRUST_FILE}", tree.prefix());
+    let paths = differences.iter().map(|file| &file.path);
+    if !paths.filter(|path| !is_plan_record(tree.prefix(), path)).eq([&trust_file]) {
+        return Ok(None);
+    }
+    let bytes = tree.repository().file(merged, &trust_file, MAX_TRUST_BYTES)?;
+    let next = bytes.and_then(|bytes| TrustRoot::parse(&bytes).ok());
+    Ok(next.filter(|next| is_key_recovery(trusted, next)))
+}
