@@ -9,6 +9,7 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::{MissingApprovals, QuorumStatus};
 use countersign_gate::standing::{NotInForce, Standing, StandingError};
 use countersign_gate::{NeedsSignature, OfflineChecks, Refusal, obstacle_to_sign_from};
+use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::{Class, Flag};
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
@@ -199,17 +200,13 @@ fn danger(
     facts: &RequestFacts<'_>,
 ) -> Option<(ReasonKind, String)> {
     let plan = checks.plan();
-    let (proposal, effect) = (&plan.document().proposal, &plan.document().effect);
+    let effect = &plan.document().effect;
     if effect.target.is_rules() {
         let text = "it changes who approves, or what is checked".to_owned();
         return Some((ReasonKind::Configuration, text));
     }
     if effect.has_flag(Flag::EffectUnknown) {
-        let target = &proposal.target;
-        let text = format!(
-            "what it changes in target {target} of {environment} could not all be built or planned"
-        );
-        return Some((ReasonKind::UnknownEffect, text));
+        return Some((ReasonKind::UnknownEffect, unbuilt_part(plan, environment)));
     }
     // No target shows the objects of other files, so the environment that signs them may not have them.
     let place = if effect.target.is_edits() { String::new() } else { format!(" in {environment}") };
@@ -241,6 +238,22 @@ fn danger(
     let raise = checks.verdict()?.require_approval.first()?;
     let text = format!("policy {} asks for that in {environment}", raise.finding.rule);
     Some((ReasonKind::Policy, text))
+}
+
+/// Names the application that cannot be built, or else its target.
+fn unbuilt_part(plan: &Plan, environment: &Label) -> String {
+    let document = plan.document();
+    for gap in document.effect.changes.iter().filter(|change| is_unknown_effect(&change.id)) {
+        for (record, when) in [(&gap.after, "with"), (&gap.before, "without")] {
+            if let Some(reason) = record.get("reason").and_then(|reason| reason.as_str()) {
+                return format!(
+                    "a part of {environment} cannot be built {when} this change ({reason})"
+                );
+            }
+        }
+    }
+    let target = &document.proposal.target;
+    format!("what it changes in target {target} of {environment} could not all be built or planned")
 }
 
 /// Why neither `sign-from` nor an auto-approval rule lets a plan pass that has no such danger.
