@@ -20,6 +20,7 @@ use countersign_risk::objects::assessment::Assessment;
 use thiserror::Error;
 
 use crate::quorum::Demands;
+use crate::request::own_effects::ensure_in_plain_files;
 use crate::verify::Exception;
 
 /// Every other flag needs signatures at any class. Most are about access, which the class does not measure.
@@ -104,10 +105,18 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
 }
 
 /// What in a plan keeps it from passing under the `sign-from` of its environment. Untrusted text.
-/// `None` proves nothing: the check also looks at the policies and at each edited file.
+/// `None` proves nothing: the check also looks at the policies, and builds without each edited file.
 pub fn obstacle_to_sign_from(plan: &Plan, config: &Config) -> Option<NeedsSignature> {
-    let sign_from = config.sign_from(&plan.document().proposal.environment)?;
-    ensure_below(plan, sign_from, config).err()
+    let proposal = &plan.document().proposal;
+    let sign_from = config.sign_from(&proposal.environment)?;
+    if let Err(obstacle) = ensure_below(plan, sign_from, config) {
+        return Some(obstacle);
+    }
+    let target = config.target(&proposal.environment, &proposal.target).ok()?;
+    if target.render_settings().is_some() {
+        return None;
+    }
+    ensure_in_plain_files(plan.document().effect.files()).err()
 }
 
 fn ensure_no_known_danger(

@@ -34,19 +34,22 @@ fn an_environment_that_overrides_the_value_needs_nobody() {
 #[test]
 fn a_routine_edit_carries_no_other_file_along() {
     let team = with_sign_from("prod staging");
-    for (name, edit, reason) in [
+    for (name, edit, reason, verdict) in [
         (
             "comment",
             "echo '# a marker' >> base/api.yaml",
             "the edit of base/api.yaml changes no object",
+            "each edited file must change an object",
         ),
         (
             "move",
             "mkdir manifests/old; git mv manifests/a.yaml manifests/old/; sed s/'name: a'/'name: b'/ manifests/old/a.yaml > manifests/b.yaml",
             "moves to another file",
+            "moves to another file",
         ),
     ] {
         team.says(&format!("branch {name}; {NEW_TAG}; {edit}; check"), 11, reason);
+        team.says("grep because ../comment", 0, verdict);
     }
     // A new file and its entry have no effect without each other.
     team.ok("branch new; sed s/'name: a'/'name: c'/ manifests/a.yaml > staging/c.yaml

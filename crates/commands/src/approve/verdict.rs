@@ -19,6 +19,9 @@ use countersign_review::describe_flag;
 
 use super::briefing::RequestFacts;
 
+/// How many files a verdict names.
+const MAX_NAMED_FILES: usize = 3;
+
 /// What people have to do about a pull request. It is displayed as a sentence with untrusted names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RequestVerdict {
@@ -55,6 +58,7 @@ struct Reason {
 enum ReasonKind {
     /// Only the builds of the check tell.
     NotShownHarmless,
+    IdleFile,
     NoExemption,
     WasRejected,
     UnexplainedFile,
@@ -271,6 +275,19 @@ fn lack_of_exemption(
     if (has_sign_from || has_rules) && !facts.lapsed_rejections.is_empty() {
         let text = "it was rejected with a key that no longer counts";
         return (ReasonKind::WasRejected, text.to_owned());
+    }
+    let sources = &plan.document().proposal.sources;
+    if has_sign_from && sources.len() > 1 && !plan.document().effect.target.is_edits() {
+        let mut paths = Vec::from_iter(sources.iter().map(|edit| edit.path.as_str()));
+        if paths.len() > MAX_NAMED_FILES {
+            paths.truncate(MAX_NAMED_FILES);
+            paths.push("another file");
+        }
+        let text = format!(
+            "each edited file must change an object, and that was not shown for {}",
+            paths.join(" or ")
+        );
+        return (ReasonKind::IdleFile, text);
     }
     if has_sign_from {
         let text = "the check has not found each of its edits to be harmless";

@@ -14,7 +14,7 @@ mod early_apply;
 mod examine;
 mod judge;
 mod kept;
-mod own_effects;
+pub(crate) mod own_effects;
 mod proof;
 mod pull_request;
 mod replacements;

@@ -4,7 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{ChangeSet, SourceChange, TargetEdits, changes_nothing};
+use countersign_change::request::{ChangeSet, SourceChange, changes_nothing};
+use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::object::display_id;
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::workflow_error::WorkflowError;
@@ -17,9 +18,9 @@ use crate::unsigned::NeedsSignature;
 const MAX_FILES: usize = 100;
 
 /// Refuses plain manifests of which one changes no object, or hands an object to another.
-pub(super) fn ensure_in_plain_files(edits: &TargetEdits) -> Result<(), NeedsSignature> {
+pub(crate) fn ensure_in_plain_files(files: &[FileChange]) -> Result<(), NeedsSignature> {
     let mut seen = BTreeSet::new();
-    for file in &edits.files {
+    for file in files {
         let objects = edited_objects(std::slice::from_ref(file), &Clone::clone).unwrap_or_default();
         if objects.is_empty() || changes_nothing(file) {
             return Err(NeedsSignature::Unknown(file.path.clone()));

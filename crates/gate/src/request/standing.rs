@@ -231,7 +231,7 @@ impl Unplanned<'_> {
             }
         }
         if self.target.render_settings().is_none() {
-            own_effects::ensure_in_plain_files(&self.edits)?;
+            own_effects::ensure_in_plain_files(&self.edits.files)?;
         }
         Ok(())
     }
