@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Digest;
 use countersign_manifest::diagnostic::Problem;
+use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_manifest::{Limits, bookkeeping, emit, object, read, text};
 use countersign_plan::built::secrets;
@@ -19,8 +20,8 @@ const SALT: &str = "countersign.invalid/salt";
 #[derive(Debug)]
 pub struct GivenObjects {
     salt: String,
-    /// The text of each object, by its id.
-    texts: BTreeMap<String, String>,
+    /// Each object with its text, by its id.
+    texts: BTreeMap<String, (ResourceRef, String)>,
 }
 
 impl GivenObjects {
@@ -68,9 +69,9 @@ impl GivenObjects {
         let resource = objects::resource_of(&value, 0).map_err(
             |_| "this is no Kubernetes object: it lacks `apiVersion`, `kind` or `metadata.name`",
         )?;
-        match self.texts.insert(resource.id().to_string(), emit::document(&value)) {
+        match self.texts.insert(resource.id().to_string(), (resource, emit::document(&value))) {
             None => Ok(()),
-            Some(_) => Err(format!("{} is there twice", object::display_id(&resource.id()))),
+            Some((first, _)) => Err(format!("{} is there twice", object::display_id(&first.id()))),
         }
     }
 
@@ -84,8 +85,13 @@ impl GivenObjects {
     /// # Errors
     /// [`RenderError`].
     pub fn into_manifests(self) -> Result<Manifests, RenderError> {
-        let stream: String = self.texts.values().map(|text| format!("---\n{text}")).collect();
-        Ok(Manifests { files: objects::split(stream.as_bytes())?, ..Manifests::default() })
+        let mut files = BTreeMap::new();
+        for (resource, text) in self.texts.into_values() {
+            if files.insert(objects::free_path(&resource, &files), text).is_some() {
+                return Err(RenderError::DuplicateObject(object::display_id(&resource.id())));
+            }
+        }
+        Ok(Manifests { files, ..Manifests::default() })
     }
 }
 

@@ -30,12 +30,7 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
             object::list_items(&document.value).map_or(Some(&document.value), |all| all.first());
         let Some(named) = named else { continue };
         let resource = resource_of(named, document.line)?;
-        let mut path = object::default_path(&resource);
-        if files.contains_key(&path) {
-            // Two API groups have a kind with this name.
-            let group = resource.api_version.split('/').next().unwrap_or_default();
-            path = path.replace(".yaml", &format!(".{group}.yaml"));
-        }
+        let path = free_path(&resource, &files);
         let written = text.get(document.span.clone()).map(strip_header).unwrap_or_default();
         let written = trim_end(written, &document.value);
         if !seen.insert(resource.id()) || files.insert(path, written).is_some() {
@@ -43,6 +38,17 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
         }
     }
     Ok(files)
+}
+
+/// The path for an object beside these files.
+pub(super) fn free_path(resource: &ResourceRef, files: &BTreeMap<String, String>) -> String {
+    let path = object::default_path(resource);
+    if !files.contains_key(&path) {
+        return path;
+    }
+    // Two API groups have a kind with this name.
+    let group = resource.api_version.split('/').next().unwrap_or_default();
+    path.replace(".yaml", &format!(".{group}.yaml"))
 }
 
 /// Whether only `helm test` creates an object. Helm's `--skip-tests` would also drop a hook that runs

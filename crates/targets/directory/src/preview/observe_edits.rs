@@ -1,13 +1,14 @@
 //! Observes edited files in the context of the rest of their folder.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Because, FileChange, Preview, PreviewState};
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::proposal::Proposal;
-use countersign_manifest::object::without_ignored_namespace;
+use countersign_manifest::object::{is_cluster_scoped, without_ignored_namespace};
 use countersign_plan::check::FileTexts;
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::config::DirectoryTarget;
@@ -34,7 +35,16 @@ pub fn observe_edits(
     let operation = proposal.operations.first().map(|operation| operation.id.clone());
     let operation = operation.ok_or(ObserveError::NoEdits)?;
     let refuse = |message| ObserveError::Operation { operation: operation.clone(), message };
-    let named = edited_objects(&edits, &without_ignored_namespace).map_err(refuse)?;
+    // Unchanged objects count too: with the default namespace, one may be a copy of a changed object.
+    let lacks_namespace = AtomicBool::new(false);
+    let as_written = |named: &ResourceRef| {
+        if named.namespace.is_empty() && is_cluster_scoped(named.group(), &named.kind) != Some(true)
+        {
+            lacks_namespace.store(true, Ordering::Relaxed);
+        }
+        without_ignored_namespace(named)
+    };
+    let named = edited_objects(&edits, &as_written).map_err(refuse)?;
     let names = named.iter().map(|one| one.resource.name.as_str()).chain([OWNER_REFERENCES]);
     let words = WordMatcher::new(names);
     tree.parse(|bytes| words.is_match(bytes));
@@ -52,7 +62,8 @@ pub fn observe_edits(
     };
     // Parsing the files again is most of the work, and seldom needed.
     let moves_none = named.iter().all(|object| place(&object.resource) == object.resource);
-    let found = if moves_none && target.namespace.is_none() {
+    let uses_default = target.namespace.is_some() && lacks_namespace.into_inner();
+    let found = if moves_none && !uses_default {
         named
     } else {
         edited_objects(&edits, &place).map_err(refuse)?

@@ -4,6 +4,7 @@
 //! the search decodes those.
 
 use std::collections::BTreeSet;
+use std::io::BufRead as _;
 
 use aho_corasick::{AhoCorasick, BuildError, MatchKind};
 
@@ -93,7 +94,7 @@ fn is_word_byte(c: u8) -> bool {
 fn unescape(text: &[u8]) -> Option<Vec<u8>> {
     let mut plain: Option<Vec<u8>> = None;
     let (mut done, mut at) = (0, 0);
-    while let Some(found) = text.get(at..).and_then(|rest| rest.iter().position(|c| *c == b'\\')) {
+    while let Some(found) = text.get(at..).and_then(find_backslash) {
         let start = at + found;
         let rest = text.get(start + 1..).unwrap_or_default();
         at = start + 2;
@@ -107,6 +108,13 @@ fn unescape(text: &[u8]) -> Option<Vec<u8>> {
     let mut plain = plain?;
     plain.extend_from_slice(text.get(done..).unwrap_or_default());
     Some(plain)
+}
+
+/// `skip_until` compares many bytes at once, which counts for megabytes of definitions.
+fn find_backslash(text: &[u8]) -> Option<usize> {
+    let mut rest = text;
+    let last = rest.skip_until(b'\\').ok()?.checked_sub(1)?;
+    (text.get(last) == Some(&b'\\')).then_some(last)
 }
 
 /// Decodes the escape after a backslash. Returns its character, if any, and its length.
