@@ -20,7 +20,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Class;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::{Detail, shell_quote};
+use countersign_review::{Detail, Untrusted, shell_quote};
 use countersign_terminal::options::OutputFormat;
 use countersign_terminal::session::Session;
 
@@ -379,7 +379,7 @@ fn compare(
         {
             continue;
         }
-        if !is_download_wanted(&diff.missing_downloads, session)? {
+        if !is_download_wanted(&diff.missing_downloads, &diff.withheld_downloads, session)? {
             discovered.into_iter().for_each(|discovered| discovered.report_to(&mut diff));
             if !rules.lists_not_deployed() {
                 targets::excuse_not_deployed(&mut diff, checkout, range, rules)?;
@@ -421,7 +421,7 @@ fn run_history(
     rules.confirm_commands(&checkout, None, &mut session.workflow())?;
     loop {
         let history = judge_history(&checkout, &tip, count, &rules, &mut session.workflow())?;
-        if !is_download_wanted(&history.missing_downloads, session)? {
+        if !is_download_wanted(&history.missing_downloads, &history.withheld_downloads, session)? {
             history::print(&history, session);
             return Ok(Code::Ok);
         }
@@ -429,20 +429,24 @@ fn run_history(
     }
 }
 
-/// Asks whether to download what is `missing`, if there is somebody to ask.
+/// Asks whether to download what is `missing`, and with it all that was `withheld`, if there is somebody
+/// to ask.
 fn is_download_wanted(
     missing: &BTreeSet<String>,
+    withheld: &BTreeSet<String>,
     session: &mut Session<'_, '_>,
 ) -> Result<bool, WorkflowError> {
     let mut workflow = session.workflow();
     if missing.is_empty() || !workflow.can_prompt() {
         return Ok(false);
     }
+    let sources: Vec<String> =
+        missing.union(withheld).map(|source| Untrusted::value(source).to_string()).collect();
     workflow.warn(&format!(
         "To show all effects, charts or bases are needed from {}.",
-        report::list(missing)
+        sources.join(", ")
     ));
-    let question = "Download them, and all other charts and bases that this repository uses? [y/N]";
+    let question = "Download them, and what they depend on? [y/N]";
     let answer = workflow.ask(question, "--download")?;
     Ok(is_yes(&answer))
 }

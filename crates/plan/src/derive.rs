@@ -14,11 +14,12 @@ use countersign_manifest::document::effect::{
 use countersign_manifest::document::proposal::Proposal;
 use countersign_risk::objects::assessment::{Assessment, ChangeView};
 use countersign_risk::objects::blast_radius;
+use countersign_risk::objects::facts::{self, Question};
 use countersign_risk::objects::observed::ObservedChange;
 use countersign_risk::objects::validate::{DeriveError, ValidatedChange};
 use countersign_risk::rules::RuleSet;
 
-use crate::check::{self, CheckInput, FileTexts, WrittenFile};
+use crate::check::{self, CheckInput, FileTexts, Observed, WrittenFile};
 
 /// The inputs of a derivation other than the facts: the proposal and the observed members.
 pub(super) struct ObservedPlan<'a> {
@@ -43,6 +44,21 @@ pub(super) struct DerivedPlan {
     pub(super) assessments: Vec<Assessment>,
     /// File paths in execution order. Each file is ordered by its earliest object.
     pub(super) order: Vec<String>,
+}
+
+/// What the plan of an observed folder would ask about objects that the observation lacks.
+///
+/// # Errors
+/// [`DeriveError`].
+pub fn open_questions(observed: Observed) -> Result<BTreeSet<Question>, DeriveError> {
+    let Observed { proposal, target, mut changes, content, other_objects, related, .. } = observed;
+    changes.sort_by_cached_key(|change| change.resource.id());
+    let basis = CheckInput { proposal: &proposal, target: &target, content: &content };
+    let validated = check::of(&target).validate(basis, &changes)?;
+    let rules = RuleSet::with_files(&proposal.risk_rules)?;
+    let cases: Vec<ChangeView<'_>> = validated.iter().map(|change| change.view(&rules)).collect();
+    let (known, _) = facts::fetch_related_in_folder(&cases, other_objects, related);
+    Ok(facts::open_questions(&cases, &known))
 }
 
 /// Derives the whole effect. `around` supplies the facts: freshly collected when a plan is created,

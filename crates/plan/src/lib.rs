@@ -19,6 +19,7 @@ mod sealed_plan;
 pub mod source_diff;
 pub mod unblock;
 
+pub use derive::open_questions;
 pub use packing::{UnpackError, add_packed_members, read_unverified};
 pub use risk::{RecordedRisk, Risk, adopt, shorten};
 pub use sealed_plan::{MakeError, OpenError, Plan, first_difference};

@@ -1,6 +1,6 @@
 //! The builds of one command.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -11,10 +11,12 @@ use countersign_manifest::document::tracking::Release;
 use countersign_project::config::{Config, DirectoryTarget, Edition, Gitops, Limits};
 use countersign_project::files::Scratch;
 use countersign_project::git::{ObjectId, Repository};
+use countersign_risk::objects::facts::Question;
 
 use crate::command::{CommandConsent, CommandTarget};
 use crate::folder::FolderTarget;
 use crate::gitops::{Depth, Destinations, Engine, EntryPoint, FolderSources, Setup, Survey};
+use crate::will_not_apply::BuildReport;
 use crate::{Chart, Manifests, Reads, RenderError};
 
 /// What builds need from their surroundings.
@@ -133,6 +135,41 @@ impl Builds {
         Ok(manifests)
     }
 
+    /// Like [`Builds::build`], for the new side of the comparison that gave `report`. Of the
+    /// applications that the comparison has skipped, it builds those that may answer what `ask` wants to
+    /// know, given the objects so far.
+    ///
+    /// # Errors
+    /// As [`Builds::build`].
+    pub fn build_around(
+        &self,
+        config: &Config,
+        environment: &Label,
+        target: &Label,
+        tree: &ObjectId,
+        report: &BuildReport,
+        ask: impl Fn(Arc<Manifests>) -> BTreeSet<Question>,
+    ) -> Result<Arc<Manifests>, RenderError> {
+        let (Recipe::Applications(entry, destinations), Some(mut demand)) =
+            (self.recipe(config, environment, target)?, report.demand.clone())
+        else {
+            return self.build(config, environment, target, tree);
+        };
+        let engine = self.engine(config)?;
+        loop {
+            let part = engine.discover_part(&entry, tree, &demand)?;
+            if part.demand_providers(&mut demand) {
+                continue;
+            }
+            let manifests = Arc::new(engine.manifests(&part, &destinations)?);
+            let skipped = part.count_skipped();
+            if skipped == 0 || !part.demand_next(ask(Arc::clone(&manifests)), &mut demand) {
+                tracing::info!("{target}: {skipped} applications need no rendering");
+                return Ok(manifests);
+            }
+        }
+    }
+
     /// Renders the chart of a Helm release with the facts of a cluster, and keeps the hooks of its
     /// action. Each call runs Helm again.
     ///
@@ -243,6 +280,11 @@ impl Builds {
     /// The allowed sources that the builds so far could not download.
     pub fn failed_downloads(&self) -> Vec<crate::gitops::FailedDownload> {
         lock(&self.engines).iter().flat_map(|engine| engine.failed_downloads()).collect()
+    }
+
+    /// The owners of all addresses that the builds so far had no consent to download.
+    pub fn withheld_downloads(&self) -> BTreeSet<String> {
+        lock(&self.engines).iter().flat_map(|engine| engine.withheld_downloads()).collect()
     }
 
     /// The programs that have built a target, with their versions; `None` if it was not built.

@@ -163,7 +163,7 @@ impl Builds {
             Recipe::Command(command) => self.compare_command(&engine, &command, &change)?,
             Recipe::Applications(entry, destinations) => {
                 self.announce(target);
-                compare_applications(&engine, &entry, &destinations, &change)?
+                compare_applications(&engine, &entry, &destinations, &change, config)?
             }
         };
         if diff.as_ref().is_some_and(|diff| !diff.after.files.is_empty()) {
@@ -284,15 +284,30 @@ fn compare_applications(
     entry: &EntryPoint,
     destinations: &Destinations,
     change: &Change<'_>,
+    config: &Config,
 ) -> Result<Option<BuildDiff>, RenderError> {
     if !engine.may_be_affected(entry, [change.before, change.after], change.paths)? {
         return Ok(None);
     }
-    let old = engine.discover(entry, change.before)?;
-    let configured = engine.discover(entry, change.after)?;
+    // A template can hide an object from an outline. That must not decide whether anybody signs.
+    let may_skip = engine.setup.reads_more
+        && !config.passes_unsigned_changes()
+        && !config.requests.exempt_class_none;
+    let partial = if may_skip {
+        engine.build_on_demand(entry, [change.before, change.after], change.paths)?
+    } else {
+        None
+    };
+    let (old, configured, demand) = match partial {
+        Some(partial) => (partial.old, partial.new, Some(partial.demand)),
+        None => {
+            (engine.discover(entry, change.before)?, engine.discover(entry, change.after)?, None)
+        }
+    };
     let new = engine.follow_root(&old, &configured)?;
-    let Comparison { mut before, mut after, notes, report } =
+    let Comparison { mut before, mut after, notes, mut report } =
         engine.compare(&old, &new, destinations)?;
+    report.demand = demand;
     before.hidden_values = old.secret_values_from(change.paths);
     after.hidden_values = new.secret_values_from(change.paths);
     let mut reads = old.reads(destinations);

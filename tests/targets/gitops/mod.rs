@@ -7,6 +7,7 @@ mod downloads;
 mod flux;
 mod git_sources;
 mod init;
+mod on_demand;
 mod ownership;
 mod outages;
 mod packed_plans;

@@ -30,6 +30,8 @@ pub struct History {
     pub is_cut_short: bool,
     /// Where the charts and bases come from that were needed and not downloaded.
     pub missing_downloads: BTreeSet<String>,
+    /// All that a consent would download from, also for the applications that do not change.
+    pub withheld_downloads: BTreeSet<String>,
 }
 
 /// What the gate would have done with one commit.
@@ -152,6 +154,7 @@ pub fn judge_history(
             .map_err(|error| error.because(format!("in {}", range.description)))?;
         history.examined += 1;
         history.missing_downloads.append(&mut diff.missing_downloads);
+        history.withheld_downloads.append(&mut diff.withheld_downloads);
         if !diff.is_empty() {
             history.commits.push(CommitVerdict::new(step, &diff, &terms, rules, &masker));
         }

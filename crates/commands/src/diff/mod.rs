@@ -89,6 +89,8 @@ pub struct Diff {
     pub warnings: BTreeSet<String>,
     /// Where the charts and bases come from that were needed and not downloaded.
     pub missing_downloads: BTreeSet<String>,
+    /// All that a consent would download from, also for the applications that do not change.
+    pub withheld_downloads: BTreeSet<String>,
     /// The options that would render files which were not understood, quoted for a shell.
     pub suggested_options: Option<String>,
 }

@@ -110,6 +110,7 @@ impl<'c> TreeComparer<'c> {
         templates::review_changed_templates(self.tree, range, self.rules, &mut diff, session)?;
         let hidden = self.downloads_that_may_reach(range, &diff);
         diff.missing_downloads.extend(hidden);
+        diff.withheld_downloads = self.builds.withheld_downloads();
         Ok(diff)
     }
 

@@ -15,6 +15,7 @@ pub mod edits;
 pub mod input;
 mod kustomize;
 mod observation;
+mod neighbors;
 mod other_files;
 mod outcome;
 mod pull_request;

@@ -32,8 +32,9 @@ use super::edits::{plan_folder_edits, plan_objects, plan_observed_edits};
 use super::observation::{check_size, observe_and_plan};
 use super::replacements::plan_with_replacements;
 use super::schema::ProposalInput;
-use super::{PlanningContext, kustomize, schema};
+use super::{PlanningContext, kustomize, neighbors, schema};
 use crate::Session;
+use crate::session::builds;
 use crate::targets::connect::{self, ConnectOptions};
 
 /// A part of a change that becomes one plan.
@@ -242,8 +243,13 @@ impl Planner<'_> {
             (Some(folder), Surroundings::Project(context)) => {
                 self.plan_in_project(names, edits, folder, context, session).map(Some)
             }
-            (Some(folder), Surroundings::Git { tree, builds }) => {
-                let manifests = self.manifests_in_git(edits, folder, tree, builds)?;
+            (Some(folder), Surroundings::Git { builds, .. }) if folder.render.is_some() => {
+                let proposal = edit_proposal(names, files, Consent::Refused)
+                    .map_err(WorkflowError::general)?;
+                self.plan_rendered(proposal, edits, folder, builds).map(Some)
+            }
+            (Some(folder), Surroundings::Git { tree, .. }) => {
+                let manifests = Arc::new(self.read_folder(folder, tree)?);
                 plan_in_memory(names, files, origin, manifests, folder, self.rules).map(Some)
             }
             (None, Surroundings::Project(context)) => {
@@ -266,23 +272,42 @@ impl Planner<'_> {
     fn plan_in_project(
         &self,
         names: ProposalMetadata,
-        TargetEdits { files: edits, origin, .. }: &TargetEdits,
+        edits: &TargetEdits,
         folder: &DirectoryTarget,
         context: &PlanningContext<'_>,
         session: &mut Session<'_>,
     ) -> Result<Planned, WorkflowError> {
+        let TargetEdits { files, origin, .. } = edits;
         let replace = if context.args.allow_replace { Consent::Allowed } else { Consent::Refused };
-        let mut proposal = edit_proposal(names, edits, replace).map_err(WorkflowError::general)?;
+        let mut proposal = edit_proposal(names, files, replace).map_err(WorkflowError::general)?;
         proposal.intent = self.intent();
-        let options = ConnectOptions { tree: Some(self.after), ..ConnectOptions::default() };
-        let target = connect::open_target(&proposal, options, context.sides(), session)?;
+        if folder.render.is_some() {
+            let builds = builds::builds(&self.rules.config, session)?;
+            return self.plan_rendered(proposal, edits, folder, &builds);
+        }
+        let target =
+            connect::open_target(&proposal, ConnectOptions::default(), context.sides(), session)?;
         let read = kustomize::work_tree_reader(folder, context);
         plan_folder(
             proposal,
-            edits,
+            files,
             &Folder { settings: folder, objects: &*target, read: &read, origin },
             self.rules,
         )
+    }
+
+    fn plan_rendered(
+        &self,
+        proposal: Proposal,
+        edits: &TargetEdits,
+        settings: &DirectoryTarget,
+        builds: &Builds,
+    ) -> Result<Planned, WorkflowError> {
+        let objects =
+            neighbors::around_edits(&proposal, edits, settings, self.after, builds, self.rules)?;
+        // The output has no kustomizations to read.
+        let folder = Folder { settings, objects: &objects, read: &|_| None, origin: &edits.origin };
+        plan_folder(proposal, &edits.files, &folder, self.rules)
     }
 
     fn manifests_in_git(

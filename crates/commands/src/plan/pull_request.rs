@@ -7,6 +7,7 @@ use countersign_change::request::{
 };
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Digest;
+use countersign_gate::observe::Preview;
 use countersign_gate::{Author, observe};
 use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::document::plan::PlanDocument;
@@ -19,9 +20,11 @@ use countersign_verify::records::PLAN_FILE;
 
 use super::edits::{self, EditsToPlan};
 use super::planner::{Part, Planned, Recipient};
-use super::{PlanOutcome, PlanRequest, PlanningContext, existing, stacks, stray_files_message};
+use super::{
+    PlanOutcome, PlanRequest, PlanningContext, existing, neighbors, stacks, stray_files_message,
+};
 use crate::Session;
-use crate::session::keys;
+use crate::session::{builds, keys};
 use crate::targets::connect::{self, ConnectOptions};
 
 /// The options for planning a pull request.
@@ -289,9 +292,7 @@ impl PlanningContext<'_> {
             {
                 continue;
             }
-            let live =
-                connect::open_target(proposal, ConnectOptions::default(), self.sides(), session)
-                    .ok()?;
+            let live = self.folder_of(plan, edits, found, session)?;
             if countersign_gate::ensure_no_drift(
                 plan.clone(),
                 &self.trusted,
@@ -308,5 +309,31 @@ impl PlanningContext<'_> {
         }
         let has_sources = found.changes.have_same_sources(&kept, &edits.sources);
         (open.is_empty() && !names.is_empty() && has_sources).then_some(names)
+    }
+
+    /// The folder against which a plan of some of the `edits` is checked again.
+    fn folder_of(
+        &self,
+        plan: &Plan,
+        edits: &TargetEdits,
+        found: &EditsToPlan,
+        session: &mut Session<'_>,
+    ) -> Option<Box<dyn Preview + '_>> {
+        let PlanDocument { proposal, effect, .. } = plan.document();
+        let config = &self.trusted.config;
+        let folder = config.target(&edits.environment, &edits.target).ok()?.as_directory();
+        if let Some(folder) = folder.filter(|folder| folder.render.is_some())
+            && effect.files() == edits.files.as_slice()
+        {
+            let builds = builds::builds(config, session).ok()?;
+            let after = &found.changes.after;
+            let around =
+                neighbors::around_edits(proposal, edits, folder, after, &builds, &self.trusted);
+            return Some(Box::new(around.ok()?));
+        }
+        let whole =
+            connect::open_target(proposal, ConnectOptions::default(), self.sides(), session)
+                .ok()?;
+        Some(whole)
     }
 }

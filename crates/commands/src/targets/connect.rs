@@ -9,7 +9,6 @@ use countersign_manifest::document::effect::Effect;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_project::config::Target;
 use countersign_project::custody::vault::Vault;
-use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 #[cfg(feature = "kube-client")]
@@ -35,8 +34,6 @@ pub(crate) struct ConnectOptions<'p> {
     pub(crate) abandons: bool,
     /// Whether only project files are read, so that no secrets are needed.
     pub(crate) files_only: bool,
-    /// The commit or tree that a folder with `render` is built from. Default: the work tree.
-    pub(crate) tree: Option<&'p ObjectId>,
     /// The plan file that a root module is read from, as the user typed it.
     pub(crate) saved_plan: Option<&'p Path>,
 }
@@ -75,7 +72,7 @@ pub(crate) fn open_target<'a>(
         && directory.render.is_some()
     {
         let (environment, name) = (&proposal.environment, &proposal.target);
-        let built = builds::build_target(config, environment, name, purpose.tree, session)?;
+        let built = builds::build_target(config, environment, name, None, session)?;
         let (limits, executes) = (&config.limits, purpose.executes);
         return Ok(Box::new(RenderedDirectory { built, target: directory, limits, executes }));
     }

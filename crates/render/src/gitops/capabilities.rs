@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 use countersign_manifest::image::Image;
+use countersign_risk::objects::facts::Question;
 use serde_json::Value;
 
 use super::application::Application;
@@ -66,9 +67,10 @@ impl Capabilities {
     }
 
     /// Whether Git shows that the Flux which builds an application takes unset variables for empty.
-    pub(super) fn has_lenient_flux(&self, application: &Application) -> bool {
+    pub(super) fn has_lenient_flux(&self, application: &Application, inputs: &mut Inputs) -> bool {
         let is_lenient = self.lenient.contains(&application.home);
         if !is_lenient {
+            inputs.needs.insert(Question::Mentions("Deployment kustomize-controller".to_owned()));
             self.remember(Answer::StrictFlux { cluster: application.home.clone() });
         }
         is_lenient
@@ -103,6 +105,7 @@ impl Context<'_> {
         if groups.is_empty() {
             return Ok(());
         }
+        inputs.needs.extend(groups.iter().cloned().map(Question::Defines));
         let cluster = application.destination.clone();
         let question = ApiQuestion { cluster, application: application.id(), groups };
         let apis = self.capabilities.apis_for(&question);

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use countersign_core::collect::CollectMap as _;
+use countersign_risk::objects::facts::Question;
 use serde_json::Value;
 
 use super::application::{Application, Kind};
@@ -49,7 +50,7 @@ pub(super) struct Context<'c> {
     /// What the controller deploys in place of the entry point's folder.
     pub(super) new_root: Option<&'c NewRoot>,
     /// Without one, every application is built.
-    pub(super) outline: Option<Outline>,
+    pub(super) outline: Option<Outline<'c>>,
     pub(super) capabilities: Capabilities,
     /// The result of the previous pass.
     previous: Index,
@@ -138,6 +139,12 @@ impl<'c> Context<'c> {
         let output = self.previous.objects.get(&key).or(self.current.objects.get(&key));
         let answer = (key, output.map(|output| output.digest.clone()));
         self.answers.lock().unwrap_or_else(PoisonError::into_inner).push(answer);
+        // An outline skips no build that has a source.
+        if matches!(kind, "ConfigMap" | "Secret") {
+            let asked =
+                if output.is_some() { &mut inputs.needs } else { &mut inputs.missing_values };
+            asked.insert(Question::Mentions(format!("{kind} {namespace} {name}")));
+        }
         let (output, id) = (output?, format!("{kind} {namespace}/{name}"));
         let is_it = |one: &Value| {
             (one.text("metadata/name"), one.text("kind")) == (name, kind)

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::application::{Application, Kind};
 use super::context::Context;
-use super::engine::{Engine, in_parallel};
+use super::engine::{Engine, on_threads};
 use super::failure::{Built, Failure};
 use super::inputs::Inputs;
 use super::kustomize::Place;
@@ -28,6 +28,8 @@ const MAX_APPLICATIONS: usize = 50_000;
 const MAX_DEPTH: usize = 64;
 /// An application may use values that a later one deploys. Each pass resolves one such step.
 const MAX_PASSES: usize = 8;
+/// The first outline runs few programs, and mostly waits for servers.
+const PARALLEL_DOWNLOADS: usize = 8;
 
 /// The folder that a controller is bootstrapped from.
 #[derive(Clone, Debug)]
@@ -140,6 +142,8 @@ impl Context<'_> {
     /// Builds all applications, level by level; `None` if there are too many.
     fn pass(&mut self) -> Option<Vec<Node>> {
         let (mut nodes, mut open, mut seen) = (Vec::new(), vec![self.root()], BTreeSet::new());
+        let is_first_outline = self.outline.is_some_and(|outline| outline.demand.is_empty());
+        let threads = if is_first_outline { PARALLEL_DOWNLOADS } else { 1 };
         for _ in 0..MAX_DEPTH {
             let total = Some(nodes.len() + open.len()).filter(|all| *all <= MAX_APPLICATIONS)?;
             // Releases wait, because their sources and values often come from a Kustomization.
@@ -149,7 +153,7 @@ impl Context<'_> {
                 level = std::mem::take(&mut open);
             }
             let count = AtomicUsize::new(nodes.len() + 1);
-            let built = in_parallel(&level, |one| {
+            let built = on_threads(threads, &level, |one| {
                 let (at, path) = (count.fetch_add(1, Ordering::Relaxed), &self.entry.path);
                 self.engine.progress(&format!("building {path}: application {at} of {total}"));
                 self.build(one)

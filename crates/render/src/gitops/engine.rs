@@ -27,6 +27,7 @@ use super::output::Output;
 use super::program::{Invocation, Runner, Tool, executable_identity};
 use super::tree::{Blob, Files, Tree};
 use super::value::{digest, parse, start};
+use super::vocabulary::Vocabulary;
 
 /// Without a terminal, each message is a line in a log.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
@@ -71,6 +72,7 @@ pub struct Engine {
     pub(super) outputs: Memo<Built<Arc<Output>>>,
     pub(super) deployments: Memo<Built<Arc<Deployment>>>,
     pub(super) referenced: Memo<Option<Arc<Value>>>,
+    pub(super) vocabularies: Memo<Built<Arc<Vocabulary>>>,
     pub(super) folder_digests: Memo<String>,
     /// The tree of this repository that was listed last. The next one has mostly the same files.
     last_tree: Mutex<Option<Arc<Tree>>>,
@@ -100,6 +102,7 @@ impl Engine {
             outputs: Memo::default(),
             deployments: Memo::default(),
             referenced: Memo::default(),
+            vocabularies: Memo::default(),
             folder_digests: Memo::default(),
             last_tree: Mutex::default(),
             quiet_until: Mutex::new(Deadline::after(PROGRESS_INTERVAL)),
@@ -243,12 +246,22 @@ fn runner(setup: &Setup) -> Runner<'_> {
 /// Maps items on a thread for each core. The work blocks on [`Memo`], which could deadlock a pool
 /// that steals work.
 pub(super) fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    on_threads(1, items, work)
+}
+
+/// Like [`in_parallel`], with at least this many threads.
+pub(super) fn on_threads<T: Sync, R: Send>(
+    at_least: usize,
+    items: &[T],
+    work: impl Fn(&T) -> R + Sync,
+) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let take = || {
         let at = next.fetch_add(1, Ordering::Relaxed);
         items.get(at).map(|item| (at, work(item)))
     };
-    let threads = std::thread::available_parallelism().map_or(1, usize::from).min(items.len());
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let threads = cores.max(at_least).min(items.len());
     let mut done: Vec<(usize, R)> = std::thread::scope(|scope| {
         let spawn = |_| scope.spawn(|| std::iter::from_fn(take).collect::<Vec<_>>());
         let threads: Vec<_> = (0..threads).map(spawn).collect();

@@ -241,6 +241,7 @@ impl Engine {
         }
         survey.repositories.clone_from(known);
         self.overlays = Memo::default();
+        self.deployments = Memo::default();
         true
     }
 

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_risk::objects::facts::Question;
 use serde::Serialize;
 
 use super::failure::{Built, Failure};
 use super::helm::ChartRelease;
 use super::kustomize::Overlay;
 use super::tree::{Blob, Tree};
+use super::vocabulary::Vocabulary;
 
 /// What one application is built from.
 #[derive(Clone, Debug, Default)]
@@ -44,8 +46,14 @@ pub(super) struct Inputs {
     pub(super) refused_values: BTreeSet<String>,
     /// Whether one of several sources, or a dependency of a chart, was left out as a whole.
     pub(super) is_partial: bool,
-    /// Whether an outline had no need to build it, so that it has no objects.
-    pub(super) is_skipped: bool,
+    /// The digests of the builds that an outline had no need for. Their objects are missing.
+    pub(super) skipped: Vec<String>,
+    /// The words in the sources of those builds.
+    pub(super) vocabularies: Vec<Arc<Vocabulary>>,
+    /// The objects of other applications that decide what it builds.
+    pub(super) needs: BTreeSet<Question>,
+    /// The ConfigMaps and Secrets that were sought in vain.
+    pub(super) missing_values: BTreeSet<Question>,
     /// Whether Secrets have placeholders for values that a plugin would decrypt.
     pub(super) has_undecrypted_secrets: bool,
     /// URLs that could not be downloaded.
@@ -82,7 +90,10 @@ impl Inputs {
             gaps,
             refused_values,
             is_partial,
-            is_skipped,
+            skipped,
+            vocabularies,
+            needs,
+            missing_values,
             has_undecrypted_secrets,
             unavailable,
             aliases,
@@ -109,7 +120,10 @@ impl Inputs {
         self.gaps.extend(gaps);
         self.refused_values.extend(refused_values);
         self.is_partial |= is_partial;
-        self.is_skipped |= is_skipped;
+        self.skipped.extend(skipped);
+        self.vocabularies.extend(vocabularies);
+        self.needs.extend(needs);
+        self.missing_values.extend(missing_values);
         self.has_undecrypted_secrets |= has_undecrypted_secrets;
         self.unavailable.extend(unavailable);
         self.aliases.extend(aliases);

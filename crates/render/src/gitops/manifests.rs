@@ -97,9 +97,13 @@ impl Deployment {
         ids
     }
 
-    /// The values of the Secrets that may come from these paths: those of the applications that read
-    /// one, and of the applications below them.
+    /// The values of the Secrets that may come from these paths.
     pub fn secret_values_from(&self, paths: &[String]) -> BTreeSet<String> {
+        secret_values_of(&self.fed_by(paths))
+    }
+
+    /// The applications that read one of these paths, and the applications below them.
+    pub(super) fn fed_by(&self, paths: &[String]) -> Vec<&Node> {
         let above: BTreeSet<&str> = paths.iter().flat_map(|path| ancestors(path)).collect();
         // Parents come before their children.
         let mut is_affected: Vec<bool> = Vec::with_capacity(self.nodes.len());
@@ -109,7 +113,7 @@ impl Deployment {
             is_affected.push(reads_one || parent == Some(&true));
         }
         let affected = self.nodes.iter().zip(is_affected).filter(|(_, is_affected)| *is_affected);
-        secret_values_of(&affected.map(|(node, _)| node).collect::<Vec<_>>())
+        affected.map(|(node, _)| node).collect()
     }
 
     /// The paths that any application reads, whichever cluster it deploys to.

@@ -4,7 +4,8 @@
 //! applications from a cluster's entry point, `flux` and `argocd` translate each into runs of
 //! `kustomize` and `helm`, and `manifests` turns the results into the files of a target. `ownership`
 //! says what the controllers delete between two commits. Only `download` uses the network. A build
-//! is named by the digest of its inputs, so it runs once.
+//! is named by the digest of its inputs, so it runs once. `outline` and `on_demand` skip the builds
+//! that a change does not need.
 
 mod application;
 mod argocd;
@@ -27,6 +28,7 @@ mod kustomize;
 mod last_sync;
 mod manifests;
 mod marking;
+mod on_demand;
 mod origins;
 mod outline;
 mod output;
@@ -41,6 +43,7 @@ mod survey_hints;
 mod tree;
 mod unknown;
 mod value;
+mod vocabulary;
 
 pub use discover::{Deployment, EntryPoint};
 pub use download::FailedDownload;
@@ -55,6 +58,7 @@ pub use guesses::WithoutGuesses;
 pub(crate) use helm::{TIME_ZONES, is_test, mask_value, placeholder};
 pub use manifests::{Comparison, Destinations, Manifests};
 pub(crate) use marking::rename_false_marks;
+pub(crate) use outline::Demand;
 pub use outline::Depth;
 pub(crate) use output::parse_output;
 pub use output::secret_values;

@@ -2,14 +2,16 @@
 //!
 //! Collecting the files of an application is cheap, and running Kustomize or Helm on them is not. The
 //! output is only needed to find further applications. So an outline skips each build whose sources
-//! cannot declare one. If a change touches no file of the outline, the cluster is not built.
+//! cannot declare one, unless it is demanded. If a change touches no file of the outline, the cluster is
+//! not built.
 
-use std::sync::{Arc, LazyLock};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use countersign_project::config::{DownloadConsent, Gitops};
 use countersign_project::git::ObjectId;
-use regex::bytes::Regex;
-use serde_json::Value;
+use countersign_risk::objects::facts::Question;
+use serde_json::{Value, json};
 
 use super::RenderError;
 use super::application::{Application, Kind};
@@ -22,16 +24,12 @@ use super::inputs::Inputs;
 use super::kustomize::Place;
 use super::output::Output;
 use super::reads::Reads;
-use super::tree::{Blob, Files, Tree};
+use super::tree::Tree;
 use super::value::{Fields, digest};
+use super::vocabulary::{self, Vocabulary};
 
-/// Matches the API version of an application or source other than a HelmRelease, the label of a
-/// cluster's Secret, and the fields by which a HelmRelease reaches this repository or another cluster.
-const DECLARATION: &str = r"argoproj\.io/v1alpha1|argoproj\.io/secret-type|fluxcd\.controlplane\.io/v|(kustomize|source)\.(toolkit|extensions)\.fluxcd\.io/v|repoURL|ExternalArtifact|kubeConfig";
-
-static WITHOUT_RELEASES: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(DECLARATION).ok());
-static WITH_RELEASES: LazyLock<Option<Regex>> =
-    LazyLock::new(|| Regex::new(&format!(r"{DECLARATION}|helm\.toolkit\.fluxcd\.io/v")).ok());
+/// The ids of the applications that an outline must build.
+pub(crate) type Demand = BTreeSet<String>;
 
 /// Which applications are built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,42 +41,118 @@ pub enum Depth {
 }
 
 /// The builds that an outline needs.
-#[derive(Clone, Copy)]
-pub(super) struct Outline {
-    /// Whether a HelmRelease can get a chart, from this repository or by a download.
-    follows_releases: bool,
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Outline<'d> {
+    /// Whether a HelmRelease counts as a further application.
+    pub(super) follows_releases: bool,
+    pub(super) demand: &'d Demand,
 }
 
-impl Outline {
-    fn new(settings: &Gitops, tree: &Tree) -> Self {
-        let can_download = match settings.consent {
-            DownloadConsent::Withheld => false,
-            DownloadConsent::Listed => !settings.allow.is_empty() || !settings.mirrors.is_empty(),
-            DownloadConsent::ListedAndEncrypted => true,
-        };
-        let has_charts = (tree.entries(""))
-            .any(|(path, _)| path.ends_with("Chart.yaml") || path.ends_with(".tgz"));
-        Self { follows_releases: can_download || has_charts }
-    }
+/// Whether a HelmRelease can get a chart, from this repository or by a download.
+fn can_get_charts(settings: &Gitops, tree: &Tree) -> bool {
+    let can_download = match settings.consent {
+        DownloadConsent::Withheld => false,
+        DownloadConsent::Listed => !settings.allow.is_empty() || !settings.mirrors.is_empty(),
+        DownloadConsent::ListedAndEncrypted => true,
+    };
+    can_download
+        || tree.entries("").any(|(path, _)| path.ends_with("Chart.yaml") || path.ends_with(".tgz"))
+}
 
-    fn needs(self, engine: &Engine, files: &Files) -> Built<bool> {
-        let pattern = if self.follows_releases { &WITH_RELEASES } else { &WITHOUT_RELEASES };
-        let Some(pattern) = pattern.as_ref() else { return Ok(true) };
-        let entry = engine.entry(&digest(&(files, self.follows_releases)), "declares");
-        engine.cached(&entry, || {
-            engine.load(files.values())?;
-            let mut texts = files.values().map(Blob::loaded);
-            Ok(texts.any(|text| text.is_none_or(|text| pattern.is_match(text))))
-        })
+impl Outline<'_> {
+    /// Skips the build with this digest, unless its files or `settings` may declare an application.
+    fn skips(
+        self,
+        application: &Application,
+        digest: String,
+        files: Arc<Vocabulary>,
+        settings: &[&[u8]],
+        inputs: &mut Inputs,
+    ) -> bool {
+        // Only these parts of the spec get into the objects after the build.
+        let spec = application.spec();
+        let namespace = application.default_namespace();
+        let added =
+            json!([namespace, spec.at("postRenderers"), spec.at("commonMetadata")]).to_string();
+        let mut settings = settings.to_vec();
+        settings.push(added.as_bytes());
+        let sources = [files, Arc::new(Vocabulary::of(settings))];
+        let may_declare = sources
+            .iter()
+            .any(|source| source.has_declaration || (self.follows_releases && source.has_release));
+        if !may_declare {
+            inputs.skipped.push(digest);
+            inputs.vocabularies.extend(sources);
+        }
+        !may_declare
     }
 }
 
 impl Node {
-    /// Whether it was built with values or APIs that a skipped application may provide.
-    fn may_lack_inputs(&self) -> bool {
-        let asks_others =
-            !self.inputs.conditional.is_empty() || self.application.spec().has("valuesFrom");
-        asks_others && self.output.is_some() && !self.inputs.is_skipped
+    pub(super) fn is_skipped(&self) -> bool {
+        !self.inputs.skipped.is_empty()
+    }
+
+    /// Whether a skipped build may have an object that a question asks for.
+    pub(super) fn may_answer(&self, question: &Question) -> bool {
+        self.is_skipped() && vocabulary::may_answer(&self.inputs.vocabularies, question)
+    }
+}
+
+impl Deployment {
+    /// The number of applications that were not built.
+    pub(crate) fn count_skipped(&self) -> usize {
+        self.nodes.iter().filter(|node| node.is_skipped()).count()
+    }
+
+    /// Demands the skipped applications that may answer a question. Returns whether any is new.
+    pub(super) fn demand_answers(
+        &self,
+        questions: &BTreeSet<Question>,
+        demand: &mut Demand,
+    ) -> bool {
+        let known = demand.len();
+        for node in self.nodes.iter().filter(|node| node.is_skipped()) {
+            let id = node.application.id();
+            if !demand.contains(&id)
+                && let Some(question) = questions.iter().find(|question| node.may_answer(question))
+            {
+                tracing::debug!("rendering {id} for {question:?}");
+                demand.insert(id);
+            }
+        }
+        demand.len() > known
+    }
+
+    /// The same, but the narrow questions come first. Once a reference is found, nobody asks any more
+    /// what else could create it.
+    pub(crate) fn demand_next(
+        &self,
+        mut questions: BTreeSet<Question>,
+        demand: &mut Demand,
+    ) -> bool {
+        let widest = BTreeSet::from_iter(questions.take(&Question::Everything));
+        self.demand_answers(&questions, demand) || self.demand_answers(&widest, demand)
+    }
+
+    /// Demands those that may provide values or APIs to others. Returns whether any is new.
+    pub(crate) fn demand_providers(&self, demand: &mut Demand) -> bool {
+        let known = demand.len();
+        loop {
+            let mut questions = BTreeSet::new();
+            for node in &self.nodes {
+                // Even a skipped build needs its values, because they are part of its vocabulary.
+                questions.extend(node.inputs.missing_values.iter().cloned());
+                // Of several sources, only some may be skipped.
+                let is_built = !node.is_skipped() || !node.inputs.releases.is_empty();
+                if is_built || demand.contains(&node.application.id()) {
+                    questions.extend(node.inputs.needs.iter().cloned());
+                }
+            }
+            if !self.demand_answers(&questions, demand) {
+                return demand.len() > known;
+            }
+        }
     }
 }
 
@@ -90,15 +164,31 @@ impl Engine {
         entry: &EntryPoint,
         local: &Arc<Tree>,
     ) -> Built<Arc<Deployment>> {
-        if depth == Depth::Outline {
-            let mut context = Context::new(self, entry, local);
-            context.outline = Some(Outline::new(&self.setup.settings, local));
-            let outline = self.settle_in(context)?;
-            if !outline.nodes.iter().any(Node::may_lack_inputs) {
+        if depth == Depth::Full {
+            return self.settle(entry, local);
+        }
+        let follows_releases = can_get_charts(&self.setup.settings, local);
+        let mut demand = Demand::new();
+        loop {
+            let outline =
+                self.outline(entry, local, Outline { follows_releases, demand: &demand })?;
+            if !outline.demand_providers(&mut demand) {
                 return Ok(outline);
             }
         }
-        self.settle(entry, local)
+    }
+
+    pub(super) fn outline(
+        &self,
+        entry: &EntryPoint,
+        local: &Arc<Tree>,
+        outline: Outline<'_>,
+    ) -> Built<Arc<Deployment>> {
+        self.deployments.get_or(&format!("{} {entry:?} {outline:?}", local.id), || {
+            let mut context = Context::new(self, entry, local);
+            context.outline = Some(outline);
+            self.settle_in(context)
+        })
     }
 
     /// Whether the change between two commits or trees, which edits `paths`, may affect an entry point.
@@ -119,10 +209,7 @@ impl Engine {
         let mut fingerprints = Vec::new();
         for commit in sides {
             let tree = self.conclude(self.local_tree(commit))?;
-            let key = format!("outline {commit} {entry:?}");
-            let outline =
-                self.deployments.get_or(&key, || self.settle_to(Depth::Outline, entry, &tree));
-            let outline = self.conclude(outline)?;
+            let outline = self.conclude(self.settle_to(Depth::Outline, entry, &tree))?;
             let mut reads = Reads::default();
             for node in &outline.nodes {
                 reads.add(&node.inputs, &tree);
@@ -147,12 +234,12 @@ impl Context<'_> {
         inputs: &mut Inputs,
     ) -> Built<Arc<Output>> {
         let overlay = self.engine.rewrite(place, kustomization, inputs);
-        // The releases of the entry point itself tell a survey that it is one.
-        if let Some(outline) = self.outline
-            && application.kind != Kind::EntryPoint
-            && !outline.needs(self.engine, &overlay.all_files())?
-        {
-            return self.skip(inputs);
+        if let Some(outline) = self.outline_for(application) {
+            let digest = overlay.digest();
+            let files = self.engine.vocabulary(&digest, &overlay.all_files())?;
+            if outline.skips(application, digest, files, &[], inputs) {
+                return self.engine.nothing();
+            }
         }
         let output = self.engine.build_overlay(&overlay).inspect_err(|_| inputs.widen())?;
         if place.tree.is_local {
@@ -169,22 +256,34 @@ impl Context<'_> {
         release: &Release,
         inputs: &mut Inputs,
     ) -> Built<Arc<Output>> {
-        if let Some(outline) = self.outline {
-            let used = self.engine.without_unused_files(chart, release, inputs)?;
-            let mut files = release.invocation(used.as_deref().unwrap_or(chart)).files;
-            // The spec has the parameters and the post-renderers. Only a part of it is searched,
-            // because an Application always has a `repoURL`.
-            let extras = (&release.parameters, application.spec().at("postRenderers"));
-            files.insert(String::new(), Blob::new(serde_json::json!(extras).to_string()));
-            if !outline.needs(self.engine, &files)? {
-                return self.skip(inputs);
+        let engine = self.engine;
+        if let Some(outline) = self.outline_for(application) {
+            let used = engine.without_unused_files(chart, release, inputs)?;
+            let chart = used.as_deref().unwrap_or(chart);
+            let files = engine.vocabulary(chart.digest(), &chart.files)?;
+            // `Helm` is the value of `.Release.Service`.
+            let mut settings =
+                vec![b"Helm".as_slice(), release.name.as_bytes(), release.namespace.as_bytes()];
+            settings.extend(release.parameters.iter().map(|(_, assignment)| assignment.as_bytes()));
+            for (key, file) in &release.file_parameters {
+                settings.extend([key.as_bytes(), engine.bytes(file)?]);
+            }
+            for file in &release.values {
+                settings.push(engine.bytes(file)?);
+            }
+            let digest = digest(&(chart.digest(), release));
+            if outline.skips(application, digest, files, &settings, inputs) {
+                return engine.nothing();
             }
         }
-        self.engine.helm(chart, release, inputs)
+        engine.helm(chart, release, inputs)
     }
 
-    fn skip(&self, inputs: &mut Inputs) -> Built<Arc<Output>> {
-        inputs.is_skipped = true;
-        self.engine.nothing()
+    /// The outline, if it may skip an application.
+    fn outline_for(&self, application: &Application) -> Option<Outline<'_>> {
+        // The releases of the entry point itself tell a survey that it is one.
+        self.outline.filter(|outline| {
+            application.kind != Kind::EntryPoint && !outline.demand.contains(&application.id())
+        })
     }
 }

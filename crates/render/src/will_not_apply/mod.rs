@@ -20,6 +20,7 @@ use countersign_project::workflow_error::WorkflowError;
 
 pub use self::git_files::GitFiles;
 use self::sources::Sources;
+use crate::gitops::Demand;
 use crate::{Manifests, RenderError};
 
 /// One is enough for the verdict, and nobody reads more than these.
@@ -45,6 +46,8 @@ pub struct BuildReport {
     pub(crate) forced: BTreeSet<String>,
     /// The values of the built Secrets, which no message may have.
     pub(crate) secret_values: BTreeSet<String>,
+    /// The applications that were built beyond an outline; `None` if everything was built.
+    pub(crate) demand: Option<Demand>,
     /// How the values of the changed Secrets compare.
     pub compared_secrets: Vec<ComparedSecret>,
 }

@@ -105,6 +105,8 @@ pub(super) struct Downloads {
     own_revisions: Memo<Option<ObjectId>>,
     /// By the name of the source.
     failed: Mutex<BTreeMap<String, FailedDownload>>,
+    /// The URLs that were not asked, for lack of consent.
+    withheld: Mutex<BTreeSet<String>>,
     tokens: Memo<Fetched<String>>,
     #[cfg(feature = "download")]
     transport: Memo<Fetched<Arc<transport::Transport>>>,
@@ -121,6 +123,12 @@ impl Engine {
     pub(crate) fn failed_downloads(&self) -> Vec<FailedDownload> {
         let failed = self.downloads.failed.lock().unwrap_or_else(PoisonError::into_inner).clone();
         failed.into_values().collect()
+    }
+
+    /// The owners of the URLs that a consent would download from.
+    pub(crate) fn withheld_downloads(&self) -> Vec<String> {
+        let urls = self.downloads.withheld.lock().unwrap_or_else(PoisonError::into_inner);
+        urls.iter().filter_map(|url| address::owner_prefix(url)).collect()
     }
 
     /// Notes which of the failed downloads the applications of an entry point need.
@@ -146,6 +154,8 @@ impl Engine {
     ) -> Built<Arc<Tree>> {
         let name = source_name(url, what);
         if self.setup.settings.consent == DownloadConsent::Withheld {
+            let withheld = &self.downloads.withheld;
+            withheld.lock().unwrap_or_else(PoisonError::into_inner).insert(url.to_owned());
             inputs.unavailable.insert(url.to_owned());
             let failure = Failure::external(format!("{name} {}", DownloadConsent::MISSING));
             return Err(failure.because("`--download` gets it"));

@@ -15,6 +15,7 @@ use crate::gitops::kustomize::{Place, set_by_name};
 use crate::gitops::output::Output;
 use crate::gitops::tree::{join, locate, relative};
 use crate::gitops::value::{CIPHERTEXT, Fields, digest, parse, plain};
+use crate::gitops::vocabulary::Vocabulary;
 
 const SUBSTITUTE: &str = "kustomize.toolkit.fluxcd.io/substitute";
 
@@ -33,7 +34,9 @@ pub(in crate::gitops) fn build(
         Place { tree, folder: &tree.follow(&path, inputs)? },
         inputs,
     )?;
-    if inputs.is_skipped {
+    if !inputs.skipped.is_empty() {
+        let values = variables.iter().flat_map(|known| known.values.values());
+        inputs.vocabularies.push(Arc::new(Vocabulary::of(values.map(String::as_bytes))));
         return Ok(built);
     }
     if variables.as_ref().is_some_and(|known| known.is_incomplete) {
@@ -84,7 +87,7 @@ fn report_unset_variables(
         let objects = engine.objects(built)?.into_iter().filter(|one| !is_exempt(&one.value));
         Ok(objects.filter_map(|one| one.text).flat_map(|text| variables.unset_in(&text)).collect())
     })?;
-    if unset.is_empty() || context.capabilities.has_lenient_flux(application) {
+    if unset.is_empty() || context.capabilities.has_lenient_flux(application, inputs) {
         return Ok(());
     }
     for name in unset {

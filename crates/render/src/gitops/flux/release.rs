@@ -43,7 +43,7 @@ pub(in crate::gitops) fn build(
     context.add_apis(application, &chart, &mut release, inputs)?;
     let built = context.helm(application, &chart, &release, inputs)?;
     let (renderers, common) = (spec.list("postRenderers"), spec.at("commonMetadata"));
-    if inputs.is_skipped || (renderers.is_empty() && common.is_null()) {
+    if !inputs.skipped.is_empty() || (renderers.is_empty() && common.is_null()) {
         return Ok(built);
     }
     engine.step(&("postRenderers", &built.key, renderers, common), |_| {

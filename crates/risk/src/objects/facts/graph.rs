@@ -10,6 +10,7 @@ use countersign_manifest::document::effect::Edge;
 use serde_json::Value;
 
 use super::declared_links::LinkIndex;
+use super::questions::Question;
 use super::references::{self, ObjectKey, key};
 use super::required_lists::Lists;
 use super::selections::ServiceGroups;
@@ -115,6 +116,8 @@ pub(super) struct Graph<'a> {
     pub(super) link_index: OnceCell<LinkIndex>,
     /// The lists that lookups have needed, if tracking is enabled.
     pub(super) requested: Option<RefCell<Lists>>,
+    /// Takes the lookups that need only a part of a list, if a renderer asks.
+    pub(super) questions: Option<RefCell<BTreeSet<Question>>>,
 }
 
 impl<'a> Graph<'a> {
@@ -172,6 +175,7 @@ impl<'a> Graph<'a> {
             rules: cases.first().map_or(RuleSet::builtin(), |case| case.rules),
             link_index: OnceCell::new(),
             requested: None,
+            questions: None,
         };
         graph.build_indexes();
         for case in cases.iter().filter(|case| !case.uid.is_empty()) {

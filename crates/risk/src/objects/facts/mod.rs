@@ -14,6 +14,7 @@ mod kept_grants;
 mod lost_matches;
 mod missing_references;
 mod pod_security_levels;
+mod questions;
 mod selected_by;
 pub(crate) mod references;
 mod required_lists;
@@ -44,6 +45,7 @@ pub(crate) use collect::{DATA_FIELDS, removed_keys};
 pub(crate) use evidence::Evidence;
 pub use fetch_loop::{fetch_related, fetch_related_in_folder};
 pub(crate) use graph::Side;
+pub use questions::{Question, open_questions};
 
 /// How complete the set of related objects is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use countersign_manifest::object::{is_builtin, is_cluster_scoped};
 
 use super::graph::{Graph, Node};
+use super::questions::{full_name, words_of_dependents};
 use super::{Coverage, edge_types, references};
 use crate::objects::object_fields::{
     claim_templates, controller, group_of, is_workload, list, text,
@@ -395,13 +396,27 @@ impl<'a> Graph<'a> {
     /// with owner references are parsed up front, so they need no list.
     pub(super) fn add_dependent_lists(&self, node: &Node<'_>, row: &str, lists: &mut Lists) {
         if row != edge_types::OWNER || self.coverage == Coverage::Whole {
-            dependents(node, row, lists);
+            self.add_narrowed(
+                lists,
+                |lists| dependents(node, row, lists),
+                || words_of_dependents(node, row),
+            );
         }
     }
 
     /// Requests the dependencies of an object for these edge types.
     pub(super) fn request_dependencies(&self, node: &Node<'_>, rows: &[&str]) {
-        self.request(|lists| rows.iter().for_each(|row| dependencies(node, row, lists)));
+        self.request(|lists| {
+            for &row in rows {
+                if row == edge_types::SCALED {
+                    // An autoscaler names its workload.
+                    let add = |lists: &mut Lists| dependencies(node, row, lists);
+                    self.add_narrowed(lists, add, || vec![full_name(node.id)]);
+                } else {
+                    dependencies(node, row, lists);
+                }
+            }
+        });
     }
 }
 
