@@ -1,4 +1,4 @@
-//! `countersign diff` in repositories without a project, always with an empty cache.
+//! `countersign diff`, always with an empty cache.
 //! `cargo bench --bench diff` also runs `flux-local` if that is on the `PATH`. Nothing is asserted
 //! about time.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
@@ -6,6 +6,7 @@
 #[path = "../folders/process.rs"]
 #[expect(dead_code, reason = "another measurement uses the rest")]
 mod process;
+mod remote_charts;
 
 use std::fs;
 use std::path::Path;
@@ -21,6 +22,7 @@ const RUNS: usize = 3;
 
 fn main() {
     among_flux_applications();
+    remote_charts::among_releases();
     among_overlays();
 }
 
@@ -43,7 +45,7 @@ spec: {{interval: 10m, prune: true, path: ./apps/{name}, sourceRef: {{kind: GitR
     repository.commit();
 
     println!("One edit among {APPLICATIONS} Flux applications:");
-    let ours = repository.diff(&["HEAD"], "web:2", RUNS);
+    let ours = repository.diff(&["HEAD"], "web: 1 -> 2", RUNS);
     report("diff", ours);
     if Command::new("flux-local").arg("--help").output().is_ok() {
         let diff = "flux-local diff ks -A --path clusters/prod --path-orig ../base/clusters/prod";
@@ -79,7 +81,7 @@ images: [{{name: registry.example/web, newTag: '{tag}'}}]\n"
     }
 
     println!("One edit among {} overlays:", 2 * SERVICES);
-    report("diff", repository.diff(&["HEAD"], "Changes image", RUNS));
+    report("diff", repository.diff(&["HEAD"], "restarts its pods", RUNS));
     let (count, expected) = (COMMITS.to_string(), format!("{COMMITS} of the last {COMMITS}"));
     report(
         &format!("diff --history {count}"),
@@ -135,10 +137,13 @@ spec:
         );
     }
 
+    fn stage(&self) -> Stage<'_> {
+        Stage { root: self.root.path(), program: Path::new(env!("CARGO_BIN_EXE_countersign")) }
+    }
+
     /// The fastest of `runs`. A further run must print `expected`.
     fn diff(&self, arguments: &[&str], expected: &str, runs: usize) -> Used {
-        let program = Path::new(env!("CARGO_BIN_EXE_countersign"));
-        let stage = Stage { root: self.root.path(), program };
+        let stage = self.stage();
         let arguments = [&["diff"], arguments].concat();
         let cold = |_| {
             self.shell("rm -rf ../state");
