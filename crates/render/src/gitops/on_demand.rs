@@ -18,8 +18,8 @@ use super::engine::Engine;
 use super::failure::Built;
 use super::outline::{Demand, Outline};
 use super::ownership::Transition;
-use super::tree::ancestors;
 use super::value::{Fields, digest};
+use crate::discovery::repository::ancestors_and_root;
 
 /// The two sides of a change, without the objects of the applications that cannot matter to it.
 pub(crate) struct PartialBuilds {
@@ -162,7 +162,8 @@ impl Deployment {
     /// Demands the applications that the edit of a path concerns even if their objects stay the same.
     fn demand_readers(&self, paths: &[String], demand: &mut Demand) {
         // If its build fails, an application is bound to all the files beside its own.
-        let above: BTreeSet<&str> = paths.iter().flat_map(|path| ancestors(path)).collect();
+        let above: BTreeSet<&str> =
+            paths.iter().flat_map(|path| ancestors_and_root(path)).collect();
         for node in self.nodes.iter().filter(|node| node.is_skipped()) {
             let mut bound = node.inputs.paths.iter().chain(&node.inputs.nearby);
             if bound.any(|path| above.contains(path.as_str())) {

@@ -31,6 +31,7 @@ fn a_middleware_may_go_with_its_route_unless_another_route_gets_the_requests() {
         (route("Host(`b`) || Path(`/admin`)", "admin"), true, true),
         (route("Host(`b`)", "admin"), false, true),
         (route("Host(`a`) && PathPrefix(`/admin`)", "admin-2"), false, true),
+        (route("Host(`b`)", "admin-2"), false, true),
     ] {
         let routes = if was_there { json!([guarded, other]) } else { json!([guarded]) };
         let old = custom("traefik.io/v1alpha1", "IngressRoute", json!({"routes": routes}));
@@ -38,6 +39,13 @@ fn a_middleware_may_go_with_its_route_unless_another_route_gets_the_requests() {
         let outcome = directory([old]).update(name, "/spec/routes", json!([other])).run();
         assert_eq!(outcome.of(name).flags.contains(&Flag::GuardRemoved), is_flagged, "{other}");
     }
+
+    let name = "traefik.io/IngressRoute/shop/x";
+    let old = custom("traefik.io/v1alpha1", "IngressRoute", json!({"routes": [guarded]}));
+    let backend = json!({"defaultBackend": {"service": {"name": "admin"}}});
+    let both = directory([old, custom("networking.k8s.io/v1", "Ingress", backend)]);
+    let outcome = both.update(name, "/spec/routes", json!([])).run();
+    assert!(outcome.of(name).flags.contains(&Flag::GuardRemoved));
 }
 
 #[test]
@@ -56,9 +64,12 @@ fn a_protection_may_go_with_all_its_pods() {
         let together = unguarded(json!({})).delete(WORKLOAD);
         assert!(together.run().of(&name).flags.is_empty(), "{kind}");
 
+        let mut elsewhere = deployment("x", json!({}));
+        elsewhere["metadata"]["namespace"] = json!("tools");
+        let moved = together.clone().create(elsewhere);
         let relabelled = together.create(deployment("y", json!({})));
         let with_data = unguarded(claim.clone()).delete(WORKLOAD);
-        for trial in [unguarded(json!({})), relabelled, with_data] {
+        for trial in [unguarded(json!({})), moved, relabelled, with_data] {
             assert!(!trial.run().of(&name).flags.is_empty(), "{kind}: {:?}", trial.edits);
         }
     }

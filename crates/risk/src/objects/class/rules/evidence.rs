@@ -110,12 +110,9 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "poddisruptionbudget.delete",
             "policy.narrowed",
         ],
-        Evidence::OtherWriter => &[
-            "config.needed",
-            "external-secrets.secret-deleted",
-            "other-operators.sealed-deleted",
-            "secret.deleted",
-        ],
+        Evidence::OtherWriter => {
+            &["config.needed", "external-secrets.secret-deleted", "other-operators.sealed-deleted"]
+        }
         Evidence::AbsentAccounts => &[SUBJECT_REMOVED_RULE],
         Evidence::DefaultMoves => {
             &["kubernetes.default-class-gained", "kubernetes.default-class-lost"]

@@ -160,8 +160,10 @@ fn check_exposure(context: &RuleContext<'_>, out: &mut Findings) {
     let open = |object| matches!(text(object, "/spec/type"), "LoadBalancer" | "NodePort");
     let kind = |object| text(object, "/spec/type");
     let rule = "service.exposed";
-    // A load balancer has node ports too.
-    let was_as_open = [kind(context.after()), "LoadBalancer"].contains(&kind(context.before()));
+    let allocates = context.before().pointer("/spec/allocateLoadBalancerNodePorts");
+    let had_node_ports =
+        kind(context.before()) == "LoadBalancer" && allocates != Some(&Value::Bool(false));
+    let was_as_open = had_node_ports || kind(context.before()) == kind(context.after());
     if open(context.after()) && !was_as_open {
         out.flag(Flag::Exposure, rule, "is reached from outside the cluster");
     }

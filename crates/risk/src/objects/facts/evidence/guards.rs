@@ -10,7 +10,7 @@ use super::restrictions::{selected_workloads, selection};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node};
 use crate::objects::facts::required_lists;
-use crate::objects::object_fields::{is_stateful, list, text};
+use crate::objects::object_fields::{has_text, is_stateful, list, text};
 
 /// For a deleted policy or budget whose pods are all deleted too.
 pub(super) fn of_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
@@ -25,9 +25,9 @@ pub(super) fn of_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge
         workload.after.is_none()
             && workload.before.is_some_and(|old| !is_stateful(workload.id, old))
     };
-    // A new workload may be the old one under other labels, and now without the protection.
+    // A new workload may be the old one with other labels or in another namespace, and unprotected.
     let has_successor =
-        graph.in_namespace(namespace).any(|node| node.workload.is_some() && node.before.is_none());
+        graph.nodes.iter().any(|node| node.workload.is_some() && node.before.is_none());
     (protected.iter().all(leaves_nothing) && !has_successor)
         .then(|| Evidence::GuardedGone.edge(&change.id, witness.id))
 }
@@ -44,6 +44,12 @@ pub(super) fn of_routes(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Ed
     if removed.iter().all(|route| list(route, "/middlewares").is_empty()) {
         return None;
     }
+    // A new route may be a removed one under other names.
+    let gains_route =
+        routes(change.after).iter().any(|route| !routes(change.before).contains(route));
+    if gains_route || is_served_by_other_kind(graph, &own.group, &removed) {
+        return None;
+    }
     graph.request(|lists| required_lists::add_kind(lists, (&own.group, &own.kind), ""));
     for (_, node) in graph.of_kind(&own.group, &own.kind) {
         for route in node.after.into_iter().flat_map(routes) {
@@ -54,6 +60,19 @@ pub(super) fn of_routes(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Ed
         }
     }
     Some(Evidence::GuardedGone.edge(own, own))
+}
+
+/// Whether an Ingress, or a route of another API group, leads to a backend of the removed routes.
+fn is_served_by_other_kind(graph: &Graph<'_>, own_group: &str, removed: &[&Value]) -> bool {
+    let backends: BTreeSet<&str> = removed.iter().flat_map(|route| services(route)).collect();
+    for name in &backends {
+        graph.request(|lists| required_lists::mentions(lists, name));
+    }
+    graph.nodes.iter().any(|node| {
+        node.id.group != own_group
+            && (node.id.kind == "Ingress" || node.id.kind.ends_with("Route"))
+            && node.after.is_some_and(|object| has_text(object, &|text| backends.contains(text)))
+    })
 }
 
 fn routes(object: &Value) -> &[Value] {
