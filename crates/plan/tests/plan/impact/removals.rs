@@ -95,3 +95,18 @@ fn nobody_misses_a_role_without_rules() {
     }
     table.end();
 }
+
+#[test]
+fn a_release_may_drop_a_role_of_its_own() {
+    let mut table = Table::default();
+    let binding = "rbac.authorization.k8s.io/RoleBinding/shop/web";
+    let unbound = Trial::shop().tree().delete(binding);
+    let role = unbound.edits[0].before["roleRef"]["name"].as_str().unwrap().to_owned();
+    let image = "/spec/template/spec/containers/0/image";
+    let updated =
+        unbound.update("apps/Deployment/shop/web", image, json!("registry.example/shop/web:9"));
+    table.row("the role stays", &updated, "O~", ".");
+    let dropped = updated.delete(&format!("rbac.authorization.k8s.io/Role/shop/{role}"));
+    table.says(&dropped, "R~", "Deployment web is updated with it");
+    table.end();
+}

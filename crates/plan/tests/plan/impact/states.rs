@@ -76,3 +76,26 @@ fn checking_the_tokens_of_callers_is_no_takeover() {
         assert_eq!(flags.contains(&Flag::Escalation), escalates, "{role}");
     }
 }
+
+#[test]
+fn a_chart_that_leaves_git_under_its_name_is_not_uninstalled() {
+    let spec = json!({"chart": {"spec": {"chart": "charts/mail"}}});
+    let release = custom("helm.toolkit.fluxcd.io/v2", "HelmRelease", spec);
+    assert!(!is_outage(&release, "/spec/chart/spec/chart", json!("mail")));
+    assert!(is_outage(&release, "/spec/chart/spec/chart", json!("post")));
+}
+
+#[test]
+fn an_operator_may_manage_one_more_definition_of_its_own_group() {
+    let rule = |verb: &str, names: &[&str]| {
+        json!({"apiGroups": ["apiextensions.k8s.io"], "resources": ["customresourcedefinitions"],
+            "verbs": [verb], "resourceNames": names})
+    };
+    let rules = json!({"rules": [rule("create", &[]), rule("update", &["a.shop.example"])]});
+    let operator = folder([object("rbac.authorization.k8s.io/v1", "ClusterRole", "", rules)]);
+    let role = "rbac.authorization.k8s.io/ClusterRole//x";
+    for (name, escalates) in [("b.shop.example", false), ("b.other.example", true)] {
+        let outcome = operator.clone().update(role, "/rules/1", rule("update", &[name])).run();
+        assert_eq!(outcome.of(role).flags.contains(&Flag::Escalation), escalates, "{name}");
+    }
+}

@@ -288,7 +288,7 @@ pub(super) fn may_be_created(graph: &Graph<'_>, user: &ResourceId, name: &Resour
         has_unknown_objects
             && node.id != user
             && node.after.is_some_and(|object| {
-                name.name.contains(&node.id.name)
+                is_named_after(name, node.id)
                     || object
                         .get("spec")
                         .is_some_and(|spec| has_text(spec, &|text| text == name.name))
@@ -302,6 +302,12 @@ pub(super) fn may_be_created(graph: &Graph<'_>, user: &ResourceId, name: &Resour
                 && may_deploy(application, name)
                 && is_unbuilt(graph, application.id)
         })
+}
+
+/// Operators derive the names of the Secrets, Services and claims that they offer. A ConfigMap with a
+/// derived name is for their own pods.
+fn is_named_after(name: &ResourceId, creator: &ResourceId) -> bool {
+    name.name == creator.name || (name.kind != "ConfigMap" && name.name.contains(&creator.name))
 }
 
 fn is_unbuilt(graph: &Graph<'_>, application: &ResourceId) -> bool {

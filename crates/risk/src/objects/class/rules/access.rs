@@ -165,12 +165,11 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
     // The deletion of an account says what that does. But if the binding stays, the edit of the binding
     // is the evidence that lowers that deletion, and so has to keep its own class.
     let is_deleted = context.verb == ChangeKind::Delete;
-    let mut lost = lost.filter(|subject| !(is_deleted && grants::is_deleted(context, subject)));
-    if let Some(subject) = lost.find(|subject| !is_held(context.before(), subject, Side::After)) {
-        let says =
-            format!("{} loses the role {}", describe_subject(subject), role(context.before()));
-        out.add(OUTAGE, POSSIBLE, SUBJECT_REMOVED_RULE, says);
-    }
+    let lost: Vec<&String> = lost
+        .filter(|subject| !(is_deleted && grants::is_deleted(context, subject)))
+        .filter(|subject| !is_held(context.before(), subject, Side::After))
+        .collect();
+    classify_lost_subjects(context, &lost, out);
     let added = new.iter().filter(|subject| is_rebound || !old.contains(*subject));
     let added: Vec<&String> =
         added.filter(|subject| !is_held(context.after(), subject, Side::Before)).collect();
@@ -192,6 +191,25 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
             rule,
             format!("opens the role to all of {}", describe_subject(subject)),
         );
+    }
+}
+
+/// Like a role that narrows, one that is deleted as all its holders get new images is a part of their
+/// release.
+fn classify_lost_subjects(context: &RuleContext<'_>, lost: &[&String], out: &mut Findings) {
+    let Some(subject) = lost.first() else { return };
+    let name = quote::name(text(context.before(), "/roleRef/name"));
+    let says = format!("{} loses the role {name}", describe_subject(subject));
+    let is_role_deleted = bound_role(&context.case.id, context.before())
+        .and_then(|role| context.change_for(&role))
+        .is_some_and(|role| role.after.is_null());
+    let workloads: Option<Vec<_>> =
+        lost.iter().map(|subject| context.plan().updated_workload(subject)).collect();
+    if is_role_deleted && let Some(workload) = workloads.unwrap_or_default().first() {
+        let says = format!("{says}; {} is updated with it", quote::object(workload));
+        out.add(DISRUPTIVE, POSSIBLE, SUBJECT_REMOVED_RULE, says);
+    } else {
+        out.add(OUTAGE, POSSIBLE, SUBJECT_REMOVED_RULE, says);
     }
 }
 

@@ -6,7 +6,7 @@ use crate::objects::assessment::SUBJECT_REMOVED_RULE;
 use crate::objects::class::aliases::{ADDITIVE, DISRUPTIVE, MUTATING, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{Evidence, edge_types};
-use crate::objects::object_fields::id;
+use crate::objects::object_fields::{id, text};
 use crate::rules::quote;
 use crate::rules::references::type_name;
 
@@ -19,6 +19,19 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if is_in_new_namespace(context) {
         lower(context, Evidence::NewNamespace, "", out);
     }
+    let rule = "flux.chart-switched";
+    if keeps_chart_name(context) && !context.case.rules.is_own(rule) {
+        out.lower(&[rule], DISRUPTIVE, "takes a chart of the same name from another place");
+    }
+}
+
+/// A HelmRelease names a chart in Git by its directory, which Helm's convention names after the chart.
+fn keeps_chart_name(context: &RuleContext<'_>) -> bool {
+    let [old, new] =
+        [context.before(), context.after()].map(|side| text(side, "/spec/chart/spec/chart"));
+    let ends_with =
+        |path: &str, name: &str| path.rsplit_once('/').is_some_and(|(_, last)| last == name);
+    ends_with(old, new) || ends_with(new, old)
 }
 
 fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut Findings) {

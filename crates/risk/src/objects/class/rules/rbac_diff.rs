@@ -8,6 +8,8 @@ use crate::rules::quote;
 /// A rule that expands to more permissions than this is assumed to allow escalation.
 const MAX_TUPLES: usize = 20_000;
 
+const DEFINITIONS: (&str, &str) = ("apiextensions.k8s.io", "customresourcedefinitions");
+
 /// Summarizes the permissions that one set of rules adds to another, each as `list secrets`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::objects::class) struct AddedPermissions {
@@ -142,7 +144,25 @@ fn gains_takeover(
         _ => &[],
     };
     let is_held = |verb: &&str| before.iter().any(|old| allows(old, group, resource, verb, name));
-    escalates(group, resource, verb) && !equivalent_verbs.iter().any(is_held)
+    let is_own_definition = (group, resource) == DEFINITIONS
+        && name.is_some_and(|name| manages_group_of(before, verb, name));
+    escalates(group, resource, verb) && !equivalent_verbs.iter().any(is_held) && !is_own_definition
+}
+
+/// Whether the rules are those of an operator that creates its definitions, and can already do this to
+/// another one of the same API group.
+fn manages_group_of(rules: &[Value], verb: &str, definition: &str) -> bool {
+    let (group, resource) = DEFINITIONS;
+    let is_allowed = |verb: &str, name: Option<&str>| {
+        rules.iter().any(|rule| allows(rule, group, resource, verb, name))
+    };
+    let Some((_, api_group)) = definition.split_once('.') else { return false };
+    let names = rules.iter().flat_map(|rule| strings(rule, "/resourceNames"));
+    let mut siblings =
+        names.filter(|name| name.split_once('.').is_some_and(|(_, own)| own == api_group));
+    is_known_name(definition)
+        && is_allowed("create", None)
+        && siblings.any(|name| is_allowed(verb, Some(name)))
 }
 
 fn allows(rule: &Value, group: &str, resource: &str, verb: &str, name: Option<&str>) -> bool {
