@@ -13,7 +13,8 @@ fn directory(objects: impl IntoIterator<Item = Value>) -> Trial {
     objects.into_iter().fold(Trial::empty().tree(), Trial::with)
 }
 
-fn deployment(app: &str, pod: Value) -> Value {
+fn deployment(app: &str, mut pod: Value) -> Value {
+    pod["containers"] = json!([{"name": "main"}]);
     let template = json!({"metadata": {"labels": {"app": app}}, "spec": pod});
     let rest = json!({"metadata": {"name": app}, "spec": {"template": template}});
     object("apps/v1", "Deployment", "shop", rest)

@@ -99,3 +99,18 @@ fn an_operator_may_manage_one_more_definition_of_its_own_group() {
         assert_eq!(outcome.of(role).flags.contains(&Flag::Escalation), escalates, "{name}");
     }
 }
+
+#[test]
+fn a_check_of_custom_resources_alone_is_no_outage() {
+    let version = "admissionregistration.k8s.io/v1";
+    for (group, interrupts) in [("shop.example", false), ("networking.k8s.io", true), ("*", true)] {
+        let rules = json!([{"apiGroups": [group]}]);
+        let hooks = json!({"webhooks": [{"name": "a", "failurePolicy": "Ignore", "rules": rules}]});
+        let hook = object(version, "ValidatingWebhookConfiguration", "", hooks);
+        assert_eq!(
+            is_outage(&hook, "/webhooks/0/failurePolicy", json!("Fail")),
+            interrupts,
+            "{group}"
+        );
+    }
+}

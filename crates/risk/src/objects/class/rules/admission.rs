@@ -104,8 +104,7 @@ fn check_fail_closed(
         }
         Known::Yes => {}
     }
-    // An operator that checks only custom resources cannot keep its own pods from starting.
-    if expand_rules(hook).iter().all(|[group, ..]| group.contains('.') && !is_builtin(group)) {
+    if spares_workloads(list(hook, "/rules")) {
         let says =
             "the custom resources that it matches cannot be written while its webhook is down";
         out.add(DISRUPTIVE, POSSIBLE, "webhook.closed", says);
@@ -113,6 +112,16 @@ fn check_fail_closed(
         let says = "all writes that it matches fail while its webhook is down, even those that would repair it";
         out.add(OUTAGE, POSSIBLE, "webhook.closed", says);
     }
+}
+
+/// Whether some rules match only custom resources and their definitions, so that pods start and can be
+/// repaired whatever is refused.
+fn spares_workloads(rules: &[Value]) -> bool {
+    let mut groups = rules.iter().flat_map(|rule| strings(rule, "/apiGroups")).peekable();
+    groups.peek().is_some()
+        && groups.all(|group| {
+            group == "apiextensions.k8s.io" || (group.contains('.') && !is_builtin(group))
+        })
 }
 
 /// Whether the API server calls a webhook as it did. A chart that makes its own certificate renders
@@ -163,7 +172,9 @@ fn check_policy(context: &RuleContext<'_>, out: &mut Findings) {
     }
     let bound = context.incoming(edge_types::BINDS).any(|edge| edge.after);
     if bound && text(context.after(), "/spec/failurePolicy") != "Ignore" {
-        out.add(OUTAGE, POSSIBLE, "admission.stricter", "writes that it matches may be refused");
+        let matched = list(context.after(), "/spec/matchConstraints/resourceRules");
+        let class = if spares_workloads(matched) { DISRUPTIVE } else { OUTAGE };
+        out.add(class, POSSIBLE, "admission.stricter", "writes that it matches may be refused");
     }
     let rules = |object| -> BTreeSet<String> {
         ["/spec/validations", "/spec/mutations", "/spec/matchConstraints/resourceRules"]

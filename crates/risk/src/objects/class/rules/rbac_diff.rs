@@ -144,7 +144,7 @@ fn gains_takeover(
         _ => &[],
     };
     let is_held = |verb: &&str| before.iter().any(|old| allows(old, group, resource, verb, name));
-    let is_own_definition = (group, resource) == DEFINITIONS
+    let is_own_definition = (group, resource.trim_end_matches("/status")) == DEFINITIONS
         && name.is_some_and(|name| manages_group_of(before, verb, name));
     escalates(group, resource, verb) && !equivalent_verbs.iter().any(is_held) && !is_own_definition
 }
