@@ -24,7 +24,7 @@ deny contains object.union({"id": "host"}, denial) if {
 same_host_access contains id if some id in input.effect.impact.sameHostAccess
 
 host_says := {
-	false: "gives pods access to the node that they run on, so a compromised pod can take over the node",
+	false: "gives pods access to the node that they run on; check what a compromised pod could do there",
 	true: "runs another image repository, command or container in pods that can already take over their node; check that you trust the new code",
 }
 
