@@ -13,7 +13,8 @@ fn directory(objects: impl IntoIterator<Item = Value>) -> Trial {
     objects.into_iter().fold(Trial::empty().tree(), Trial::with)
 }
 
-fn deployment(app: &str, pod: Value) -> Value {
+fn deployment(app: &str, mut pod: Value) -> Value {
+    pod["containers"] = json!([{"name": "main"}]);
     let template = json!({"metadata": {"labels": {"app": app}}, "spec": pod});
     let rest = json!({"metadata": {"name": app}, "spec": {"template": template}});
     object("apps/v1", "Deployment", "shop", rest)
@@ -104,5 +105,20 @@ fn nobody_misses_a_role_without_rules() {
         let deleted = both.delete("rbac.authorization.k8s.io/RoleBinding/shop/x").delete(role);
         table.row("the binding", &deleted, class, ".");
     }
+    table.end();
+}
+
+#[test]
+fn a_release_may_drop_a_role_of_its_own() {
+    let mut table = Table::default();
+    let binding = "rbac.authorization.k8s.io/RoleBinding/shop/web";
+    let unbound = Trial::shop().tree().delete(binding);
+    let role = unbound.edits[0].before["roleRef"]["name"].as_str().unwrap().to_owned();
+    let image = "/spec/template/spec/containers/0/image";
+    let updated =
+        unbound.update("apps/Deployment/shop/web", image, json!("registry.example/shop/web:9"));
+    table.row("the role stays", &updated, "O~", ".");
+    let dropped = updated.delete(&format!("rbac.authorization.k8s.io/Role/shop/{role}"));
+    table.says(&dropped, "R~", "Deployment web is updated with it");
     table.end();
 }
