@@ -129,6 +129,27 @@ fn office_with_approved_branch() -> Office {
 }
 
 #[test]
+fn a_merge_commit_that_looks_like_a_fast_forward_is_approved() {
+    let office = office_with_approved_branch();
+    office
+        .ok(&format!("{DIRECT}{DISGUISE}echo more > README.md; direct; merge_like_a_fast_forward"));
+    assert_eq!(office.kinds(""), "outside approved outside");
+    office.says("cs audit --since merged^", 0, "1 approved");
+}
+
+#[test]
+fn a_fast_forward_hides_no_push_and_its_revert() {
+    let office = Office::new("", &[], "");
+    office.ok(&format!(
+        "sed -i s/one/two/ manifests/a.yaml; cs plan; save; plan=$(new_plan)
+        {DIRECT}bump manifests 2; direct; bump manifests 1; direct
+        git switch -q one; git merge -q -m Update main; forge bob approval $plan now '1 hour'; save
+        git switch -q main; git merge -q --ff-only one; git push -q origin main"
+    ));
+    assert_eq!(office.kinds(""), "uncovered uncovered approved");
+}
+
+#[test]
 fn a_push_and_its_revert_do_not_hide_before_a_merge_commit() {
     let office = office_with_approved_branch();
     office.ok(&format!(

@@ -19,14 +19,30 @@ pub(super) struct AuditedBranch {
     pub(super) bypassed: Vec<String>,
 }
 
+impl AuditedBranch {
+    /// Whether the branch has pointed at a commit.
+    pub(super) fn has_step(&self, commit: &ObjectId) -> bool {
+        self.history.steps.iter().any(|step| step.id == *commit)
+    }
+
+    /// The guessed fast-forward that leaves a commit out of the line.
+    pub(super) fn guess_skipping(&self, commit: &ObjectId) -> Option<String> {
+        let mut steps = self.commits.iter().filter_map(|commits| commits.split_last());
+        let (merge, _) =
+            steps.find(|(_, brought)| brought.iter().any(|other| other.commit.id == *commit))?;
+        self.guessed.get(merge.commit.id.as_str()).cloned()
+    }
+}
+
 pub(super) fn read_branch(
     tree: &WorkTree,
     tip: &ObjectId,
+    wrong_guesses: &HashSet<String>,
     now: Instant,
 ) -> Result<AuditedBranch, RequestError> {
     let repository = tree.repository();
     let all = repository.commits(tip)?;
-    let Line { commits: line, guessed, bypassed } = find_line(tree, &all, tip)?;
+    let Line { commits: line, guessed, bypassed } = find_line(tree, &all, tip, wrong_guesses)?;
     let line = Vec::from_iter(&line);
     let mut seen: HashSet<&ObjectId> = HashSet::new();
     let mut brought: Vec<Vec<&Commit>> = Vec::new();

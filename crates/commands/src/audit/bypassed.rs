@@ -1,6 +1,8 @@
 //! Finds a merge commit that takes the branch back, because its first parent is an old commit. The line
 //! then leaves out the merges since, and only their entries show that the branch had them.
 
+use std::collections::HashSet;
+
 use countersign_change::request::PushRecords;
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
@@ -41,7 +43,7 @@ impl Auditor<'_> {
         tip: &ObjectId,
         session: &mut Session<'_>,
     ) -> Result<bool, WorkflowError> {
-        let side = read_branch(self.tree, tip, session.now())?;
+        let side = read_branch(self.tree, tip, &HashSet::new(), session.now())?;
         let steps = &side.history.steps;
         let common = std::iter::zip(steps, &self.history.steps);
         let fork = common.take_while(|(theirs, ours)| theirs.id == ours.id).enumerate().last();

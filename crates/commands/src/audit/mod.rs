@@ -11,6 +11,7 @@ mod plans;
 mod receipts;
 mod row;
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use countersign_change::request::{RequestError, WorkTree, protected_tip};
@@ -20,6 +21,7 @@ use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 
 use self::auditor::Auditor;
+use self::authors::{AuditedBranch, read_branch};
 use self::receipts::Receipts;
 use crate::Session;
 use crate::history::{self, Step};
@@ -66,6 +68,23 @@ pub struct Audit {
     pub has_unread_ledger: bool,
 }
 
+impl AuditRequest {
+    /// Those of its commits that exist. [`find_limit`] reports the others.
+    fn named_commits(&self, tree: &WorkTree) -> Vec<ObjectId> {
+        let bounds = self.since.iter().chain(&self.until).filter_map(|bound| match bound {
+            Bound::Commit(name) => Some(name),
+            Bound::Time(_) => None,
+        });
+        bounds.chain(&self.rules_since).filter_map(|name| resolve(tree, name).ok()).collect()
+    }
+}
+
+impl Audit {
+    fn uncovered_commits(&self) -> impl Iterator<Item = &String> {
+        self.rows.iter().filter(|row| row.kind == Kind::Uncovered).map(|row| &row.commit)
+    }
+}
+
 /// A bound, and its place in the branch if it is a commit.
 #[derive(Clone, Copy)]
 struct Limit {
@@ -103,11 +122,64 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
         })?,
     };
     session.progress("reading the history");
-    let fetched = history::fetch_if_used(&tree, &tip);
-    let branch = authors::read_branch(&tree, &tip, session.now())?;
+    let mut not_fetched = Vec::new();
+    if history::fetch_if_used(&tree, &tip).is_err() {
+        let text = "origin cannot be reached, so the plans and signatures of pull requests are known only as far as this clone has them";
+        not_fetched.push(text.to_owned());
+    }
+    if countersign_change::request::fetch_records(tree.repository()).is_err() {
+        let text = "origin cannot be reached, so who pushed the edits of pull requests is known only as far as this clone has it";
+        not_fetched.push(text.to_owned());
+    }
+    let mut audit = audit_likeliest_line(args, &tree, &tip, session)?;
+    audit.not_checked.splice(0..0, not_fetched);
+    Ok(audit)
+}
+
+/// Guesses at fast-forwards, and takes back the guesses that turn out wrong. The verifier begins with the
+/// first parents instead, but after a real fast-forward those would leave out a push and its revert.
+fn audit_likeliest_line(
+    args: &AuditRequest,
+    tree: &WorkTree,
+    tip: &ObjectId,
+    session: &mut Session<'_>,
+) -> Result<Audit, WorkflowError> {
+    let mut wrong_guesses = HashSet::new();
+    let mut branch = read_branch(tree, tip, &wrong_guesses, session.now())?;
+    // Whoever names a commit says that the branch has pointed at it.
+    let named = args.named_commits(tree);
+    while let Some(guess) = named.iter().find_map(|commit| branch.guess_skipping(commit)) {
+        wrong_guesses.insert(guess);
+        branch = read_branch(tree, tip, &wrong_guesses, session.now())?;
+    }
+    let audit = audit_line(args, tree, tip, &branch, session)?;
+
+    // A real fast-forward is covered by the plans of its pull request.
+    let (refuted, others): (HashSet<String>, HashSet<String>) =
+        audit.uncovered_commits().cloned().partition(|commit| branch.guessed.contains(commit));
+    if refuted.is_empty() {
+        return Ok(audit);
+    }
+    wrong_guesses.extend(refuted);
+    let branch = read_branch(tree, tip, &wrong_guesses, session.now())?;
+    if !named.iter().all(|commit| branch.has_step(commit)) {
+        return Ok(audit);
+    }
+    let second = audit_line(args, tree, tip, &branch, session)?;
+    let explains_more = second.uncovered_commits().all(|commit| others.contains(commit));
+    Ok(if explains_more { second } else { audit })
+}
+
+fn audit_line(
+    args: &AuditRequest,
+    tree: &WorkTree,
+    tip: &ObjectId,
+    branch: &AuditedBranch,
+    session: &mut Session<'_>,
+) -> Result<Audit, WorkflowError> {
     let steps = &branch.history.steps;
     let limit = |bound: &Option<Bound>| {
-        bound.as_ref().map(|bound| find_limit(bound, &tree, steps)).transpose()
+        bound.as_ref().map(|bound| find_limit(bound, tree, steps)).transpose()
     };
     let (since, until) = (limit(&args.since)?, limit(&args.until)?);
     if since.zip(until).is_some_and(|(since, until)| {
@@ -118,20 +190,12 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     let rules_since =
         limit(&args.rules_since.clone().map(Bound::Commit))?.and_then(|limit| limit.step);
     session.progress("reading the ledger");
-    let (receipts, mut not_checked) = Receipts::read(&tree, steps, session)?;
+    let (receipts, mut not_checked) = Receipts::read(tree, steps, session)?;
     let has_unread_ledger = !not_checked.is_empty();
-    let mut auditor = Auditor::new(&tree, &branch, receipts, args.rebuild);
-    if fetched.is_err() {
-        let text = "origin cannot be reached, so the plans and signatures of pull requests are known only as far as this clone has them";
-        not_checked.push(text.to_owned());
-    }
-    if countersign_change::request::fetch_records(tree.repository()).is_err() {
-        let text = "origin cannot be reached, so who pushed the edits of pull requests is known only as far as this clone has it";
-        not_checked.push(text.to_owned());
-    }
+    let mut auditor = Auditor::new(tree, branch, receipts, args.rebuild);
     auditor.push_records = countersign_change::request::PushRecords::load(tree.repository())?;
     (auditor.period, auditor.rules_since) = ((since, until), rules_since);
-    let start = crate::rules::starting_rules::find(&tree, &tip, session);
+    let start = crate::rules::starting_rules::find(tree, tip, session);
     auditor.start = start.and_then(|start| steps.iter().position(|step| step.id == start));
     branch.history.walk(0, &mut auditor, session)?;
     auditor.add_bypassed(session)?;
@@ -169,7 +233,7 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
         not_checked.push(format!("{earlier} or more uncovered changes are dated before the period; dates of commits are only claims, and --since COMMIT does not rely on them"));
     }
     not_checked.push("live targets, and whether the branch was rewritten; --since COMMIT shows a rewrite, with the last commit of an earlier audit".to_owned());
-    Ok(Audit { tip, rows, not_checked, has_unread_ledger })
+    Ok(Audit { tip: tip.clone(), rows, not_checked, has_unread_ledger })
 }
 
 fn resolve(tree: &WorkTree, name: &str) -> Result<ObjectId, WorkflowError> {

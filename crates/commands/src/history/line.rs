@@ -21,11 +21,12 @@ pub(crate) struct Line {
     pub(crate) bypassed: Vec<String>,
 }
 
-/// The line among `all` that ends with `tip`.
+/// The line among `all` that ends with `tip`. It takes none of the `wrong_guesses` for a fast-forward.
 pub(crate) fn find_line(
     tree: &WorkTree,
     all: &HashMap<ObjectId, Commit>,
     tip: &ObjectId,
+    wrong_guesses: &HashSet<String>,
 ) -> Result<Line, RequestError> {
     let graph: Graph<'_> = all
         .iter()
@@ -36,7 +37,8 @@ pub(crate) fn find_line(
     let entries = recorded.all().iter().map(|merge| (&merge.entry, merge.envelope.as_slice()));
     let entries = Vec::from_iter(entries);
     let mut reader = Reader { tree, all, plan_files: None };
-    let found = line::find_line(&graph, tip.as_str(), &entries, true, &mut reader);
+    let may_guess = |id: &str| !wrong_guesses.contains(id);
+    let found = line::find_line(&graph, tip.as_str(), &entries, &may_guess, &mut reader);
     let on_line = found.commits.iter().copied().collect();
     let bypassed = line::find_bypassed(&graph, &on_line, &entries, &mut reader);
     Ok(Line {
@@ -57,7 +59,7 @@ pub(crate) fn line_after(
         return Ok(Vec::new());
     }
     let mut all = tree.repository().commits(tip)?;
-    let mut line = find_line(tree, &all, tip)?.commits;
+    let mut line = find_line(tree, &all, tip, &HashSet::new())?.commits;
     let Some(base) = base else { return Ok(line) };
     if let Some(position) = line.iter().position(|commit| commit.id == *base) {
         return Ok(line.split_off(position + 1));

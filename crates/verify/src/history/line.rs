@@ -49,12 +49,13 @@ struct Detour<'g> {
     taken_parent: &'g str,
 }
 
-/// The line that ends with `tip`. `claimed` is oldest first.
+/// The line that ends with `tip`. `claimed` is oldest first. `may_guess` says whether a merge commit may
+/// be taken for a fast-forward.
 pub fn find_line<'g>(
     graph: &Graph<'g>,
     tip: &'g str,
     claimed: &[ClaimedEntry<'_>],
-    may_guess: bool,
+    may_guess: &dyn Fn(&str) -> bool,
     reader: &mut dyn CommitReader,
 ) -> Line<'g> {
     let mut entries: BTreeMap<usize, &MergeEntry> =
@@ -133,7 +134,7 @@ fn follow<'g>(
     graph: &Graph<'g>,
     tip: &'g str,
     entries: &BTreeMap<usize, &MergeEntry>,
-    may_guess: bool,
+    may_guess: &dyn Fn(&str) -> bool,
     reader: &mut dyn CommitReader,
 ) -> (Line<'g>, Vec<Detour<'g>>) {
     // The oldest entry decides, so that a key which is stolen later cannot lead around the past.
@@ -170,7 +171,7 @@ fn follow<'g>(
             {
                 detours.push(Detour { entry: leader, first_parent, taken_parent });
             }
-        } else if may_guess
+        } else if may_guess(commit)
             && let [first, second] = *parents.as_slice()
             && let Some(skipped) = own_commits(graph, &ranks, first, second)
             && skipped.iter().all(|commit| !oldest.contains_key(commit))

@@ -129,28 +129,36 @@ impl Verifier<'_> {
         let tip = self.repository.commit(tip)?;
         let mut best: Option<(Report, Vec<String>)> = None;
         // A guess about a fast-forward may be wrong, so it is made only if the branch fails without.
-        for may_guess in [false, true] {
-            if let Some((commits, bypassed)) = self.read_line(&tip, pull_request, may_guess)? {
+        let mut wrong_guesses = None;
+        loop {
+            let mut refuted = Vec::new();
+            let line = self.read_line(&tip, pull_request, wrong_guesses.as_ref())?;
+            if let Some((commits, bypassed)) = line {
                 let report = Report::new(self.pinned.id.clone(), tip.id.clone());
                 let report = Judge::judge_all(self, &commits, report)?;
+                refuted = commits.guesses_refuted_by(&report);
                 if best.as_ref().is_none_or(|(other, _)| report.faults() < other.faults()) {
                     best = Some((report, bypassed));
                 }
             }
-            if self.commits_per_merge == 1 || best.as_ref().is_some_and(|(best, _)| best.passed) {
+            let has_passed = best.as_ref().is_some_and(|(best, _)| best.passed);
+            let is_last_line = wrong_guesses.is_some() && refuted.is_empty();
+            if has_passed || is_last_line || self.commits_per_merge == 1 {
                 break;
             }
+            wrong_guesses.get_or_insert_default().extend(refuted);
         }
         best.ok_or_else(|| HistoryError::NotOnBranch(self.pinned.id.clone()))
     }
 
     /// The commits after the pinned one, each with the time at which it is judged, and the merges that they
-    /// leave out. `None` if the line misses the pinned commit, or if there is nothing to guess.
+    /// leave out. `None` if the line misses the pinned commit, or if there is nothing to guess. Without a
+    /// set of `wrong_guesses`, it makes no guess at all.
     fn read_line(
         &mut self,
         tip: &Commit,
         pull_request: Option<&str>,
-        may_guess: bool,
+        wrong_guesses: Option<&HashSet<String>>,
     ) -> Result<Option<(Commits, Vec<String>)>, GitError> {
         let Self { repository, pinned, fetched, range, .. } = self;
         let all = repository.ancestry(tip)?;
@@ -167,9 +175,10 @@ impl Verifier<'_> {
         let entries = Vec::from_iter(entries);
 
         let mut reader = Reader { repository, by_id: &by_id, prefix: range.prefix };
-        let line = find_line(&graph, &tip.id, &entries, may_guess, &mut reader);
+        let may_guess = |id: &str| wrong_guesses.is_some_and(|wrong| !wrong.contains(id));
+        let line = find_line(&graph, &tip.id, &entries, &may_guess, &mut reader);
         let mut ids = line.commits.iter().copied();
-        if (may_guess && line.guessed.is_empty()) || !ids.any(|id| id == pinned.id) {
+        if (wrong_guesses.is_some() && line.guessed.is_empty()) || !ids.any(|id| id == pinned.id) {
             return Ok(None);
         }
         let known = trusted.iter().map(|commit| commit.id.as_str());

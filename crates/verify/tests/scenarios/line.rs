@@ -118,6 +118,25 @@ scenarios! {
         vec![]
     }
 
+    fn a_wrong_guess_does_not_spoil_a_fast_forward(history) {
+        let (main, change) = open_pull_request(history, 1);
+        catch_up(history, main);
+        history.approve(&change, OPERATORS);
+        let fork = history.commit();
+        let edit = history.replace(STAGING, "1Gi", "2Gi");
+        let head = history.merge(&["staging"], &[edit], DEVELOPER);
+        // A plan from before the merge commit is signed after it, as in a fast-forward.
+        history.write("plans/x/plan.json", "{}");
+        let proposal = history.commit_on(&[fork]);
+        for (path, file) in history.commits[head].files.clone() {
+            history.put(&path, file);
+        }
+        history.commit_on(&[proposal, head]);
+        history.write("plans/x/approvals/a.json", "{}");
+        history.commit();
+        vec![]
+    }
+
     fn a_fast_forward_does_not_let_earlier_merges_expire(history) {
         let (main, change) = open_pull_request(history, 2);
         history.wait(48 * HOUR);

@@ -5,6 +5,7 @@ mod clues;
 mod proofs;
 
 use std::collections::{BTreeMap, HashSet};
+use std::iter::repeat_n;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
@@ -36,6 +37,14 @@ pub(super) struct Commits {
 impl Commits {
     fn before(&self, at: usize) -> &Commit {
         at.checked_sub(1).and_then(|previous| self.all.get(previous)).unwrap_or(&self.pinned)
+    }
+
+    /// The guessed commits that fail in a report, or before which it has stopped.
+    pub(super) fn guesses_refuted_by(&self, report: &Report) -> Vec<String> {
+        let merges = report.merges.iter();
+        let passes = merges.flat_map(|merge| repeat_n(merge.unsigned.is_empty(), merge.commits));
+        let failed = self.all.iter().zip(passes.chain([false])).filter(|(_, passes)| !passes);
+        failed.filter_map(|(commit, _)| self.guessed.get(&commit.id)).cloned().collect()
     }
 
     /// The positions of the guessed ones among some commits.
