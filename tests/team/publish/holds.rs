@@ -172,3 +172,25 @@ fn a_lasting_failure_is_reported_until_the_command_succeeds() {
     assert!(publisher.wait().unwrap().success());
     assert_eq!(told().matches("\"failed\"").count(), 1);
 }
+
+#[test]
+fn a_fast_forward_does_not_lead_around_a_hold() {
+    let world = World::new();
+    world.open("request", "main", || world.set("a", "1"));
+    world.approve("request");
+    world.git("switch --quiet main");
+    let pushed = world.push_value("b", "1");
+    world.holds("manifests/b.yaml");
+
+    world.git("switch --quiet request");
+    world.git("merge --quiet --message Update main");
+    world.git("switch --quiet main");
+    world.git("merge --quiet --ff-only request");
+    world.force_push();
+    // The second round must remember where main was, too.
+    for _ in 0..2 {
+        assert_eq!(world.holds("manifests/b.yaml")["commit"], pushed);
+    }
+    world.revert(&pushed);
+    world.publishes();
+}

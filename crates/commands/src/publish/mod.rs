@@ -171,20 +171,37 @@ impl Publisher<'_> {
         tip: &ObjectId,
         session: &Session<'_>,
     ) -> Result<bool, WorkflowError> {
-        // A merge can move commits off the line of first parents. Those that have taken effect stay steps.
-        let (mut from, mut commits) = (&self.record.position.source, Vec::new());
-        for to in self.record.kept_commits().chain([tip]) {
-            if !self.repositories.is_ancestor(from, to)? {
-                return Ok(false);
-            }
-            let line = crate::history::line_after(&self.repositories.tree, Some(from), to)?;
-            commits.extend(line.into_iter().map(|commit| commit.id));
-            from = to;
+        if !self.repositories.is_ancestor(self.record.last_kept(), tip)? {
+            return Ok(false);
+        }
+        let mut commits = self.line_through([tip], tip)?;
+        // A fast-forward can move commits off the first parents. The publisher need not guess about those
+        // at which it has seen the branch.
+        if self.record.witnessed_commits().any(|commit| !commits.contains(commit)) {
+            commits = self.line_through(self.record.witnessed_commits().chain([tip]), tip)?;
         }
         if self.record.set_waiting(commits, session.now()) {
             self.store.write(&self.record)?;
         }
         Ok(true)
+    }
+
+    /// The commits after the published one that lead through each of the `stops` which `tip` still has.
+    fn line_through<'c>(
+        &'c self,
+        stops: impl IntoIterator<Item = &'c ObjectId>,
+        tip: &ObjectId,
+    ) -> Result<Vec<ObjectId>, WorkflowError> {
+        let mut from = &self.record.position.source;
+        let mut commits = Vec::new();
+        for stop in stops {
+            if stop == tip || self.repositories.is_ancestor(stop, tip)? {
+                let line = crate::history::line_after(&self.repositories.tree, Some(from), stop)?;
+                commits.extend(line.into_iter().map(|commit| commit.id));
+                from = stop;
+            }
+        }
+        Ok(commits)
     }
 
     /// Publishes until nothing more is admitted. An emergency is judged on top of what is published, so

@@ -59,6 +59,9 @@ pub(super) struct Waiting {
     pub(super) accepted_rules: BTreeSet<String>,
     /// Whether it may have taken effect, so that the branch must keep it.
     is_kept: bool,
+    /// Whether a round has seen the branch point at it.
+    #[serde(default)]
+    was_tip: bool,
 }
 
 impl Waiting {
@@ -121,14 +124,16 @@ impl Record {
         }
     }
 
-    /// The waiting commits that the branch must keep, oldest first.
-    pub(super) fn kept_commits(&self) -> impl Iterator<Item = &ObjectId> {
-        self.waiting.iter().filter(|one| one.is_kept).map(|one| &one.commit)
+    /// The waiting commits that have taken effect, or that a round has seen as the tip. Oldest first.
+    pub(super) fn witnessed_commits(&self) -> impl Iterator<Item = &ObjectId> {
+        let witnessed = self.waiting.iter().filter(|waiting| waiting.is_kept || waiting.was_tip);
+        witnessed.map(|waiting| &waiting.commit)
     }
 
     /// The newest commit that the branch must keep.
     pub(super) fn last_kept(&self) -> &ObjectId {
-        self.kept_commits().last().unwrap_or(&self.position.source)
+        let kept = self.waiting.iter().rfind(|waiting| waiting.is_kept);
+        kept.map_or(&self.position.source, |waiting| &waiting.commit)
     }
 
     /// Replaces the waiting commits. One that has left the branch is new when it comes back. Returns
@@ -146,7 +151,11 @@ impl Record {
                 signatures: BTreeSet::new(),
                 accepted_rules: BTreeSet::new(),
                 is_kept: false,
+                was_tip: false,
             }));
+        }
+        if let Some(tip) = self.waiting.last_mut() {
+            tip.was_tip = true;
         }
         true
     }
