@@ -9,7 +9,7 @@ use countersign_core::document::ids::{Digest, Label};
 pub use countersign_verify::approval::ApprovalFile;
 use countersign_verify::approval::Subject;
 use countersign_verify::change::{Change, NAME_SUFFIX};
-use countersign_verify::records::{self, CHANGE_FILE, PLANS};
+use countersign_verify::records::{self, CHANGE_FILE, PLAN_FILE, PLANS, RecordFiles};
 use thiserror::Error;
 
 use crate::files::line_endings::crlf_to_lf;
@@ -42,6 +42,17 @@ pub struct PlanFiles {
     pub bytes: Vec<u8>,
     /// The planner's statement and the approvals.
     pub attestations: Attestations,
+}
+
+impl PlanFiles {
+    /// Takes the files of a plan's directory, and those of the change that lists the plan. A directory
+    /// without a document gives no bytes.
+    pub fn from_files(mut own: RecordFiles, of_change: Option<&RecordFiles>) -> Self {
+        let mut attestations = Attestations::from_files(&own);
+        attestations.add_change(of_change.map(Attestations::from_files).unwrap_or_default());
+        let document = own.remove(PLAN_FILE).or_else(|| own.remove(CHANGE_FILE));
+        Self { bytes: crlf_to_lf(document.unwrap_or_default()), attestations }
+    }
 }
 
 /// All attestations found for a plan.

@@ -67,6 +67,22 @@ fn a_change_is_not_signed_by_a_script_that_names_only_some_of_its_plans() {
 }
 
 #[test]
+fn the_audit_and_the_verifier_take_the_same_change_for_a_plan() {
+    let team = Team::new("", &[]);
+    let start = team.ok("git rev-parse main");
+    team.ok("sed -i s/one/two/ manifests/a.yaml; cs plan --base main; approve bob; mkdir plans/two-change
+        sed s/one-change/two-change/ plans/one-change/change.json > plans/two-change/change.json
+        save; git switch -q main; git merge -q --no-ff -m Merge one; git push -q origin main; cs audit");
+    assert_verified(&team, &start);
+
+    // A copy in another directory could leave a rejection behind.
+    team.ok("git rm -qr plans/two-change; git mv plans/one-change plans/moved-change
+        git commit -q --amend -m Merge; git push -qf origin main");
+    team.says("cs audit", 11, "manifests/a.yaml");
+    assert!(!team.verify(start.trim(), None).passed);
+}
+
+#[test]
 fn a_change_with_a_diff_that_no_plan_shows_is_not_signed() {
     let team = Team::new("", &[]);
     team.ok("sed -i s/one/two/ manifests/a.yaml; cs plan --base main; save");

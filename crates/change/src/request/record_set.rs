@@ -1,13 +1,13 @@
 //! Reads a plan with its change and its decisions from Git, wherever they are stored.
 
 use countersign_manifest::kustomization::is_within;
-use countersign_project::attestations::{Attestations, PlanFiles, parse_change};
+use countersign_project::attestations::{PlanFiles, parse_change};
 use countersign_project::config::Config;
 use countersign_project::files::Scratch;
 use countersign_project::git::{Difference, Entry, EntryKind, ObjectId};
 use countersign_verify::change::NAME_SUFFIX;
 use countersign_verify::records::{
-    CHANGE_FILE, PLAN_FILE, PLANS, RecordFiles, crlf_to_lf, is_record, split_plan_path,
+    CHANGE_FILE, PLAN_FILE, PLANS, RecordFiles, is_record, split_plan_path,
 };
 
 use super::{Records, RequestError, WorkTree};
@@ -110,14 +110,9 @@ impl RecordSet {
     /// [`RequestError`], also if the plan is larger than the project allows.
     pub fn plan_files(&self, name: &str, config: &Config) -> Result<PlanFiles, RequestError> {
         let limit = u64::try_from(config.limits.max_plan_bytes).unwrap_or(u64::MAX);
-        let mut files = self.read_directory(name, limit)?;
-        let bytes = files.remove(PLAN_FILE).or_else(|| files.get(CHANGE_FILE).cloned());
-        let mut attestations = Attestations::from_files(&files);
-        if let Some(change) = self.change_listing(name)? {
-            attestations
-                .add_change(Attestations::from_files(&self.read_directory(&change, limit)?));
-        }
-        Ok(PlanFiles { bytes: crlf_to_lf(bytes.unwrap_or_default()), attestations })
+        let change = self.change_listing(name)?;
+        let of_change = change.map(|change| self.read_directory(&change, limit)).transpose()?;
+        Ok(PlanFiles::from_files(self.read_directory(name, limit)?, of_change.as_ref()))
     }
 
     /// Copies the directories of a plan and of its change, for a command that writes beside them.

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::Digest;
 use countersign_core::instant::Instant;
 use countersign_gate::{Submission, emergency};
-use countersign_project::attestations::Attestations;
+use countersign_project::attestations::{Attestations, PlanFiles};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::auditor::{Auditor, BATCH, BATCH_BYTES, Snapshot};
-use super::plans::{self, Examined, Examiner, Files};
+use super::plans::{self, Examined, Examiner};
 use super::receipts::Entry;
 use super::row::{Kind, Review, Row};
 use crate::Session;
@@ -26,7 +26,7 @@ impl Auditor<'_> {
             session.progress("judging the applies");
             let snapshots = some.iter().filter_map(|plan| self.snapshots.get(plan)).flatten();
             self.tree.repository().preload(
-                snapshots.flat_map(|one| one.listing.values().cloned()).collect(),
+                snapshots.flat_map(|one| one.directory.blobs().cloned()).collect(),
                 BATCH_BYTES,
             );
             let is_exception = |plan: &&Digest| {
@@ -102,18 +102,20 @@ impl Auditor<'_> {
             .first()
             .map(|rules| self.receipts.next_run(plan, &rules.root))
             .unwrap_or_default();
-        let mut folders: Vec<(String, Option<usize>, Files)> = Vec::new();
-        for Snapshot { name, listing, step, .. } in self.snapshots.get(&plan).into_iter().flatten()
+        let mut folders: Vec<(String, Option<usize>, PlanFiles)> = Vec::new();
+        for Snapshot { name, directory, step, .. } in
+            self.snapshots.get(&plan).into_iter().flatten()
         {
-            folders.push((name.clone(), Some(*step), plans::read(self.tree, listing)?));
+            folders.push((name.clone(), Some(*step), directory.plan_files(self.tree)?));
         }
         // The plan of a standing approval has no signatures, and counts only with its merge.
-        let stored =
-            self.stored.get(&plan).map(|one| (one.name.to_string(), None, one.file_bytes()));
-        folders.extend(stored.filter(|(_, _, files)| files.len() > 1));
-        if folders.is_empty() {
-            let follow_up = FollowUps::recorded(self.tree)?.find(plan);
-            folders.extend(follow_up.map(|(name, files)| (name, None, files)));
+        let stored = self.stored.get(&plan).map(|one| (one.name.to_string(), one.file_bytes()));
+        let mut elsewhere = stored.filter(|(_, files)| files.len() > 1);
+        if folders.is_empty() && elsewhere.is_none() {
+            elsewhere = FollowUps::recorded(self.tree)?.find(plan);
+        }
+        if let Some((name, files)) = elsewhere {
+            folders.push((name, None, PlanFiles::from_files(files, None)));
         }
         let mut refused: Option<(Examined, Option<usize>)> = None;
         'search: for (name, step, files) in &folders {
@@ -125,7 +127,13 @@ impl Auditor<'_> {
                     used: &BTreeSet::new(),
                     merged_at: None,
                 };
-                let examined = examiner.examine(name, opened, files, &Submission::Draft, session);
+                let examined = examiner.examine(
+                    name,
+                    opened,
+                    &files.attestations,
+                    &Submission::Draft,
+                    session,
+                );
                 let passes = examined.passes();
                 refused = Some((examined, *step));
                 if passes {
@@ -175,7 +183,7 @@ impl Auditor<'_> {
         let by = found.review_by;
         for snapshot in self.snapshots.get(&plan).into_iter().flatten() {
             let Some(step) = self.history.steps.get(snapshot.step) else { continue };
-            let in_folder = Attestations::from_files(&plans::read(self.tree, &snapshot.listing)?);
+            let in_folder = snapshot.directory.plan_files(self.tree)?.attestations;
             let is_beside = self
                 .rules
                 .versions()

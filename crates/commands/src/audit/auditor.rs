@@ -19,7 +19,7 @@ use countersign_verify::history::find::Search;
 use super::Limit;
 use super::authors::AuditedBranch;
 use super::change::Judged;
-use super::plans::{self, Listing};
+use super::plans::{self, Directory};
 use super::receipts::Receipts;
 use super::row::{Kind, Row};
 use crate::Session;
@@ -32,7 +32,7 @@ pub(super) const BATCH_BYTES: u64 = 256 << 20;
 /// A plan's folder, as a commit left it.
 pub(super) struct Snapshot {
     pub(super) name: String,
-    pub(super) listing: Listing,
+    pub(super) directory: Directory,
     pub(super) step: usize,
     /// The place in [`Auditor::rules`] of the rules that were in force then.
     pub(super) rules: usize,
@@ -54,8 +54,8 @@ pub(super) struct Auditor<'w> {
     pub(super) rules: ApprovedRules,
     /// Who has changed the rules since, without approval; `None` if nobody has.
     pub(super) bypassed_by: Option<BTreeSet<Label>>,
-    pub(super) plans: BTreeMap<String, Listing>,
-    standing: BTreeMap<String, Listing>,
+    pub(super) plans: BTreeMap<String, Directory>,
+    standing: BTreeMap<String, Directory>,
     /// The merged plans that have covered nothing yet, with the paths that they would change.
     pub(super) pending: BTreeMap<String, BTreeSet<String>>,
     pub(super) snapshots: BTreeMap<Digest, Vec<Snapshot>>,
@@ -234,15 +234,15 @@ impl<'w> Auditor<'w> {
         } else if rules_approved == Some(false) {
             self.bypassed_by.get_or_insert_default().extend(rule_editors);
         }
-        for (name, listing) in plans::changed_plans(self.tree, &self.plans, &differences)? {
+        for (name, directory) in plans::changed_plans(self.tree, &self.plans, &differences)? {
             self.pending.remove(&name);
-            if let Some(bytes) = plans::read_document(self.tree, &listing)? {
+            if let Some(bytes) = plans::read_document(self.tree, &directory.own)? {
                 let rules = self.rules.versions().len().saturating_sub(1);
                 let snapshot =
-                    Snapshot { name: name.clone(), listing: listing.clone(), step, rules };
+                    Snapshot { name: name.clone(), directory: directory.clone(), step, rules };
                 self.snapshots.entry(Digest::of(&bytes)).or_default().push(snapshot);
             }
-            self.plans.insert(name, listing);
+            self.plans.insert(name, directory);
         }
         self.pending.extend(waiting);
         for one in covering {
@@ -294,8 +294,8 @@ impl<'w> Auditor<'w> {
 
     fn load_standing(&mut self) -> Result<(), WorkflowError> {
         let mut folders = Vec::new();
-        for (name, listing) in &self.standing {
-            let mut files = plans::read(self.tree, listing)?;
+        for (name, directory) in &self.standing {
+            let mut files = plans::read(self.tree, &directory.own)?;
             let terms = files.remove(TERMS_FILE).unwrap_or_default();
             folders.push(StandingFolder {
                 name: name.clone(),

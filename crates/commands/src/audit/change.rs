@@ -13,6 +13,7 @@ use countersign_gate::request::{Occasion, PathState, judge};
 use countersign_gate::standing::TERMS_FILE;
 use countersign_manifest::document::basis::Basis;
 use countersign_manifest::document::effect::SourceScope;
+use countersign_project::attestations::PlanFiles;
 use countersign_project::git::{AuthoredCommit, Difference};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -293,8 +294,8 @@ impl Auditor<'_> {
             used: &self.used,
             merged_at: Some(merge.seen_at.map_or(last.date, |time| time.max(last.time))),
         };
-        for (name, listing) in &folders {
-            let files = plans::read(self.tree, listing)?;
+        for (name, directory) in &folders {
+            let files = directory.plan_files(self.tree)?;
             let Some(plan) = plans::open(&files) else { continue };
             let paths = request.paths_of_plan(plan.bytes(), &rules.config);
             let (document, is_module) =
@@ -323,29 +324,21 @@ impl Auditor<'_> {
             } else {
                 Submission::Draft
             };
-            found.push(examiner.examine(name, plan, &files, &submission, session));
+            found.push(examiner.examine(name, plan, &files.attestations, &submission, session));
         }
         for (digest, merge) in self.receipts.standing.get(last.id.as_str()).into_iter().flatten() {
-            let Some((stored, files)) = self.stored.get(digest).map(|one| (one, one.file_bytes()))
-            else {
-                continue;
-            };
-            let Some(plan) =
-                plans::open(&files).filter(|_| !folders.contains_key(stored.name.as_str()))
-            else {
+            let Some(stored) = self.stored.get(digest) else { continue };
+            let name = stored.name.as_str();
+            let files = PlanFiles::from_files(stored.file_bytes(), None);
+            let Some(plan) = plans::open(&files).filter(|_| !folders.contains_key(name)) else {
                 continue;
             };
             let submission = match stored.basis {
                 Basis::Unsigned(_) => Submission::Unsigned(merge.clone()),
                 Basis::Standing(_) | Basis::Emergency(_) => Submission::Standing(merge.clone()),
             };
-            let examined = Examiner { merged_at: None, ..examiner }.examine(
-                stored.name.as_str(),
-                plan,
-                &files,
-                &submission,
-                session,
-            );
+            let examiner = Examiner { merged_at: None, ..examiner };
+            let examined = examiner.examine(name, plan, &files.attestations, &submission, session);
             found.extend(Some(examined).filter(|one| !one.run.is_empty()));
         }
         Ok(found)

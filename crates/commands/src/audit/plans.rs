@@ -8,38 +8,52 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
-use countersign_gate::{OfflineChecks, PastInputs, Submission, approval};
+use countersign_gate::{OfflineChecks, PastInputs, Submission, approval, verify_past};
 use countersign_plan::Plan;
-use countersign_project::attestations::Attestations;
+use countersign_project::attestations::{Attestations, PlanFiles, parse_change};
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_verify::change::Change;
-use countersign_verify::records::{CHANGE_FILE, PLAN_FILE};
+use countersign_verify::records::{CHANGE_FILE, PLAN_FILE, RecordFiles};
 
 use super::receipts::{Entry, Receipts};
 use crate::Session;
 
 const MAX_FOLDER_SIZE: u64 = 2 << 30;
-/// Where the listing of a plan has the approvals of its change. No record has such a path.
-const APPROVALS_OF_CHANGE: &str = "approvals/of-change/";
 
 /// The blobs of a folder, by their paths in it.
 pub(super) type Listing = BTreeMap<String, ObjectId>;
-/// The contents of a folder.
-pub(super) type Files = BTreeMap<String, Vec<u8>>;
 /// Splits a project's path into the name of a folder and the path in it.
 pub(super) type Split = for<'p> fn(&'p str) -> Option<(&'p str, &'p str)>;
 
+/// The folder of a plan, a change or a standing approval.
+#[derive(Clone, Default)]
+pub(super) struct Directory {
+    pub(super) own: Listing,
+    /// For a plan, the folder of the change that lists it.
+    pub(super) of_change: Option<Listing>,
+}
+
+impl Directory {
+    pub(super) fn plan_files(&self, tree: &WorkTree) -> Result<PlanFiles, WorkflowError> {
+        let of_change = self.of_change.as_ref().map(|listing| read(tree, listing)).transpose()?;
+        Ok(PlanFiles::from_files(read(tree, &self.own)?, of_change.as_ref()))
+    }
+
+    pub(super) fn blobs(&self) -> impl Iterator<Item = &ObjectId> {
+        self.own.values().chain(self.of_change.iter().flat_map(Listing::values))
+    }
+}
+
 /// The folders that `differences` touch, as they are afterwards. Receipts are no part of them.
 pub(super) fn changed_folders(
-    before: &BTreeMap<String, Listing>,
+    before: &BTreeMap<String, Directory>,
     differences: &[Difference],
     prefix: &str,
     split: Split,
-) -> BTreeMap<String, Listing> {
-    let mut found: BTreeMap<String, Listing> = BTreeMap::new();
+) -> BTreeMap<String, Directory> {
+    let mut found: BTreeMap<String, Directory> = BTreeMap::new();
     for one in differences.iter().filter(|one| is_plan_record(prefix, &one.path)) {
         let Some((name, file)) = one.path.strip_prefix(prefix).and_then(split) else { continue };
         if file.starts_with("receipts/") {
@@ -48,51 +62,38 @@ pub(super) fn changed_folders(
         let folder = found
             .entry(name.to_owned())
             .or_insert_with(|| before.get(name).cloned().unwrap_or_default());
-        match one
-            .after
-            .as_ref()
-            .filter(|entry| entry.kind.is_file())
-            .and_then(|entry| entry.id.clone())
-        {
-            Some(id) => folder.insert(file.to_owned(), id),
-            None => folder.remove(file),
+        let written = one.after.as_ref().filter(|entry| entry.kind.is_file());
+        match written.and_then(|entry| entry.id.clone()) {
+            Some(id) => folder.own.insert(file.to_owned(), id),
+            None => folder.own.remove(file),
         };
     }
     found
 }
 
-/// The folders of plans that `differences` touch. A plan's listing also has the document and the
-/// approvals of its change, so a signature of a change touches all of its plans.
+/// The folders of plans that `differences` touch. A signature of a change touches all of its plans.
 pub(super) fn changed_plans(
     tree: &WorkTree,
-    before: &BTreeMap<String, Listing>,
+    before: &BTreeMap<String, Directory>,
     differences: &[Difference],
-) -> Result<BTreeMap<String, Listing>, WorkflowError> {
+) -> Result<BTreeMap<String, Directory>, WorkflowError> {
     let mut found = changed_folders(before, differences, tree.prefix(), split_plan_path);
     let mut changes = Vec::new();
-    for (name, listing) in &mut found {
-        if listing.contains_key(PLAN_FILE) {
-            continue;
-        }
-        if before.get(name).is_some_and(|earlier| earlier.contains_key(PLAN_FILE)) {
-            listing.clear();
-        }
-        if let Some(bytes) = read_document(tree, listing)? {
-            changes.extend(Change::parse(&bytes).ok().map(|change| (change, listing.clone())));
-        }
+    for (name, directory) in
+        found.iter_mut().filter(|(_, files)| !files.own.contains_key(PLAN_FILE))
+    {
+        directory.of_change = None;
+        let change =
+            read_document(tree, &directory.own)?.and_then(|bytes| parse_change(name, bytes));
+        changes.extend(change.map(|change| (change, directory.own.clone())));
     }
-    for (change, of_change) in changes {
+    // As in the check, the first of several changes that list a plan counts.
+    for (change, listing) in changes.into_iter().rev() {
         for name in change.content().plans.keys().map(Label::as_str) {
-            let listing = found.get(name).or(before.get(name));
-            let Some(mut listing) = listing.filter(|files| files.contains_key(PLAN_FILE)).cloned()
-            else {
-                continue;
-            };
-            listing.retain(|file, _| !file.starts_with(APPROVALS_OF_CHANGE));
-            for (file, id) in of_change.iter().filter(|(file, _)| *file != "planner.intoto.json") {
-                listing.insert(file.replacen("approvals/", APPROVALS_OF_CHANGE, 1), id.clone());
+            let plan = found.get(name).or(before.get(name)).map(|directory| directory.own.clone());
+            if let Some(own) = plan.filter(|files| files.contains_key(PLAN_FILE)) {
+                found.insert(name.to_owned(), Directory { own, of_change: Some(listing.clone()) });
             }
-            found.insert(name.to_owned(), listing);
         }
     }
     Ok(found)
@@ -109,7 +110,7 @@ pub(super) fn read_document(
 }
 
 /// Reads a folder.
-pub(super) fn read(tree: &WorkTree, listing: &Listing) -> Result<Files, WorkflowError> {
+pub(super) fn read(tree: &WorkTree, listing: &Listing) -> Result<RecordFiles, WorkflowError> {
     let (names, ids): (Vec<&String>, Vec<ObjectId>) =
         listing.iter().map(|(name, id)| (name, id.clone())).unzip();
     let blobs = tree.repository().blobs(&ids, MAX_FOLDER_SIZE)?;
@@ -153,20 +154,27 @@ impl Examiner<'_> {
     pub(super) fn examine(
         &self,
         name: &str,
-        plan: Plan,
-        files: &Files,
+        mut plan: Plan,
+        attestations: &Attestations,
         submission: &Submission,
         session: &Session<'_>,
     ) -> Examined {
         let Self { rules, receipts, used, merged_at } = *self;
         let (name, digest) = (name.to_owned(), plan.digest());
-        let attestations = &Attestations::from_files(files);
         let run = receipts.next_run(digest, &rules.root);
         let is_used = |id: &ApprovalId| {
             let key = (digest, id.clone());
             used.contains(&key) || receipts.spent.contains(&key)
         };
-        let mut plan = plan;
+        let inputs = PastInputs {
+            attestations,
+            trusted: rules,
+            submission,
+            worker: Some(session.program.as_path()),
+            accepted: &[],
+            spent: &is_used,
+            at: session.now(),
+        };
         if let Some(Entry { receipt, .. }) = run.first() {
             let spent = &|id: &ApprovalId| is_used(id) || !receipt.approvals.contains(id);
             let has_same_policies =
@@ -174,18 +182,7 @@ impl Examiner<'_> {
             let worker = (!has_same_policies).then_some(session.program.as_path());
             let at = receipt.started_at;
             let accepted = receipt.accepted.as_ref().map_or(&[][..], |one| &one.denials);
-            let checks = countersign_gate::verify_past(
-                plan,
-                PastInputs {
-                    attestations,
-                    trusted: rules,
-                    submission,
-                    worker,
-                    accepted,
-                    spent,
-                    at,
-                },
-            );
+            let checks = verify_past(plan, PastInputs { worker, accepted, spent, at, ..inputs });
             let is_here = |id: &ApprovalId| checks.spendable().any(|said| said.approval_id == *id);
             if merged_at.is_none()
                 || (checks.refusals().is_empty() && receipt.approvals.iter().all(is_here))
@@ -202,25 +199,12 @@ impl Examiner<'_> {
         let signed_at =
             statements.map(|one| one.predicate.approved_at).filter(|at| *at <= session.now());
         let at = signed_at.chain(merged_at).max().unwrap_or_else(|| session.now());
-        let worker = Some(session.program.as_path());
-        let checks = countersign_gate::verify_past(
-            plan,
-            PastInputs {
-                attestations,
-                trusted: rules,
-                submission,
-                worker,
-                accepted: &[],
-                spent: &is_used,
-                at,
-            },
-        );
+        let checks = verify_past(plan, PastInputs { at, ..inputs });
         Examined { name, checks, run, policies_by_receipt: false }
     }
 }
 
 /// Opens the plan of a folder; `None` if it has no valid one.
-pub(super) fn open(files: &Files) -> Option<Plan> {
-    let bytes = files.get(PLAN_FILE).or(files.get(CHANGE_FILE))?;
-    Plan::open(bytes.clone()).ok().filter(|plan| !plan.only_lists_plans())
+pub(super) fn open(files: &PlanFiles) -> Option<Plan> {
+    Plan::open(files.bytes.clone()).ok().filter(|plan| !plan.only_lists_plans())
 }
