@@ -151,7 +151,6 @@ impl RequestJob<'_> {
             may_run: is_allowed || config.pipeline.plan_modules,
             covered: &covered,
             in_ref: &in_ref,
-            plans_rules: config.approve_rule_changes,
         };
         let mut outcome = plan::plan_pull_request(options, self.author, session)?;
         self.pushed = store.push_plans(self, &outcome, &in_ref, session)?;

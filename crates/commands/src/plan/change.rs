@@ -36,7 +36,7 @@ impl EditsToPlan {
     /// policies must see their objects or because one `has_plan` already.
     pub(super) fn split_other_files(
         &self,
-        has_plan: impl Fn(&TextChange) -> bool,
+        mut has_plan: impl FnMut(&TextChange) -> bool,
     ) -> (Vec<TextChange>, Vec<TextChange>) {
         let texts = self.other_files.iter().cloned();
         texts.partition(|text| self.makes_change && !text.has_objects() && !has_plan(text))

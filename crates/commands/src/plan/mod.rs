@@ -47,6 +47,7 @@ use self::planner::Part;
 pub use self::pull_request::{PullRequestOptions, PullRequestOutcome, plan_pull_request};
 pub(crate) use self::replacements::plan_with_replacements;
 pub use self::request::{AgentRequest, PlanRequest, PlanSource, SetRequest, StackRequest};
+use self::save::Saver;
 use countersign_change::proposal::Source;
 use countersign_change::request::{OTHER_FILES_TARGET, RULES_TARGET};
 use countersign_core::document::exit_code::Code;
@@ -270,7 +271,7 @@ impl<'a> PlanningContext<'a> {
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
         let config = &self.trusted.config;
-        let mut whole = stacks::with_modules(self.args, config);
+        let whole = stacks::with_modules(self.args, config);
         let needs_history = whole.is_empty()
             || config.file_backed_targets().next().is_some()
             || self.args.source_only.is_some();
@@ -282,23 +283,9 @@ impl<'a> PlanningContext<'a> {
         let Some(mut found) = found else {
             return self.plan_modules(whole, None, done, session);
         };
-        self.plan_each_target(&found, done, session)?;
+        Saver::new(self, &found, None, done).save_all(session)?;
+        done.note_unplanned(&found, config)?;
         done.has_exempt = !config.requests.exempt.is_empty();
-        let texts = self.module_texts(&mut whole, &found, session)?;
-        self.save_parts(&[], &texts, &found, done, session)?;
-        self.plan_modules(whole, Some(&found), done, session)?;
-        // A request changes either targets or rules.
-        if done.plans.is_empty()
-            && self.args.target.as_ref().is_none_or(|name| name.as_str() == RULES_TARGET)
-        {
-            let texts = self.rule_texts(&found, session)?;
-            self.save_parts(&[], &texts, &found, done, session)?;
-        }
-        let (of_change, of_plans) = found.split_other_files(|_| false);
-        let current = self.save_parts(&[], &of_plans, &found, done, session)?;
-        self.delete_superseded(&found, &current, session)?;
-        let written = done.plans.iter().map(|one| one.plan.document().proposal.name.to_string());
-        self.update_change(&found, &Vec::from_iter(written), &of_change, done, session)?;
         // A release is compared as a whole, so it needs no edit.
         if done.plans.is_empty()
             && done.unchanged.is_empty()
@@ -317,10 +304,8 @@ impl<'a> PlanningContext<'a> {
         done: &mut PlanOutcome,
         session: &mut Session<'_>,
     ) -> Result<(), WorkflowError> {
-        self.save_parts(&found.targets, &found.unbuilt, found, done, session)?;
-        done.sources = found.changes.unsigned_source_texts(&found.tree, &self.trusted.config)?;
-        done.strays = found.changes.strays(&self.trusted.config);
-        Ok(())
+        Saver::new(self, found, None, done).save(&found.targets, &found.unbuilt, session)?;
+        done.note_unplanned(found, &self.trusted.config)
     }
 
     /// Whether a request needs this plan for its edits, even if the cluster has them already.

@@ -1,7 +1,5 @@
 //! Keeps or deletes the plans of edits that people must sign although no target has a plan for them.
 
-use std::collections::BTreeSet;
-
 use countersign_change::request::TextChange;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::Plan;
@@ -19,7 +17,7 @@ impl PlanningContext<'_> {
     pub(super) fn delete_superseded(
         &self,
         found: &EditsToPlan,
-        current: &BTreeSet<String>,
+        current: &[String],
         session: &mut Session<'_>,
     ) -> Result<Vec<String>, WorkflowError> {
         if !found.has_all_other_files || self.args.base.is_none() || self.args.locked {

@@ -5,9 +5,11 @@ use countersign_core::trust::quorum::QuorumStatus;
 use countersign_manifest::document::effect::FileChange;
 use countersign_plan::Plan;
 use countersign_policy::verdict::Verdict;
+use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{ApprovalsView, Page};
 
+use super::edits::EditsToPlan;
 use crate::{Event, Session};
 
 /// A plan that was made.
@@ -55,6 +57,17 @@ impl PlanOutcome {
             return Err(error);
         }
         Ok(done)
+    }
+
+    /// Notes the edits that no plan has.
+    pub(super) fn note_unplanned(
+        &mut self,
+        found: &EditsToPlan,
+        config: &Config,
+    ) -> Result<(), WorkflowError> {
+        self.sources = found.changes.unsigned_source_texts(&found.tree, config)?;
+        self.strays = found.changes.strays(config);
+        Ok(())
     }
 
     /// Shows all plans as one change.

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use countersign_change::request::{
-    ChangeSet, ProposalMetadata, Records, TargetEdits, TargetName, changes_nothing, split_plan_path,
+    ChangeSet, Records, TargetEdits, TargetName, changes_nothing, split_plan_path,
 };
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::ids::Digest;
-use countersign_gate::{Author, observe};
+use countersign_gate::{Author, ensure_no_drift, observe};
 use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::built::records::binding_files;
 use countersign_plan::{Plan, live_text, rebase};
 use countersign_project::files;
@@ -18,8 +18,9 @@ use countersign_review::Detail;
 use countersign_verify::records::PLAN_FILE;
 
 use super::edits::{self, EditsToPlan};
-use super::planner::{Part, Planned, Recipient};
-use super::{PlanOutcome, PlanRequest, PlanningContext, existing, stacks, stray_files_message};
+use super::planner::Part;
+use super::save::Saver;
+use super::{PlanOutcome, PlanRequest, PlanningContext, existing, stray_files_message};
 use crate::Session;
 use crate::session::keys;
 use crate::targets::connect::{self, ConnectOptions};
@@ -33,8 +34,6 @@ pub struct PullRequestOptions<'r> {
     pub branch: &'r str,
     /// Whether a maintainer allowed running its modules and providers.
     pub may_run: bool,
-    /// Whether changes of the rules need plans.
-    pub plans_rules: bool,
     /// The targets whose edits have a standing approval, and get no plan.
     pub covered: &'r [TargetName],
     /// The records that are in its ref. No author can delete a plan there, so planning does.
@@ -85,76 +84,46 @@ pub fn plan_pull_request(
     let proposals = valid.iter().map(|(_, plan)| &plan.document().proposal);
     planning.earlier =
         proposals.filter(|one| planning.cluster_of(one).is_some()).cloned().collect();
-    let mut modules = stacks::with_modules(args, &planning.trusted.config);
-    let mut texts = found.unbuilt.clone();
-    texts.extend(planning.module_texts(&mut modules, &found, session)?);
-    let mut updater = Updater {
-        asked,
-        context: &planning,
-        found: &found,
-        valid: &valid,
-        names: Vec::new(),
-        written: PlanOutcome::default(),
-    };
-    let planner = found.planner(&planning);
-    planner.plan(&found.targets, &texts, &mut updater, session)?;
-    // A request changes either targets or rules.
-    let mut texts = Vec::new();
-    if updater.names.is_empty() && asked.plans_rules {
-        texts = planning.rule_texts(&found, session)?;
-    }
-    let (of_change, of_plans) =
-        found.split_other_files(|text| found.plans_of_other_files(text, &valid).is_some());
-    texts.extend(of_plans);
-    planner.plan(&[], &texts, &mut updater, session)?;
-    let mut withdrawn =
-        planning.delete_superseded(&found, &updater.names.iter().cloned().collect(), session)?;
-    let mut fault = None;
-    if asked.may_run {
-        session.enable_sandbox();
-        let mut proposals = planning.edited_module_proposals(asked.branch, &found, session)?;
-        planning.add_module_sources(&mut proposals, &found)?;
-        for planned in planning.plan_in_parallel(proposals, session)? {
-            // One failure must not block the other plans.
-            let made = planned.and_then(|(plan, notes, input)| {
-                updater.write_unless_present(plan, &notes, input, session)
-            });
-            fault = fault.or(made.err());
-        }
-    }
-    withdrawn.extend(updater.delete_left_over()?);
-    let change = planning.update_change(
-        &found,
-        &updater.names,
-        &of_change,
-        &mut updater.written,
-        session,
-    )?;
-    updater.names.extend(change.name);
-    withdrawn.extend(change.deleted);
+    let request = OpenRequest { asked, context: &planning, found: &found, valid: &valid };
+    let mut written = PlanOutcome::default();
+    let outcome = Saver::new(&planning, &found, Some(&request), &mut written).save_all(session)?;
     // The review would name directories that nobody has. The check's comment has the review too.
     if !planning.trusted.config.keeps_records_in_refs() {
-        updater.written.show(session);
+        written.show(session);
     }
-    let names = updater.names;
-    Ok(PullRequestOutcome { names, withdrawn, changes: Some(found.changes), error: fault })
+    Ok(PullRequestOutcome { changes: Some(found.changes), ..outcome })
 }
 
-/// Writes the plans that a pull request lacks.
-struct Updater<'u> {
-    asked: PullRequestOptions<'u>,
-    context: &'u PlanningContext<'u>,
-    found: &'u EditsToPlan,
-    /// The plans that the pull request has.
-    valid: &'u [(String, Plan)],
-    /// The plans that were kept or written.
-    names: Vec<String>,
-    written: PlanOutcome,
+/// A pull request with the plans that it has. Its job keeps those that still fit.
+pub(super) struct OpenRequest<'r> {
+    asked: PullRequestOptions<'r>,
+    context: &'r PlanningContext<'r>,
+    found: &'r EditsToPlan,
+    valid: &'r [(String, Plan)],
 }
 
-impl Updater<'_> {
+impl OpenRequest<'_> {
+    /// The root modules and stacks that the job may run, which it does in the sandbox.
+    pub(super) fn module_proposals(
+        &self,
+        session: &mut Session<'_>,
+    ) -> Result<Vec<Proposal>, WorkflowError> {
+        let Self { asked, context, found, .. } = *self;
+        if !asked.may_run {
+            return Ok(Vec::new());
+        }
+        session.enable_sandbox();
+        let mut proposals = context.edited_module_proposals(asked.branch, found, session)?;
+        context.add_module_sources(&mut proposals, found)?;
+        Ok(proposals)
+    }
+
     /// The plans of the pull request that cover a part already; none for a part that needs no plan.
-    fn existing_plans(&self, part: Part<'_>, session: &mut Session<'_>) -> Option<Vec<String>> {
+    pub(super) fn existing_plans(
+        &self,
+        part: Part<'_>,
+        session: &mut Session<'_>,
+    ) -> Option<Vec<String>> {
         match part {
             Part::Edits(edits) => {
                 let is_exempt = self.context.trusted.config.requests.exempt_class_none
@@ -162,7 +131,7 @@ impl Updater<'_> {
                 if is_exempt || self.asked.covered.contains(&edits.name()) {
                     return Some(Vec::new());
                 }
-                self.context.plans_of_edits(edits, self.found, self.valid, session)
+                self.plans_of_edits(edits, session)
             }
             Part::Text(text) if text.scope == SourceScope::Edits => {
                 self.found.plans_of_other_files(text, self.valid)
@@ -177,8 +146,11 @@ impl Updater<'_> {
         }
     }
 
-    /// Deletes the plans of the ref that this run has neither kept nor written, and returns their names.
-    fn delete_left_over(&self) -> Result<Vec<String>, WorkflowError> {
+    /// Deletes the plans of the ref that are not among the `current` ones, and returns their names.
+    pub(super) fn delete_left_over(
+        &self,
+        current: &[String],
+    ) -> Result<Vec<String>, WorkflowError> {
         let mut deleted = Vec::new();
         let files = self.asked.in_ref.paths().filter_map(|path| split_plan_path(path));
         for (name, _) in files.filter(|(_, file)| *file == PLAN_FILE) {
@@ -190,7 +162,7 @@ impl Updater<'_> {
                     && self.found.changes.modules.iter().any(|module| module.text.name() == target)
             });
             if !is_of_edited_module
-                && !self.names.iter().any(|kept| kept == name)
+                && !current.iter().any(|kept| kept == name)
                 && self.context.root.folder(&format!("plans/{name}")).is_ok()
             {
                 self.context.root.folder("plans")?.remove_folder(name)?;
@@ -200,14 +172,8 @@ impl Updater<'_> {
         Ok(deleted)
     }
 
-    /// Writes a plan unless the pull request has one that does the same.
-    fn write_unless_present(
-        &mut self,
-        plan: Plan,
-        notes: &[String],
-        input: Digest,
-        session: &mut Session<'_>,
-    ) -> Result<(), WorkflowError> {
+    /// The name of a plan that does the same as a new one.
+    pub(super) fn equivalent_of(&self, plan: &Plan) -> Option<String> {
         let new = &plan.document().proposal;
         let does_the_same = |other: &PlanDocument| {
             let old = &other.proposal;
@@ -220,57 +186,17 @@ impl Updater<'_> {
                     .is_empty()
         };
         let present = self.valid.iter().find(|(_, other)| does_the_same(other.document()));
-        let name = present.map_or_else(|| new.name.to_string(), |(name, _)| name.clone());
-        if present.is_none() {
-            self.context.write_and_evaluate(plan, notes, input, &mut self.written, session)?;
-        }
-        self.names.push(name);
-        Ok(())
-    }
-}
-
-impl Recipient for Updater<'_> {
-    fn name(
-        &mut self,
-        part: Part<'_>,
-        session: &mut Session<'_>,
-    ) -> Result<Option<ProposalMetadata>, WorkflowError> {
-        if let Some(kept) = self.existing_plans(part, session) {
-            self.names.extend(kept);
-            return Ok(None);
-        }
-        self.found.metadata_of(part, false, self.context).map(Some)
+        present.map(|(name, _)| name.clone())
     }
 
-    fn receive(
-        &mut self,
-        part: Part<'_>,
-        planned: Result<Option<Planned>, WorkflowError>,
-        session: &mut Session<'_>,
-    ) -> Result<(), WorkflowError> {
-        let Some(planned) = planned? else { return Ok(()) };
-        let Planned { plan, notes, input, .. } = planned.accepted()?;
-        let context = self.context;
-        if matches!(part, Part::Text(_)) {
-            self.names.push(plan.document().proposal.name.to_string());
-            context.finish(plan, &notes, input, &mut self.written, session)?;
-        } else if !plan.is_empty() || context.covers_edits(&plan, part) {
-            self.write_unless_present(plan, &notes, input, session)?;
-        }
-        Ok(())
-    }
-}
-
-impl PlanningContext<'_> {
     /// The `valid` plans that are current and together have all edits of a folder, whoever made them
     /// and with whatever options.
     fn plans_of_edits(
         &self,
         edits: &TargetEdits,
-        found: &EditsToPlan,
-        valid: &[(String, Plan)],
         session: &mut Session<'_>,
     ) -> Option<Vec<String>> {
+        let Self { context, found, valid, .. } = *self;
         let mut open: BTreeMap<&String, _> =
             edits.files.iter().map(|file| (&file.path, file)).collect_map();
         let (mut names, mut kept) = (Vec::new(), Vec::new());
@@ -290,16 +216,10 @@ impl PlanningContext<'_> {
                 continue;
             }
             let live =
-                connect::open_target(proposal, ConnectOptions::default(), self.sides(), session)
+                connect::open_target(proposal, ConnectOptions::default(), context.sides(), session)
                     .ok()?;
-            if countersign_gate::ensure_no_drift(
-                plan.clone(),
-                &self.trusted,
-                &session.program,
-                &*live,
-                true,
-            )
-            .is_ok()
+            if ensure_no_drift(plan.clone(), &context.trusted, &session.program, &*live, true)
+                .is_ok()
             {
                 effect.files().iter().for_each(|file| _ = open.remove(&file.path));
                 names.push(name.clone());
