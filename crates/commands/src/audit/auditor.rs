@@ -23,7 +23,7 @@ use super::plans::{self, Directory};
 use super::receipts::Receipts;
 use super::row::{Kind, Row};
 use crate::Session;
-use crate::history::{ApprovedRules, Candidate, ChangeJudge, Clues, History, MAX_COMMITS, Step};
+use crate::history::{ApprovedRules, Candidate, Clues, History, MAX_COMMITS, Step};
 
 /// How many commits are read from Git at once, and the most that their files may have, in bytes.
 pub(super) const BATCH: usize = 200;
@@ -62,27 +62,7 @@ pub(super) struct Auditor<'w> {
     pub(super) used: BTreeSet<(Digest, ApprovalId)>,
     /// The plans of standing approvals for the commits at hand.
     pub(super) stored: BTreeMap<Digest, StoredPlan>,
-    /// The first commit whose files and stored plans are not read yet.
-    next_batch: usize,
     pub(super) rows: Vec<Row>,
-}
-
-impl ChangeJudge for Auditor<'_> {
-    fn judge_change(
-        &mut self,
-        at: usize,
-        _: &Step,
-        session: &mut Session<'_>,
-    ) -> Result<usize, WorkflowError> {
-        if at >= self.next_batch && self.rules.in_force().is_some() {
-            self.preload(at)?;
-            self.next_batch = at + BATCH;
-        }
-        let judged = self.judge_from(at, session)?;
-        let last = *judged.range.end();
-        self.accept(judged, session)?;
-        Ok(last)
-    }
 }
 
 impl<'w> Auditor<'w> {
@@ -110,9 +90,24 @@ impl<'w> Auditor<'w> {
             snapshots: BTreeMap::new(),
             used: BTreeSet::new(),
             stored: BTreeMap::new(),
-            next_batch: 0,
             rows: Vec::new(),
         }
+    }
+
+    /// Judges every change of the branch.
+    pub(super) fn walk(&mut self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
+        self.push_records = PushRecords::load(self.tree.repository())?;
+        // The first commit whose files and stored plans are not read yet.
+        let mut next_batch = 0;
+        self.history.walk(0, session, |at, _, session| {
+            if at >= next_batch && self.rules.in_force().is_some() {
+                self.preload(at)?;
+                next_batch = at + BATCH;
+            }
+            let judged = self.judge_from(at, session)?;
+            let last = *judged.range.end();
+            self.accept(judged, session).map(|()| last)
+        })
     }
 
     /// Judges the merge that begins with a commit: the first of the proposals that passes.

@@ -3,7 +3,6 @@
 
 use std::collections::HashSet;
 
-use countersign_change::request::PushRecords;
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -52,11 +51,10 @@ impl Auditor<'_> {
 
         let (receipts, _) = Receipts::read(self.tree, steps, session)?;
         let mut auditor = Auditor::new(self.tree, &side, receipts, false);
-        auditor.push_records = PushRecords::load(self.tree.repository())?;
         auditor.period = (since, None);
         auditor.rules_since = self.rules_since.filter(is_common);
         auditor.start = self.start.filter(is_common);
-        side.history.walk(0, &mut auditor, session)?;
+        auditor.walk(session)?;
         let mut uncovered = auditor.rows.iter().filter(|row| row.kind == Kind::Uncovered);
         Ok(uncovered.all(|row| row.step.as_ref().is_some_and(is_common)))
     }

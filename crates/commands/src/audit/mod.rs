@@ -193,11 +193,10 @@ fn audit_line(
     let (receipts, mut not_checked) = Receipts::read(tree, steps, session)?;
     let has_unread_ledger = !not_checked.is_empty();
     let mut auditor = Auditor::new(tree, branch, receipts, args.rebuild);
-    auditor.push_records = countersign_change::request::PushRecords::load(tree.repository())?;
     (auditor.period, auditor.rules_since) = ((since, until), rules_since);
     let start = crate::rules::starting_rules::find(tree, tip, session);
     auditor.start = start.and_then(|start| steps.iter().position(|step| step.id == start));
-    branch.history.walk(0, &mut auditor, session)?;
+    auditor.walk(session)?;
     auditor.add_bypassed(session)?;
     if auditor.rules.in_force().is_none() {
         return Err(WorkflowError::new(Code::TrustInvalid, format!("no commit up to {tip} has rules that load"))

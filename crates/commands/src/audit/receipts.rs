@@ -11,7 +11,7 @@ use countersign_core::trust::root::TrustRoot;
 use countersign_ledger::git::GitStore;
 use countersign_ledger::{Ledger, LedgerBackend, LedgerError, StoredPlan, parse_receipt};
 use countersign_manifest::document::basis::{Basis, PushRange};
-use countersign_manifest::document::receipt::{Outcome, Receipt};
+use countersign_manifest::document::receipt::Receipt;
 use countersign_manifest::text;
 use countersign_project::config::{self, Config};
 use countersign_project::files::line_endings::crlf_to_lf;
@@ -132,7 +132,7 @@ impl Receipts {
         for entry in self.open.get(&plan).into_iter().flatten() {
             if verify_receipt(&entry.envelope, plan, root).is_ok() {
                 run.push(entry.clone());
-                if has_ended(&entry.receipt) {
+                if entry.receipt.outcome.is_final() {
                     break;
                 }
             }
@@ -144,7 +144,7 @@ impl Receipts {
     pub(super) fn take(&mut self, plan: Digest, run: &[Entry]) {
         let open = self.open.entry(plan).or_default();
         open.retain(|one| run.iter().all(|taken| taken.envelope != one.envelope));
-        let ended = run.iter().filter(|one| has_ended(&one.receipt));
+        let ended = run.iter().filter(|one| one.receipt.outcome.is_final());
         self.spent
             .extend(ended.flat_map(|one| &one.receipt.approvals).map(|id| (plan, id.clone())));
     }
@@ -161,10 +161,6 @@ impl Receipts {
         }
         Ok(found)
     }
-}
-
-fn has_ended(receipt: &Receipt) -> bool {
-    !matches!(receipt.outcome, Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate)
 }
 
 /// Opens a ledger, without the network if the clone has it. The inner error says why it can be left

@@ -31,7 +31,6 @@ pub(crate) use clues::Clues;
 pub use landings::{Landing, LandingFinder, RequestsOf};
 pub(crate) use line::{Line, find_line, line_after};
 pub(crate) use records::{FetchedRecords, add_late_decisions, fetch_if_used, uses_refs};
-pub(crate) use walk::ChangeJudge;
 
 /// One commit of the branch.
 #[derive(Debug)]

@@ -9,25 +9,14 @@ use crate::Session;
 /// How often one walk reports its progress, at most.
 const MAX_REPORTS: usize = 100;
 
-/// Judges changes in the order of the branch, each by what it has accepted before.
-pub(crate) trait ChangeJudge {
-    /// Judges the change that begins with `step`, the commit at position `at`. Returns the position of
-    /// its last commit.
-    fn judge_change(
-        &mut self,
-        at: usize,
-        step: &Step,
-        session: &mut Session<'_>,
-    ) -> Result<usize, WorkflowError>;
-}
-
 impl History {
     /// Hands every change from the position `start` on to a judge. No commit is left out or taken twice.
+    /// The judge gets the first commit of a change with its position, and returns the position of the last.
     pub(crate) fn walk(
         &self,
         start: usize,
-        judge: &mut impl ChangeJudge,
         session: &mut Session<'_>,
+        mut judge: impl FnMut(usize, &Step, &mut Session<'_>) -> Result<usize, WorkflowError>,
     ) -> Result<(), WorkflowError> {
         let total = self.steps.len();
         let mut at = start;
@@ -37,7 +26,7 @@ impl History {
                 session.progress(&format!("judging commit {} of {total}", at + 1));
                 next_report = at + total.div_ceil(MAX_REPORTS);
             }
-            at = judge.judge_change(at, step, session)? + 1;
+            at = judge(at, step, session)? + 1;
             // A judge may take a program that was interrupted for a change that fails.
             if session.is_interrupted() {
                 return Err(WorkflowError::new(Code::Interrupted, "interrupted"));

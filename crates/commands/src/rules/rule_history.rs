@@ -23,7 +23,7 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::starting_rules;
 use crate::Session;
-use crate::history::{self, ApprovedRules, ChangeJudge, FetchedRecords, History, Step, is_plan_of};
+use crate::history::{self, ApprovedRules, FetchedRecords, History, is_plan_of};
 use crate::ledger::selection::LedgerSelection;
 
 /// The trusted side under which a person reviews and signs a plan. If the plan brings the very trust
@@ -107,7 +107,12 @@ pub(crate) fn ensure_approved_since(
     if let Some(since) = since {
         search.judge_version(since, session)?;
     }
-    history.walk(0, &mut search, session)?;
+    history.walk(0, session, |at, step, session| {
+        if !step.differences.is_empty() {
+            search.judge_version(&step.id, session)?;
+        }
+        Ok(at)
+    })?;
     if since.is_some() {
         // If the tip does not descend from that commit, no step leads from its rules to those of the tip.
         search.judge_version(tip, session)?;
@@ -138,20 +143,6 @@ struct Search<'t> {
     records: Vec<Records>,
     /// The commit since which the rules on the branch are not approved.
     first_unapproved: Option<ObjectId>,
-}
-
-impl ChangeJudge for Search<'_> {
-    fn judge_change(
-        &mut self,
-        at: usize,
-        step: &Step,
-        session: &mut Session<'_>,
-    ) -> Result<usize, WorkflowError> {
-        if !step.differences.is_empty() {
-            self.judge_version(&step.id, session)?;
-        }
-        Ok(at)
-    }
 }
 
 impl<'t> Search<'t> {

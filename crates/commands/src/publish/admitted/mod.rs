@@ -24,7 +24,7 @@ use super::repositories::Repositories;
 use super::step::{OpenRecords, Step, planned_paths};
 use super::{own_commits, requirements};
 use crate::Session;
-use crate::history::{self, ChangeJudge};
+use crate::history;
 
 const MAX_WALKS: usize = 4;
 
@@ -93,7 +93,7 @@ struct AdmittedTree<'a> {
     refusals: Refusals,
 }
 
-impl ChangeJudge for AdmittedTree<'_> {
+impl<'a> AdmittedTree<'a> {
     /// Takes one commit at a time, so that a hold can name the one to revert.
     fn judge_change(
         &mut self,
@@ -114,9 +114,7 @@ impl ChangeJudge for AdmittedTree<'_> {
         }
         Ok(at)
     }
-}
 
-impl<'a> AdmittedTree<'a> {
     /// Starts from what is published, and walks through all that waits.
     fn build(
         record: &'a Record,
@@ -143,7 +141,9 @@ impl<'a> AdmittedTree<'a> {
             emergency: None,
             refusals: Refusals::default(),
         };
-        backlog.history.walk(tree.first_waiting(), &mut tree, session)?;
+        backlog.history.walk(tree.first_waiting(), session, |at, step, session| {
+            tree.judge_change(at, step, session)
+        })?;
         Ok(tree)
     }
 
