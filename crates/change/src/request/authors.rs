@@ -283,6 +283,12 @@ pub fn target_of_plan(plan: &[u8]) -> Option<TargetName> {
 }
 
 impl ChangeSet {
+    /// Whether it changes any of the paths that a plan is about.
+    pub fn touches_plan(&self, plan: &[u8], config: &Config) -> bool {
+        let paths = self.paths_of_plan(plan, config);
+        self.differences.iter().any(|difference| paths.contains(&difference.path))
+    }
+
     /// The changed paths that a plan is about. A push can have several requests, whose authors may
     /// approve each other's plans.
     pub fn paths_of_plan(&self, plan: &[u8], config: &Config) -> BTreeSet<String> {

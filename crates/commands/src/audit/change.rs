@@ -233,17 +233,9 @@ impl Auditor<'_> {
         }
         for one in others.iter().filter(|one| one.passes()) {
             let effect = &one.checks.plan().document().effect;
-            let folder = effect
-                .target
-                .folder()
-                .map(|path| if path == "." { String::new() } else { format!("{path}/") });
-            let paths = folder.iter().flat_map(|folder| {
-                effect
-                    .files()
-                    .iter()
-                    .map(move |file| format!("{}{folder}{}", tree.prefix(), file.path))
-            });
-            judged.waiting.insert(one.name.clone(), paths.collect());
+            if effect.target.folder().is_some() {
+                judged.waiting.insert(one.name.clone(), effect.text_paths(tree.prefix()));
+            }
         }
         judged.covering = covering;
         Ok(judged)

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{Authors, RecordSet, Records, WorkTree, split_plan_path};
 use countersign_core::document::ids::Label;
-use countersign_manifest::document::edited_file;
 use countersign_plan::Plan;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
@@ -83,14 +82,7 @@ pub(super) fn planned_paths(
     let Some(plan) = files.and_then(|files| Plan::open(files.bytes).ok()) else {
         return BTreeSet::new();
     };
-    let (proposal, effect) = (&plan.document().proposal, &plan.document().effect);
-    let mut paths: BTreeSet<String> = proposal.sources.iter().map(|one| one.path.clone()).collect();
-    if effect.target.source_scope().is_some() {
-        paths.extend(effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)));
-    } else if let Some(folder) = effect.target.folder() {
-        let folder = if folder == "." { String::new() } else { format!("{folder}/") };
-        let files = effect.files().iter();
-        paths.extend(files.map(|file| format!("{}{folder}{}", tree.prefix(), file.path)));
-    }
+    let mut paths = plan.document().effect.text_paths(tree.prefix());
+    paths.extend(plan.document().proposal.sources.iter().map(|edit| edit.path.clone()));
     paths
 }

@@ -11,7 +11,6 @@ use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::Plan;
 use countersign_project::attestations::PlanFiles;
 use countersign_project::files::line_endings::crlf_to_lf;
-use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::admit::AdmissionInputs;
@@ -60,19 +59,24 @@ impl PlanObjection<'_> {
 }
 
 impl ExaminedPlan {
-    /// A plan that this program has made under a standing approval.
-    pub(super) fn made(checks: OfflineChecks, is_applied: bool) -> Self {
+    fn new(name: String, checks: Result<OfflineChecks, Refusal>) -> Self {
         Self {
-            name: checks.plan().document().proposal.name.to_string(),
-            checks: Ok(checks),
+            name,
+            checks,
             doubt: None,
             drift: None,
-            is_applied,
-            is_current: true,
+            is_applied: false,
+            is_current: false,
             keeps_merged_change: false,
-            has_ledger: true,
+            has_ledger: false,
             editors: Editors::default(),
         }
+    }
+
+    /// A plan that this program has made under a standing approval.
+    pub(super) fn made(checks: OfflineChecks, is_applied: bool) -> Self {
+        let name = checks.plan().document().proposal.name.to_string();
+        Self { is_applied, is_current: true, has_ledger: true, ..Self::new(name, Ok(checks)) }
     }
 
     /// The name of its folder.
@@ -161,7 +165,7 @@ pub(super) fn examine_in_request(
         return Ok(None);
     }
     // It is here for the review of its emergency, and covers nothing.
-    if outcome.is_some() && is_about_nothing(plan, changes, inputs.trusted) {
+    if outcome.is_some() && !changes.touches_plan(plan.bytes(), &inputs.trusted.config) {
         let emergencies = surroundings.ledger(target_of_plan(plan.bytes()))?.emergencies()?;
         if emergencies.iter().any(|(stored, _)| stored.plan == plan.digest()) {
             return Ok(None);
@@ -228,20 +232,12 @@ pub(super) fn examine_for_publisher(
             own.all(|change| change.is_bound_by(module))
         }),
     };
-    Ok(ExaminedPlan {
-        name: name.to_owned(),
-        doubt: None,
-        drift: valid.and_then(|checks| {
-            let drift = surroundings.drift(checks);
-            drift.or_else(|| carry_over::refusal(checks.plan(), changes, trusted, surroundings))
-        }),
-        checks,
-        is_applied: false,
-        is_current,
-        keeps_merged_change: false,
-        has_ledger: false,
-        editors: submission.editors().cloned().unwrap_or_default(),
-    })
+    let drift = valid.and_then(|checks| {
+        let drift = surroundings.drift(checks);
+        drift.or_else(|| carry_over::refusal(checks.plan(), changes, trusted, surroundings))
+    });
+    let editors = submission.editors().cloned().unwrap_or_default();
+    Ok(ExaminedPlan { drift, is_current, editors, ..ExaminedPlan::new(name.to_owned(), checks) })
 }
 
 /// The change of the protected branch that a plan is about, if it is about none of the request.
@@ -326,15 +322,11 @@ fn examine(
     });
     let valid = checks.as_ref().ok();
     let examined = ExaminedPlan {
-        name: name.to_owned(),
         doubt: valid.and_then(|checks| find_doubt(checks, inputs.author?, inputs.trusted)),
         drift: valid.and_then(|checks| surroundings.drift(checks)),
-        checks,
-        is_applied: false,
-        is_current: false,
-        keeps_merged_change: false,
         has_ledger: ledger.is_some(),
         editors,
+        ..ExaminedPlan::new(name.to_owned(), checks)
     };
     Ok((examined, outcome))
 }
@@ -351,12 +343,6 @@ fn awaits_merge(
     };
     let ledger = surroundings.ledger(target_of_plan(&files.bytes))?;
     early_apply::awaits_merge(checks, &files.attestations, &ledger, inputs, surroundings.worker())
-}
-
-/// Whether the request changes none of the paths that a plan is about.
-fn is_about_nothing(plan: &Plan, changes: &ChangeSet, trusted: &Trusted) -> bool {
-    let paths = changes.paths_of_plan(plan.bytes(), &trusted.config);
-    !changes.differences.iter().any(|difference| paths.contains(&difference.path))
 }
 
 /// Whether no other merge has had this plan. An old one must not cover its edit twice.

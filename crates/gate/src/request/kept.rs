@@ -68,10 +68,9 @@ pub fn find_kept_change(
 
 /// Whether a plan is about edits of a target, and the request makes none of them.
 pub(super) fn may_keep_change(plan: &Plan, request: &ChangeSet, config: &Config) -> bool {
-    let paths = request.paths_of_plan(plan.bytes(), config);
     plan.document().effect.target.source_scope().is_none()
         && !edited_paths(plan, request, config).is_empty()
-        && !request.differences.iter().any(|difference| paths.contains(&difference.path))
+        && !request.touches_plan(plan.bytes(), config)
 }
 
 /// The files whose edits a plan has, or the folder that they are built from.
@@ -82,14 +81,11 @@ fn edited_paths(plan: &Plan, request: &ChangeSet, config: &Config) -> BTreeSet<S
     let Some(folder) = target.and_then(|one| one.as_directory()) else { return paths };
     let prefix = format!("{}{}", request.prefix, folder.path.prefix());
     match (proposal.edit(), &folder.render) {
-        (None, _) => {}
-        (Some(_), None) => {
-            paths.extend(effect.files().iter().map(|file| format!("{prefix}{}", file.path)));
-        }
+        (Some(_), None) => paths.extend(effect.text_paths(&request.prefix)),
         (Some(_), Some(_)) if paths.is_empty() => {
             paths.insert(if prefix.is_empty() { ".".to_owned() } else { prefix });
         }
-        (Some(_), Some(_)) => {}
+        (None, _) | (Some(_), Some(_)) => {}
     }
     paths
 }

@@ -10,7 +10,6 @@ use countersign_change::request::{ChangeSet, TextChange, WorkTree, is_plan_recor
 use countersign_core::document::statement::Decision;
 use countersign_core::instant::Instant;
 use countersign_manifest::document::basis::{Basis, StandingUse};
-use countersign_manifest::document::edited_file;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::{Plan, rebase};
 use countersign_project::attestations::{Attestations, PlanFiles};
@@ -139,8 +138,7 @@ fn has_texts_of(
 ) -> bool {
     let PlanDocument { proposal, effect, .. } = plan;
     if let Some(scope) = effect.target.source_scope() {
-        let paths: BTreeSet<String> =
-            effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)).collect();
+        let paths = effect.text_paths(&changes.prefix);
         let mut differences = changes.differences.clone();
         differences.retain(|file| paths.contains(&file.path));
         let target = (proposal.environment.clone(), proposal.target.clone());
@@ -234,14 +232,10 @@ pub fn whole_paths(plan: &Plan, prefix: &str, config: &Config) -> BTreeSet<Strin
     let target = config.target(&proposal.environment, &proposal.target);
     let has_files_of_git = target.is_ok_and(|target| target.render_settings().is_none())
         && !rebase::may_be_carried_over(plan.document());
-    let mut paths = BTreeSet::new();
-    if effect.target.source_scope().is_some() {
-        paths.extend(effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)));
-    } else if effect.target.folder().is_some() && has_files_of_git {
-        for file in effect.files() {
-            paths.insert(format!("{prefix}{}", effect.target.path_in_project(&file.path)));
-        }
+    if effect.target.source_scope().is_none() && !has_files_of_git {
+        return BTreeSet::new();
     }
+    let mut paths = effect.text_paths(prefix);
     for edit in &proposal.sources {
         paths.remove(&edit.path);
     }

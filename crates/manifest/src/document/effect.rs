@@ -11,6 +11,7 @@ use serde_json::Value;
 
 pub use super::apply_error::{ApplyError, ApplyErrorCause, PlanWarning, PlanWarningCause};
 use super::content::Content;
+use super::edited_file::path_of;
 pub use super::facts::{
     ContentFact, DeclaredFact, Edge, Facts, InstanceFact, Known, OwnerFact, OwnerState, RoleFact,
     Selected, Selection, VolumeFact,
@@ -270,6 +271,16 @@ pub struct Effect {
 }
 
 impl Effect {
+    /// The files that it has by their whole text or digest, from the repository root. `prefix` is the
+    /// project's directory. The files of a rendered directory are not those of Git.
+    pub fn text_paths(&self, prefix: &str) -> BTreeSet<String> {
+        if self.target.source_scope().is_some() {
+            return self.changes.iter().filter_map(|change| path_of(&change.id)).collect();
+        }
+        let files = self.files().iter().filter(|_| self.target.folder().is_some());
+        files.map(|file| format!("{prefix}{}", self.target.path_in_project(&file.path))).collect()
+    }
+
     /// The changed files of a folder or of source text.
     pub fn files(&self) -> &[FileChange] {
         self.content.files()
