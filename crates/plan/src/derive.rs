@@ -31,6 +31,7 @@ pub(super) struct ObservedPlan<'a> {
 }
 
 /// The facts about related objects that the rules need, and what could not be read.
+#[derive(Default)]
 pub(super) struct RelatedFacts {
     pub(super) facts: Facts,
     pub(super) unresolved: BTreeSet<String>,

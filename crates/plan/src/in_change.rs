@@ -13,12 +13,14 @@ use countersign_manifest::document::content::Content;
 use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
 use countersign_manifest::document::effect::TargetIdentity;
 use countersign_manifest::document::operation::{Action, EditBody, Operation};
+use countersign_manifest::document::plan::{ApiVersion, PlanDocument, PlanKind, RULES};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_risk::objects::validate::DeriveError;
 use countersign_verify::change::Change;
 
-use crate::check::{FileTexts, Observed};
-use crate::{MakeError, OpenError, Plan};
+use crate::check::FileTexts;
+use crate::derive::{DerivedPlan, ObservedPlan, RelatedFacts, derive};
+use crate::{OpenError, Plan};
 
 /// Stands in for the planner, whom only the statement beside a change names.
 const NO_PLANNER: &str = "change";
@@ -46,23 +48,25 @@ pub fn digest_of_other_paths(change: &Change) -> Option<Digest> {
 
 impl Plan {
     pub(super) fn of_change(change: Change) -> Result<Self, OpenError> {
-        let observed = Observed {
-            proposal: proposal_of(&change).ok_or(DeriveError::Target)?,
+        let proposal = proposal_of(&change).ok_or(DeriveError::Target)?;
+        let observed = ObservedPlan {
+            proposal: &proposal,
             target: TargetIdentity::of_edits(),
             changes: Vec::new(),
             content: Content::Files(FileTexts::Edited(Vec::new())),
             masking: String::new(),
-            other_objects: Default::default(),
-            related: None,
         };
-        let mut plan = Self::make(observed).map_err(|error| match error {
-            MakeError::Derive(error) => OpenError::Contradiction(error),
-            MakeError::Canonical(error) => OpenError::Canonical(error),
-        })?;
-        // Policies must get the document, and not these bytes.
-        plan.document.rules = countersign_manifest::document::plan::RULES;
-        plan.bytes = change.bytes().to_vec();
-        plan.digest = change.digest();
+        let DerivedPlan { effect, assessments, order } =
+            derive(observed, |_| Ok(RelatedFacts::default()))?;
+        // With the newest rules, policies get this document and not the bytes.
+        let document = PlanDocument {
+            api_version: ApiVersion::V1,
+            kind: PlanKind::Plan,
+            rules: RULES,
+            proposal,
+            effect,
+        };
+        let mut plan = Self::new(change.bytes().to_vec(), document, assessments, order);
         plan.change = Some(Arc::new(change));
         Ok(plan)
     }

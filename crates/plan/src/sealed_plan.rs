@@ -85,8 +85,8 @@ pub enum OpenError {
 /// A sealed plan: its bytes, their digest, and the parsed document.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    pub(super) bytes: Vec<u8>,
-    pub(super) digest: Digest,
+    bytes: Vec<u8>,
+    digest: Digest,
     pub(super) document: PlanDocument,
     /// Present if the bytes are a `change.json`.
     pub(super) change: Option<Arc<ChangeDocument>>,
@@ -158,17 +158,26 @@ impl Plan {
         let (api_version, kind) = (ApiVersion::V1, PlanKind::Plan);
         let mut document = PlanDocument { api_version, kind, rules, proposal, effect };
         let bytes = packing::to_bytes(&mut document, None)?;
-        let digest = Digest::of(&bytes);
-        Ok(Self {
+        Ok(Self::new(bytes, document, assessments, order))
+    }
+
+    /// The digest is always that of the bytes.
+    pub(super) fn new(
+        bytes: Vec<u8>,
+        document: PlanDocument,
+        assessments: Vec<Assessment>,
+        order: Vec<String>,
+    ) -> Self {
+        Self {
+            digest: Digest::of(&bytes),
             bytes,
-            digest,
             document,
             change: None,
             assessments,
             order,
             recorded: None,
             live_verdict: None,
-        })
+        }
     }
 
     /// Records in a fresh plan why it will not apply, what probably will not work, and how the values
@@ -284,17 +293,7 @@ impl Plan {
             *kept = files;
         }
         signed.facts = facts.unwrap_or(effect.facts);
-        let digest = Digest::of(&bytes);
-        Ok(Self {
-            bytes,
-            digest,
-            document,
-            change: None,
-            assessments,
-            order,
-            recorded,
-            live_verdict,
-        })
+        Ok(Self { recorded, live_verdict, ..Self::new(bytes, document, assessments, order) })
     }
 
     /// The risk that the bytes record, if they differ from [`Plan::document`].
