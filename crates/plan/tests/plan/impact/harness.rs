@@ -12,7 +12,7 @@ use countersign_manifest::{Limits, read};
 use countersign_risk::objects::assessment::{Assessment, ChangeView};
 use countersign_risk::objects::blast_radius::impact;
 use countersign_risk::objects::class::{ObjectDiff, classify};
-use countersign_risk::objects::facts::{Coverage, extract, extract_all, fetch_related};
+use countersign_risk::objects::facts::{Coverage, extract, extract_from, fetch_related};
 use countersign_risk::objects::object_fields::{declared_pods, is_workload};
 use countersign_risk::objects::observed::{RelatedObjects, ResourceList};
 use countersign_risk::rules::RuleSet;
@@ -254,7 +254,7 @@ impl Trial {
     /// What the changes reach, whatever their class: dependents/workloads/replicas/stateful.
     fn reach(&self) -> String {
         let cases = self.cases();
-        let facts = extract_all(&cases, &self.surroundings(), self.coverage);
+        let facts = extract_from(Class::None, &cases, &self.surroundings(), self.coverage);
         let mut judgements = classify(&cases, &facts);
         for judgement in &mut judgements {
             judgement.class = Class::Disruptive;
@@ -383,7 +383,8 @@ impl Table {
         self.row(case, trial, class, flags);
         let found = trial.reach();
         if found != reach {
-            let far = extract_all(&trial.cases(), &trial.surroundings(), trial.coverage);
+            let far =
+                extract_from(Class::None, &trial.cases(), &trial.surroundings(), trial.coverage);
             let names: BTreeSet<String> = far.edges.iter().map(|e| e.from.to_string()).collect();
             self.0.push(format!("{case}: wanted r={reach}, found r={found}\n  {names:?}"));
         }

@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
-use countersign_manifest::document::effect::Facts;
+use countersign_manifest::document::effect::{Class, Facts};
 
 use super::graph::Graph;
 use super::required_lists::{Lists, covers};
-use super::{Coverage, Follow, RuleFacts, extract, with_dependents};
+use super::{Coverage, RuleFacts, extract, with_dependents};
 use crate::objects::assessment::ChangeView;
 use crate::objects::observed::{RelatedObjects, ResourceList, UnparsedObjects};
 
@@ -94,7 +94,7 @@ fn fetch_until_complete<E>(
         let mut found = more(graph.take_requested())?;
         // If nothing new was fetched, the graph and its facts are still current.
         if found == RelatedObjects::default() {
-            let facts = with_dependents(&graph, cases, rules, Follow::Disruptive);
+            let facts = with_dependents(&graph, cases, rules, Class::Disruptive);
             found = more(graph.take_requested())?;
             if found == RelatedObjects::default() {
                 drop(graph);

@@ -55,26 +55,20 @@ pub enum Coverage {
     Whole,
 }
 
-/// Which changes are followed to their dependents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Follow {
-    Disruptive,
-    All,
-}
-
 /// Extracts the facts that a plan's changes need about other objects, before and after the plan.
 pub fn extract(cases: &[ChangeView<'_>], surroundings: &RelatedObjects, target: Coverage) -> Facts {
-    gather(&graph::Graph::new(cases, surroundings, target), cases, Follow::Disruptive)
+    extract_from(Class::Disruptive, cases, surroundings, target)
 }
 
-/// Like [`extract`], but includes the dependents of changes of every class. No plan has those;
-/// the tests use them to check each kind of edge.
-pub fn extract_all(
+/// The same, with the dependents of each change that has at least the class `lowest`.
+pub fn extract_from(
+    lowest: Class,
     cases: &[ChangeView<'_>],
     surroundings: &RelatedObjects,
     target: Coverage,
 ) -> Facts {
-    gather(&graph::Graph::new(cases, surroundings, target), cases, Follow::All)
+    let graph = graph::Graph::new(cases, surroundings, target);
+    with_dependents(&graph, cases, RuleFacts::collect(&graph, cases), lowest)
 }
 
 fn changed_ids<'c>(cases: &'c [ChangeView<'_>]) -> BTreeSet<&'c ResourceId> {
@@ -113,22 +107,17 @@ impl RuleFacts {
     }
 }
 
-/// Collects the facts for the rules and the dependents of each followed change.
-fn gather(graph: &graph::Graph<'_>, cases: &[ChangeView<'_>], follow: Follow) -> Facts {
-    with_dependents(graph, cases, RuleFacts::collect(graph, cases), follow)
-}
-
-/// Extends `rules` with the dependents of each followed change.
+/// Extends `rules` with the dependents of each change that has at least the class `lowest`.
 fn with_dependents(
     graph: &graph::Graph<'_>,
     cases: &[ChangeView<'_>],
     rules: RuleFacts,
-    follow: Follow,
+    lowest: Class,
 ) -> Facts {
     let changed = changed_ids(cases);
     let assessments = class::classify(cases, &rules.clone().into_facts(graph));
     let at_least = |class| blast_radius::starting_points(cases, &assessments, class);
-    let starts = at_least(if follow == Follow::All { Class::None } else { Class::Disruptive });
+    let starts = at_least(lowest);
     let RuleFacts { facts, mut edges, mut needed } = rules;
     let outage = outage_dependents::walk(graph, &at_least(Class::Outage), &changed, &mut needed);
     let needed = RefCell::new(needed);
