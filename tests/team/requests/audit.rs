@@ -173,6 +173,22 @@ fn a_push_does_not_hide_in_a_file_that_the_next_merge_edits() {
 }
 
 #[test]
+fn a_first_parent_from_before_the_project_brings_no_first_rules() {
+    let office = office_with_approved_branch();
+    office.ok("git merge -q --no-ff -m Merge one; git tag old $(git commit-tree -m Old $(git mktree </dev/null))");
+    // With the same rules, this is what the pull request that sets a project up looks like.
+    office.ok("cs audit --branch $(git commit-tree -m Merge -p old -p main 'main^{tree}')");
+    office.ok(
+        "enrol mallory; save; git reset -q $(git commit-tree -m Merge -p old -p main 'main^{tree}')
+        git push -q origin main",
+    );
+    office.says("cs audit", 11, "without their quorum");
+    office.ok("cs audit --rules-since main");
+    let script = "branch two; bump manifests 2; cs plan; approve mallory; land";
+    office.says(script, 11, "the rules on this branch are not approved");
+}
+
+#[test]
 fn squashes_rebases_and_proposals_are_approved() {
     let office = Office::new("", &[], GIT_LEDGER);
     office.ok("bump manifests 2; cs plan; approve bob

@@ -197,7 +197,7 @@ fn audit_line(
     let start = crate::rules::starting_rules::find(tree, tip, session);
     auditor.start = start.and_then(|start| steps.iter().position(|step| step.id == start));
     auditor.walk(session)?;
-    auditor.add_bypassed(session)?;
+    auditor.add_bypassed(tip, session)?;
     if auditor.rules.in_force().is_none() {
         return Err(WorkflowError::new(Code::TrustInvalid, format!("no commit up to {tip} has rules that load"))
             .hint("commit countersign.toml and trust.json to the protected branch, or name another with --branch"));

@@ -21,7 +21,7 @@ use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::starting_rules;
+use super::{left_out, starting_rules};
 use crate::Session;
 use crate::history::{self, ApprovedRules, FetchedRecords, History, is_plan_of};
 use crate::ledger::selection::LedgerSelection;
@@ -60,6 +60,8 @@ pub fn ensure_approved(
         Err(refusal) if since.is_none() && refusal.code() == Code::ApprovalRequired => refusal,
         result => return result,
     };
+    // No starting point excuses this, because the new first parents could name a ledger of their own.
+    ensure_none_left_out(tree, tip, session)?;
     match starting_rules::find(tree, tip, session) {
         Some(start) => ensure_approved_since(tree, tip, Some(&start), session),
         None => Err(refusal.hint(
@@ -68,17 +70,30 @@ pub fn ensure_approved(
     }
 }
 
-/// The same with the records that this clone has, and without asking a ledger. Opens no connection.
+/// Rules that were in use off the first parents must have approved those at `tip` too.
+fn ensure_none_left_out(
+    tree: &WorkTree,
+    tip: &ObjectId,
+    session: &mut Session<'_>,
+) -> Result<(), WorkflowError> {
+    let uses = left_out::first_uses(tree, tip)?;
+    uses.iter().try_for_each(|used| ensure_approved_since(tree, tip, Some(used), session))
+}
+
+/// [`ensure_approved`] with the records that this clone has, and without a ledger. Opens no connection.
 pub(crate) fn ensure_approved_since(
     tree: &WorkTree,
     tip: &ObjectId,
     since: Option<&ObjectId>,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
+    if since.is_none() {
+        ensure_none_left_out(tree, tip, session)?;
+    }
     let repository = tree.repository();
     let mut paths = vec![format!("{}countersign.toml", tree.prefix())];
     let mut was_ever_on = false;
-    for commit in repository.commits_changing(tip, &paths)? {
+    for commit in repository.commits_changing(tip, &paths)?.into_iter().chain(since.cloned()) {
         let Some(config) = config_at(tree, &commit)? else {
             continue;
         };

@@ -89,7 +89,7 @@ fn before_recorded_plans(tree: &WorkTree, start: ObjectId) -> Result<ObjectId, R
     Ok(first.cloned().unwrap_or(start))
 }
 
-fn has_one_person(tree: &WorkTree, commit: &ObjectId) -> bool {
+pub(super) fn has_one_person(tree: &WorkTree, commit: &ObjectId) -> bool {
     let path = format!("{}trust.json", tree.prefix());
     let bytes = tree.repository().file(commit, &path, MAX_BYTES as u64).ok().flatten();
     let root = bytes.and_then(|bytes| TrustRoot::parse(&bytes).ok());
