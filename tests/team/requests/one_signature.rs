@@ -5,6 +5,7 @@ use countersign_plan::Plan;
 use countersign_plan::source_diff::beyond_whole_texts;
 use countersign_verify::path_change::{PathChange, Version};
 
+use super::exceptions::Office;
 use super::signed_sources::{deployment, rewrite_rules, shop, with_staging};
 use super::team::Team;
 
@@ -80,6 +81,15 @@ fn the_audit_and_the_verifier_take_the_same_change_for_a_plan() {
         git commit -q --amend -m Merge; git push -qf origin main");
     team.says("cs audit", 11, "manifests/a.yaml");
     assert!(!team.verify(start.trim(), None).passed);
+}
+
+#[test]
+fn an_auto_approved_edit_does_not_stand_in_for_half_of_a_change() {
+    let office = Office::new("", &[], "");
+    office.ok("sed -i s/slow/fast/ {manifests,staging}/web.yaml; planned; approve bob; verify
+        git rm -qr plans/one-apps; git checkout -q main -- staging; bump staging 2");
+    let (code, said) = office.run("verify");
+    assert!(code != 0 && said.contains("signs another diff"), "{said}");
 }
 
 #[test]

@@ -81,7 +81,16 @@ pub(super) fn ask_verifier(
             evidence.add_document(name, plan.bytes(), checks.attestations(), whole, &rules);
         }
     }
-    match evidence.prove(changes, &rules) {
+    // Who signs a change has approved no plan of it alone, so its other diffs must fit too. It is added
+    // only now, because it must not sign for a plan that the gate has not passed.
+    let proved = evidence.prove(changes, &rules).and_then(|signed| {
+        if evidence.add_changes_of(plans, &rules) {
+            evidence.prove(changes, &rules)
+        } else {
+            Ok(signed)
+        }
+    });
+    match proved {
         Ok(Signed { .. }) => Some(Proof::Signed),
         Err(unsigned) => {
             unsigned.into_iter().for_each(|one| refuse(coverage, one, plans, &changes.prefix));
@@ -182,6 +191,26 @@ impl Evidence {
             document.whole_paths = whole_paths;
             self.documents.push(document);
         }
+    }
+
+    /// Adds the changes that list the approved plans. Returns whether any was missing.
+    fn add_changes_of(&mut self, plans: &[OfferedPlan<'_>], rules: &Rules) -> bool {
+        let known = self.documents.len();
+        for checks in plans.iter().filter(|plan| plan.approved).filter_map(|plan| plan.checks) {
+            if let Some(change) = checks.change()
+                && self.documents.iter().all(|document| document.digest != change.digest())
+            {
+                let name = change.content().name.as_str();
+                self.add_document(
+                    name,
+                    change.bytes(),
+                    checks.attestations(),
+                    BTreeSet::new(),
+                    rules,
+                );
+            }
+        }
+        self.documents.len() > known
     }
 
     fn add_standing(
