@@ -93,6 +93,14 @@ fn an_auto_approved_edit_does_not_stand_in_for_half_of_a_change() {
 }
 
 #[test]
+fn a_new_policy_directory_is_signed_for_every_environment() {
+    let office = Office::new("[environments.staging]\npaths = [\"/staging/\"]\n", &[], "");
+    office.ok("git mv policies rules; sed -i '/^bundles/s/policies/rules/' countersign.toml
+        check || approve bob; check; land; cs audit");
+    assert_verified(&office, "start");
+}
+
+#[test]
 fn a_change_with_a_diff_that_no_plan_shows_is_not_signed() {
     let team = Team::new("", &[]);
     team.ok("sed -i s/one/two/ manifests/a.yaml; cs plan --base main; save");

@@ -4,7 +4,9 @@ use countersign_manifest::document::effect::{Class, SourceScope};
 use countersign_project::config::{Config, TargetPath};
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
-use countersign_verify::rules::{self, is_git_attributes, is_git_or_ci_config, is_host_paperwork};
+use countersign_verify::rules::{
+    self, Need, is_git_attributes, is_git_or_ci_config, is_host_paperwork,
+};
 
 use super::owner::{Owner, owners};
 use super::protected::config_at;
@@ -72,12 +74,20 @@ impl WorkTree {
             .filter(|file| rules.len() == 1 && file.path == format!("{}trust.json", self.prefix()));
         let texts =
             only_trust.and_then(|file| Some([file.before.as_deref()?, file.after.as_deref()?]));
+        // A file that only becomes a rule is an ordinary one to the verifier, which asks for its owners.
+        let for_verifier = previous.for_verifier(self.prefix());
+        let mut owners = Vec::new();
+        for file in rules.iter().filter(|_| config.sign_sources) {
+            if let Need::Quorums(environments) = for_verifier.need(&file.path) {
+                owners.extend(environments);
+            }
+        }
         let (mut found, mut seen) = (Vec::new(), Vec::new());
         for environment in rules::environments_concerned(root, texts) {
             let quorum = root
                 .requirement(&environment, Class::DataLoss)
                 .map(|one| (one.demands, one.requester_may_approve));
-            if !seen.contains(&quorum) {
+            if !seen.contains(&quorum) || owners.contains(&environment) {
                 seen.push(quorum);
                 found.push(TextChange { environment, ..change.clone() });
             }
