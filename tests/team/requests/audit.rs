@@ -90,6 +90,8 @@ fn pushes_past_the_check_are_uncovered() {
         ("branch two; bump manifests 3; cs plan; approve carol; merge", "uncovered"),
         ("branch two; bump manifests 3; cs plan; approve bob; sed -i s/one/two/ manifests/a.yaml; merge", "approved uncovered"),
         ("branch two; bump manifests 3; cs plan; save; forge bob approval $(new_plan) '9 hours ago' '1 hour ago'; merge", "uncovered"),
+        ("branch two; bump manifests 3; cs plan; save; forge bob approval $(new_plan) '9 hours ago' '1 hour ago'
+            GIT_COMMITTER_DATE='2001-01-01T00:00:00Z' merge", "uncovered"),
         // An approval after the merge does not make up for it.
         ("branch two; bump manifests 3; cs plan; save; plan=$(new_plan); merge; branch late; forge bob approval $plan now '1 hour'; merge", "uncovered outside"),
         // Nor does an old plan cover its edit twice.

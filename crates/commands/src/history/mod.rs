@@ -40,7 +40,7 @@ pub(crate) struct Step {
     pub(crate) parent: Option<ObjectId>,
     /// Whether it merges another branch into this one, and not this one into a pull request.
     pub(crate) is_merge: bool,
-    /// The date that it claims.
+    /// The date that it claims, but not before an earlier commit whose date has passed.
     pub(crate) date: Instant,
     /// The same, but neither before its parent nor in the future.
     pub(crate) time: Instant,
@@ -84,8 +84,12 @@ impl History {
         let changes = tree.repository().changes_between(&pairs, &pathspecs)?;
         let mut steps = Vec::new();
         let mut time = Instant::from(UNIX_EPOCH);
+        let mut passed = time;
         for ((commit, (_, parent)), differences) in line.iter().zip(pairs).zip(changes) {
-            let date = Instant::from(UNIX_EPOCH).plus_seconds(commit.date);
+            let date = Instant::from(UNIX_EPOCH).plus_seconds(commit.date).max(passed);
+            if date <= now {
+                passed = date;
+            }
             time = date.min(now).max(time);
             steps.push(Step {
                 id: commit.id.clone(),
