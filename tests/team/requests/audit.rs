@@ -191,6 +191,17 @@ fn a_first_parent_from_before_the_project_brings_no_first_rules() {
 }
 
 #[test]
+fn a_tree_whose_entries_are_out_of_order_hides_no_edit() {
+    let office = Office::new("", &[], "");
+    office.ok(r#"entry() { printf "100644 $1\\x00$(git rev-parse "main:manifests/$1" | sed 's/../\\x&/g')"; }
+        reversed=$({ entry web.yaml; entry a.yaml; } | git hash-object -t tree -w --literally --stdin)
+        root=$(git ls-tree main | sed "s/$(git rev-parse main:manifests)/$reversed/" | git mktree)
+        sed -i s/one/two/ manifests/a.yaml; save
+        git tag edited $(git commit-tree -m Edit -p $(git commit-tree -m Reverse -p main $root) 'HEAD^{tree}')"#);
+    assert_eq!(office.kinds("--branch edited"), "uncovered uncovered");
+}
+
+#[test]
 fn squashes_rebases_and_proposals_are_approved() {
     let office = Office::new("", &[], GIT_LEDGER);
     office.ok("bump manifests 2; cs plan; approve bob

@@ -90,6 +90,7 @@ impl ChangeSet {
         rules: &Trusted,
     ) -> Result<Self, RequestError> {
         let differences = tree.repository().differences(before, after)?;
+        Self::ensure_well_formed(&differences)?;
         Self::of_differences(tree, before, after, differences, rules)
     }
 
@@ -105,6 +106,16 @@ impl ChangeSet {
             self.find_plans(&[self.differences.as_slice(), &additions].concat())?;
         }
         Ok(self)
+    }
+
+    /// Fails if one comparison has a path twice. Its deletion and its addition would hide an edit.
+    ///
+    /// # Errors
+    /// [`RequestError::MalformedTree`].
+    pub fn ensure_well_formed(differences: &[Difference]) -> Result<(), RequestError> {
+        let mut seen = BTreeSet::new();
+        let repeated = differences.iter().map(|file| &file.path).find(|path| !seen.insert(*path));
+        repeated.map_or(Ok(()), |path| Err(RequestError::MalformedTree(path.clone())))
     }
 
     /// Like [`ChangeSet::between`], for a caller that has read the differences already.

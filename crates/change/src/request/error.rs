@@ -59,6 +59,9 @@ pub enum RequestError {
     /// A record would take the place of a committed file.
     #[error("{0} is in the way of the pull request's plans")]
     InTheWay(String),
+    /// The entries of a tree are out of order, so that Git's comparison is wrong.
+    #[error("Git lists {0} twice, because a tree is malformed")]
+    MalformedTree(String),
     /// The record of a request's pushes cannot be signed.
     #[error("the record of who pushed cannot be signed: {0}")]
     NotSigned(String),
@@ -125,6 +128,7 @@ impl RequestError {
             Self::NotPushed(..) | Self::RecordsNotPushed(..) => REFUSED_PUSH_HINT,
             Self::Replanned => "run the same command again",
             Self::InTheWay(_) => "move or delete that file: `plans` must be a directory of plans",
+            Self::MalformedTree(_) => "`git fsck` names the tree; commit its files anew",
             Self::Objects(_) => {
                 "keep plain manifests in `source`, and supply secret values through `[secrets]`"
             }

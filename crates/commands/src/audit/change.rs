@@ -97,22 +97,30 @@ impl Auditor<'_> {
             author.map(|one| one.commit.name.clone()).unwrap_or_default(),
         );
         let mut row = Row { commits: steps.len(), step: Some(*judged.range.end()), ..row };
-        let request =
-            ChangeSet::of_differences(tree, base, &last.id, judged.differences.clone(), rules)
-                .and_then(|changes| changes.with_records(tree, &merge.records));
+        let request = steps
+            .iter()
+            .try_for_each(|step| ChangeSet::ensure_well_formed(&step.differences))
+            .and_then(|()| {
+                ChangeSet::of_differences(tree, base, &last.id, judged.differences.clone(), rules)
+            })
+            .and_then(|changes| changes.with_records(tree, &merge.records));
         let mut request = match request {
             Ok(request) => request,
-            Err(error) if error.is_too_large() || matches!(error, RequestError::InTheWay(_)) => {
+            Err(error) => {
                 let reason = if error.is_too_large() {
                     "it is too large to be checked".to_owned()
-                } else {
+                } else if matches!(
+                    error,
+                    RequestError::InTheWay(_) | RequestError::MalformedTree(_)
+                ) {
                     error.to_string()
+                } else {
+                    return Err(error.into());
                 };
                 judged.rows.push(Row { kind: Kind::Uncovered, reason, ..row });
                 judged.rules_approved = Some(false);
                 return Ok(judged);
             }
-            Err(error) => return Err(error.into()),
         };
         judged.differences.extend(request.records.additions());
         let authors = Authors::of_commits(&commits, Some(base), &self.push_records, rules);
