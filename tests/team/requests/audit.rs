@@ -90,6 +90,8 @@ fn pushes_past_the_check_are_uncovered() {
         ("branch two; bump manifests 3; cs plan; approve carol; merge", "uncovered"),
         ("branch two; bump manifests 3; cs plan; approve bob; sed -i s/one/two/ manifests/a.yaml; merge", "approved uncovered"),
         ("branch two; bump manifests 3; cs plan; save; forge bob approval $(new_plan) '9 hours ago' '1 hour ago'; merge", "uncovered"),
+        ("branch two; bump manifests 3; cs plan; save; forge bob approval $(new_plan) '9 hours ago' '1 hour ago'
+            GIT_COMMITTER_DATE='2001-01-01T00:00:00Z' merge", "uncovered"),
         // An approval after the merge does not make up for it.
         ("branch two; bump manifests 3; cs plan; save; plan=$(new_plan); merge; branch late; forge bob approval $plan now '1 hour'; merge", "uncovered outside"),
         // Nor does an old plan cover its edit twice.
@@ -129,6 +131,27 @@ fn office_with_approved_branch() -> Office {
 }
 
 #[test]
+fn a_merge_commit_that_looks_like_a_fast_forward_is_approved() {
+    let office = office_with_approved_branch();
+    office
+        .ok(&format!("{DIRECT}{DISGUISE}echo more > README.md; direct; merge_like_a_fast_forward"));
+    assert_eq!(office.kinds(""), "outside approved outside");
+    office.says("cs audit --since merged^", 0, "1 approved");
+}
+
+#[test]
+fn a_fast_forward_hides_no_push_and_its_revert() {
+    let office = Office::new("", &[], "");
+    office.ok(&format!(
+        "sed -i s/one/two/ manifests/a.yaml; cs plan; save; plan=$(new_plan)
+        {DIRECT}bump manifests 2; direct; bump manifests 1; direct
+        git switch -q one; git merge -q -m Update main; forge bob approval $plan now '1 hour'; save
+        git switch -q main; git merge -q --ff-only one; git push -q origin main"
+    ));
+    assert_eq!(office.kinds(""), "uncovered uncovered approved");
+}
+
+#[test]
 fn a_push_and_its_revert_do_not_hide_before_a_merge_commit() {
     let office = office_with_approved_branch();
     office.ok(&format!(
@@ -149,6 +172,33 @@ fn a_push_does_not_hide_in_a_file_that_the_next_merge_edits() {
     let rows = office.rows("--since start");
     let row = rows.iter().find(|row| row["commit"] == merged.trim());
     assert!(row.is_some_and(|row| row["kind"] == "uncovered"), "{rows:#?}");
+}
+
+#[test]
+fn a_first_parent_from_before_the_project_brings_no_first_rules() {
+    let office = office_with_approved_branch();
+    office.ok("git merge -q --no-ff -m Merge one; git tag old $(git commit-tree -m Old $(git mktree </dev/null))");
+    // With the same rules, this is what the pull request that sets a project up looks like.
+    office.ok("cs audit --branch $(git commit-tree -m Merge -p old -p main 'main^{tree}')");
+    office.ok(
+        "enrol mallory; save; git reset -q $(git commit-tree -m Merge -p old -p main 'main^{tree}')
+        git push -q origin main",
+    );
+    office.says("cs audit", 11, "without their quorum");
+    office.ok("cs audit --rules-since main");
+    let script = "branch two; bump manifests 2; cs plan; approve mallory; land";
+    office.says(script, 11, "the rules on this branch are not approved");
+}
+
+#[test]
+fn a_tree_whose_entries_are_out_of_order_hides_no_edit() {
+    let office = Office::new("", &[], "");
+    office.ok(r#"entry() { printf "100644 $1\\x00$(git rev-parse "main:manifests/$1" | sed 's/../\\x&/g')"; }
+        reversed=$({ entry web.yaml; entry a.yaml; } | git hash-object -t tree -w --literally --stdin)
+        root=$(git ls-tree main | sed "s/$(git rev-parse main:manifests)/$reversed/" | git mktree)
+        sed -i s/one/two/ manifests/a.yaml; save
+        git tag edited $(git commit-tree -m Edit -p $(git commit-tree -m Reverse -p main $root) 'HEAD^{tree}')"#);
+    assert_eq!(office.kinds("--branch edited"), "uncovered uncovered");
 }
 
 #[test]

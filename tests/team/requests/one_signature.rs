@@ -5,6 +5,7 @@ use countersign_plan::Plan;
 use countersign_plan::source_diff::beyond_whole_texts;
 use countersign_verify::path_change::{PathChange, Version};
 
+use super::exceptions::Office;
 use super::signed_sources::{deployment, rewrite_rules, shop, with_staging};
 use super::team::Team;
 
@@ -64,6 +65,39 @@ fn a_change_is_not_signed_by_a_script_that_names_only_some_of_its_plans() {
     assert_ne!(team.run(sign).0, 0);
     team.ok("git pull -q origin one");
     assert_eq!(signatures(&team), 0);
+}
+
+#[test]
+fn the_audit_and_the_verifier_take_the_same_change_for_a_plan() {
+    let team = Team::new("", &[]);
+    let start = team.ok("git rev-parse main");
+    team.ok("sed -i s/one/two/ manifests/a.yaml; cs plan --base main; approve bob; mkdir plans/two-change
+        sed s/one-change/two-change/ plans/one-change/change.json > plans/two-change/change.json
+        save; git switch -q main; git merge -q --no-ff -m Merge one; git push -q origin main; cs audit");
+    assert_verified(&team, &start);
+
+    // A copy in another directory could leave a rejection behind.
+    team.ok("git rm -qr plans/two-change; git mv plans/one-change plans/moved-change
+        git commit -q --amend -m Merge; git push -qf origin main");
+    team.says("cs audit", 11, "manifests/a.yaml");
+    assert!(!team.verify(start.trim(), None).passed);
+}
+
+#[test]
+fn an_auto_approved_edit_does_not_stand_in_for_half_of_a_change() {
+    let office = Office::new("", &[], "");
+    office.ok("sed -i s/slow/fast/ {manifests,staging}/web.yaml; planned; approve bob; verify
+        git rm -qr plans/one-apps; git checkout -q main -- staging; bump staging 2");
+    let (code, said) = office.run("verify");
+    assert!(code != 0 && said.contains("signs another diff"), "{said}");
+}
+
+#[test]
+fn a_new_policy_directory_is_signed_for_every_environment() {
+    let office = Office::new("[environments.staging]\npaths = [\"/staging/\"]\n", &[], "");
+    office.ok("git mv policies rules; sed -i '/^bundles/s/policies/rules/' countersign.toml
+        check || approve bob; check; land; cs audit");
+    assert_verified(&office, "start");
 }
 
 #[test]
