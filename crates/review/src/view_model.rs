@@ -77,6 +77,8 @@ impl<'a> Page<'a> {
 pub enum DraftOf {
     /// A target in a repository.
     Target,
+    /// Such a target, if only its old side builds. Its objects count as deleted, and may well stay.
+    UnbuiltTarget,
     /// Files that the user has named. The plan's target and its files are made up, and not shown.
     Input,
 }

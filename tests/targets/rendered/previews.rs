@@ -208,3 +208,13 @@ fn a_secret_provider_class_keeps_its_namespace() {
     let team = without_project(&[("clusters/prod/app.yaml", FLUX), ("app/keys.yaml", class)]);
     team.says(&with_programs("sed -i s/azure/vault/ app/keys.yaml; cs diff"), 0, "shop/keys");
 }
+
+#[test]
+fn a_new_remote_base_reads_like_no_deletion_and_still_counts_as_one() {
+    let overlay = "namespace: shop\nresources:\n- claim.yaml\n";
+    let team = without_project(&[("prod/kustomization.yaml", overlay), ("prod/claim.yaml", CLAIM)]);
+    let printed =
+        review(&team, "echo '- https://git.example/base.yaml' >> prod/kustomization.yaml", 2);
+    assert!(!printed.contains("DATA-LOSS") && !printed.contains("to destroy"), "{printed}");
+    assert!(printed.contains("count as deleted to be safe"), "{printed}");
+}

@@ -31,6 +31,8 @@ pub struct BuiltChange {
     pub notes: Vec<String>,
     /// What the change breaks.
     pub report: Arc<BuildReport>,
+    /// Whether only the old side builds, so that all its objects count as deleted.
+    pub stops_building: bool,
     /// The changed inputs of a command that was skipped, as a plan of source text would have them.
     /// The files are unknown then, and a plan counts if it has the diffs.
     pub skipped_inputs: Option<TextChange>,
@@ -46,6 +48,7 @@ impl BuiltChange {
             files: changed_files(&diff, folder),
             sources: paths.filter(|path| diff.reads(path)).cloned().collect(),
             secret_values: secret_values(&diff),
+            stops_building: diff.failure.as_ref().is_some_and(|failure| failure.before_builds),
             skipped_inputs: None,
             reads: Some(diff.reads),
             notes: diff.notes,

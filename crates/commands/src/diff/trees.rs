@@ -275,6 +275,13 @@ impl<'c> TreeComparer<'c> {
                 }));
             }
         }
+        for draft in &mut diff.drafts {
+            let proposal = &draft.plan.document().proposal;
+            let name = (proposal.environment.clone(), proposal.target.clone());
+            if changes.built.get(&name).is_some_and(|built| built.stops_building) {
+                draft.source = DraftOf::UnbuiltTarget;
+            }
+        }
         diff.new_entry_points = changes.new_entry_points_notice(config);
 
         let reasons = diff.build_notes.iter().chain(texts.iter().map(|text| &text.reason));

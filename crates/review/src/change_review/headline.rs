@@ -12,6 +12,7 @@ use super::edits::Edit;
 use super::object::Restart;
 use super::opening::{
     Opening, about_one, chart_upgrade, danger, new_images, plans_where, replaced_value,
+    shared_value,
 };
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
@@ -79,7 +80,9 @@ pub(crate) fn headline(
         Some((word, opening)) => (Some(word), Some(opening)),
         None => (None, chart_upgrade(plans, &entries, edits).or_else(|| new_images(&entries))),
     };
-    let Some(opening) = opening.or_else(|| about_one(0, &entries)) else {
+    let Some(opening) =
+        opening.or_else(|| shared_value(&entries)).or_else(|| about_one(0, &entries))
+    else {
         let line = unrendered_edits(plans, edits, places, context)
             .unwrap_or_else(|| without_rows(plans, context));
         return Headline { line, ..Headline::default() };
@@ -109,7 +112,8 @@ pub(crate) fn headline(
     } else {
         // Without one of these two, a part of the change would pass for all of it.
         let needed = if reach.is_empty() { count_width } else { width(&reach) };
-        if needed > 0 && width(&line) + needed > room {
+        let names_one_of_several = opening.brief_action.is_some() && entries.len() > 1;
+        if (needed > 0 || names_one_of_several) && width(&line) + needed > room {
             line = count_of_changes(&entries, places);
             if may_hide_production {
                 line.extend(production_namespace(&entries, &line));

@@ -144,6 +144,34 @@ pub(super) fn replaced_value(edits: &[Edit]) -> Option<Line> {
     Some([vec![Span::name(short_label(name)?)], short_step(old, new)?].concat())
 }
 
+/// `changes size 1 -> 2`, if one value passes through different fields, and nothing else changes.
+pub(super) fn shared_value(entries: &[&Entry<'_>]) -> Option<Opening> {
+    let mut fields = Vec::new();
+    for entry in entries {
+        let description = &entry.first.description;
+        if description.verb != Verb::Update || description.fields().next().is_none() {
+            return None;
+        }
+        fields.extend(description.fields());
+    }
+    let first = fields.first()?;
+    let is_one_value =
+        fields.iter().all(|field| field.before == first.before && field.after == first.after);
+    // Unrelated switches and counts are often equal.
+    let new = first.after.as_deref().filter(|new| new.len() > "false".len())?;
+    if !is_one_value || first.is_text || fields.iter().all(|field| field.label == first.label) {
+        return None;
+    }
+    let label = fields.iter().map(|field| &field.label).min_by_key(|label| label.len())?;
+    let name = vec![Span::text("changes "), Span::name(short_label(label)?)];
+    Some(Opening {
+        action: [name, short_step(first.before.as_deref()?, new)?].concat(),
+        brief_action: None,
+        plans: entries.iter().flat_map(|entry| &entry.plans).copied().collect(),
+        told: (0..entries.len()).collect(),
+    })
+}
+
 /// ` 1.4 -> 1.5`, if both values are short words that differ without their digests.
 fn short_step(old: &str, new: &str) -> Option<Line> {
     let [old, new] = [old, new].map(|value| {

@@ -80,7 +80,7 @@ impl<'p> PlanChanges<'p> {
         };
         let items = change::items(page, &losses, context.detail);
         let (unread_items, items): (Vec<_>, Vec<_>) =
-            items.into_iter().partition(|item| unread::is_unread(effect, item));
+            items.into_iter().partition(|item| unread::is_unread(page, item));
 
         // A masker numbers secrets in the order in which it meets them.
         let objects = match masker {
@@ -88,7 +88,8 @@ impl<'p> PlanChanges<'p> {
             None => parallel::map(&items, |item| describer.describe(item)),
         };
         let mut objects = renames::pair(objects.into_iter().flatten().collect(), &describer);
-        if page.draft == Some(DraftOf::Target) {
+        let is_draft_of_target = page.draft.is_some_and(|source| source != DraftOf::Input);
+        if is_draft_of_target {
             objects.retain(|object| !is_only_text(&object.description, effect));
         }
         let (sources, edits) = if context.shows_sources {
@@ -110,9 +111,7 @@ impl<'p> PlanChanges<'p> {
             status: PlanStatus::new(page, masker.as_ref()),
             errors: refusals::errors(effect),
         };
-        if context.environments_are_guessed
-            && page.draft == Some(DraftOf::Target)
-            && !effect.target.is_entry_point()
+        if context.environments_are_guessed && is_draft_of_target && !effect.target.is_entry_point()
         {
             plan.hide_assumed_namespace();
         }

@@ -10,11 +10,11 @@ use super::{ChangeContext, group_by};
 use crate::built::{Story, missing_download};
 use crate::change::ChangeItem;
 use crate::span::{Line, Span, comma_list};
-use crate::{Detail, labels, unbuilt};
+use crate::{Detail, DraftOf, Page, labels, unbuilt};
 
 /// Whether an item stands for a gap, and not for a known change.
-pub(super) fn is_unread(effect: &Effect, item: &ChangeItem) -> bool {
-    is_application(item) || is_missing(effect, item)
+pub(super) fn is_unread(page: &Page<'_>, item: &ChangeItem) -> bool {
+    is_application(item) || is_missing(page, item)
 }
 
 /// An application that cannot be built. One that is also uninstalled is a known change.
@@ -23,22 +23,17 @@ fn is_application(item: &ChangeItem) -> bool {
 }
 
 /// An object that is only missing from the new side because that does not build.
-fn is_missing(effect: &Effect, item: &ChangeItem) -> bool {
-    item.is_unbuilt()
-        || effect
-            .changes
-            .get(item.index)
-            .is_some_and(|change| lacks_in_broken_build(effect, change))
-}
-
-/// The plan of a broken build has the objects that are now missing, so that breaking a build never
-/// needs fewer approvers. They are no deletions.
-fn lacks_in_broken_build(effect: &Effect, change: &Change) -> bool {
+/// A plan has such objects so that breaking a build never needs fewer approvers.
+fn is_missing(page: &Page<'_>, item: &ChangeItem) -> bool {
+    let effect = &page.plan.effect;
+    let Some(change) = effect.changes.get(item.index) else { return false };
     let is_of_overlay = effect.target.source_scope().is_some()
         && change.after.is_null()
         && change.flags.contains(&Flag::EffectUnknown)
         && change.id.group != edited_file::GROUP;
-    (is_of_overlay || unbuilt::is_unbuilt(effect, change)) && effect.is_broken()
+    item.is_unbuilt()
+        || ((is_of_overlay || unbuilt::is_unbuilt(effect, change))
+            && (page.draft == Some(DraftOf::UnbuiltTarget) || effect.is_broken()))
 }
 
 /// The application or folder that the headline names.
