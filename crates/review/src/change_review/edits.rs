@@ -177,7 +177,10 @@ pub(super) fn unexplained<'e>(
                 Reading::Cause => {
                     values.take_fields(hunk) || hunks.len() == 1 || !values.lack_all_words_of(hunk)
                 }
-                Reading::AsWritten | Reading::Partial => values.take_fields(hunk),
+                Reading::AsWritten | Reading::Partial => {
+                    let is_only_edit = files.len() == 1 && hunks.len() == 1;
+                    values.take_fields(hunk) || (is_only_edit && values.have_replacement(hunk))
+                }
                 Reading::ModuleCode => values.have_attributes(hunk),
                 Reading::PossibleCause | Reading::NoEffect | Reading::OnlyText => false,
             });

@@ -19,6 +19,7 @@ use super::plan_changes::PlanChanges;
 use super::rows::Entry;
 use super::{ChangeContext, ChangeReview};
 use crate::span::{Line, Span, plain};
+use crate::verb::Verb;
 use crate::{Detail, labels};
 
 /// A sentence that is not needed is left out if the line would be wider than this.
@@ -80,8 +81,9 @@ pub(crate) fn headline(
         Some((word, opening)) => (Some(word), Some(opening)),
         None => (None, chart_upgrade(plans, &entries, edits).or_else(|| new_images(&entries))),
     };
-    let Some(opening) =
-        opening.or_else(|| shared_value(&entries)).or_else(|| about_one(0, &entries))
+    let Some(opening) = opening
+        .or_else(|| shared_value(&entries))
+        .or_else(|| about_one(main_change(&entries), &entries))
     else {
         let line = unrendered_edits(plans, edits, places, context)
             .unwrap_or_else(|| without_rows(plans, context));
@@ -132,6 +134,17 @@ pub(crate) fn headline(
     }
     line.extend(gap);
     Headline { alarm, line, errors }
+}
+
+/// The position of the first entry that differs in more than values which are not compared.
+fn main_change(entries: &[&Entry<'_>]) -> usize {
+    let mut objects = entries.iter().map(|entry| entry.first);
+    let position = objects.position(|object| {
+        !object.has_varying_values
+            || object.description.verb != Verb::Update
+            || object.description.fields().next().is_some()
+    });
+    position.unwrap_or_default()
 }
 
 /// The opening with its place. If that is wider than `room`, it leaves details to the rows.

@@ -123,9 +123,21 @@ impl<'p> PlanChanges<'p> {
 
     /// Without a project or an application, `default` only stands in for the namespace that is used.
     fn hide_assumed_namespace(&mut self) {
-        let objects = self.objects.iter_mut().filter(|object| object.renamed_to.is_none());
-        let of_findings = self.findings.iter_mut().filter_map(|(_, id)| id.as_mut());
-        for id in objects.map(|object| &mut object.id).chain(of_findings) {
+        let mut ids = Vec::from_iter(self.findings.iter_mut().filter_map(|(_, id)| id.as_mut()));
+        let mut parts = Vec::from_iter(&mut self.notes);
+        for object in self.objects.iter_mut().filter(|object| object.renamed_to.is_none()) {
+            ids.push(&mut object.id);
+            parts.extend(&mut object.description.parts);
+        }
+        for part in parts {
+            let Part::Note(line) = part else { continue };
+            for span in line {
+                if let Span::Object(id) = span {
+                    ids.push(id);
+                }
+            }
+        }
+        for id in ids {
             if id.namespace == "default" {
                 *id = without_namespace(id);
             }

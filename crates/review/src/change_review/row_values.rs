@@ -124,6 +124,14 @@ impl RowValues {
         !changed_words(lines).is_empty() && !self.share_a_word_with(lines)
     }
 
+    /// Whether a diff replaces one value, and the rows have both as the tags of images.
+    pub(super) fn have_replacement(&self, lines: &[DiffLine]) -> bool {
+        only_replacement(lines).is_some_and(|[_, old, new]| {
+            let tags = [old, new].map(|tag| format!(":{tag}"));
+            tags.iter().all(|tag| self.terms.iter().any(|term| term.ends_with(tag.as_str())))
+        })
+    }
+
     /// Whether a comment is part of a text that a row shows.
     pub(super) fn have_comment(&self, comment: &str) -> bool {
         self.comments.contains(comment)

@@ -197,6 +197,8 @@ fn describe_shared(members: &[&Entry<'_>], fields: &[&FieldView]) -> Option<Desc
     let mildest = descriptions().min_by_key(|description| description.risk.class)?;
     let mut risk = mildest.risk.clone();
     risk.flags.clear();
+    // The row then stands above those that only add the effects of some members.
+    risk.class = descriptions().map(|description| description.risk.class).max()?;
     let mut effects = mildest.effects.clone();
     effects.retain(|effect| descriptions().all(|description| description.effects.contains(effect)));
     let parts = fields.iter().map(|field| {
