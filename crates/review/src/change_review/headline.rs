@@ -12,12 +12,14 @@ use super::edits::Edit;
 use super::object::Restart;
 use super::opening::{
     Opening, about_one, chart_upgrade, danger, new_images, plans_where, replaced_value,
+    shared_value,
 };
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::Entry;
 use super::{ChangeContext, ChangeReview};
 use crate::span::{Line, Span, plain};
+use crate::verb::Verb;
 use crate::{Detail, labels};
 
 /// A sentence that is not needed is left out if the line would be wider than this.
@@ -79,7 +81,10 @@ pub(crate) fn headline(
         Some((word, opening)) => (Some(word), Some(opening)),
         None => (None, chart_upgrade(plans, &entries, edits).or_else(|| new_images(&entries))),
     };
-    let Some(opening) = opening.or_else(|| about_one(0, &entries)) else {
+    let Some(opening) = opening
+        .or_else(|| shared_value(&entries))
+        .or_else(|| about_one(main_change(&entries), &entries))
+    else {
         let line = unrendered_edits(plans, edits, places, context)
             .unwrap_or_else(|| without_rows(plans, context));
         return Headline { line, ..Headline::default() };
@@ -109,7 +114,8 @@ pub(crate) fn headline(
     } else {
         // Without one of these two, a part of the change would pass for all of it.
         let needed = if reach.is_empty() { count_width } else { width(&reach) };
-        if needed > 0 && width(&line) + needed > room {
+        let names_one_of_several = opening.brief_action.is_some() && entries.len() > 1;
+        if (needed > 0 || names_one_of_several) && width(&line) + needed > room {
             line = count_of_changes(&entries, places);
             if may_hide_production {
                 line.extend(production_namespace(&entries, &line));
@@ -128,6 +134,17 @@ pub(crate) fn headline(
     }
     line.extend(gap);
     Headline { alarm, line, errors }
+}
+
+/// The position of the first entry that differs in more than values which are not compared.
+fn main_change(entries: &[&Entry<'_>]) -> usize {
+    let mut objects = entries.iter().map(|entry| entry.first);
+    let position = objects.position(|object| {
+        !object.has_varying_values
+            || object.description.verb != Verb::Update
+            || object.description.fields().next().is_some()
+    });
+    position.unwrap_or_default()
 }
 
 /// The opening with its place. If that is wider than `room`, it leaves details to the rows.
