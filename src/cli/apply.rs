@@ -15,6 +15,15 @@ pub(super) fn run(
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
     let done = countersign_commands::apply(args, &mut session.workflow())?;
+    show_result(args, &done, session)
+}
+
+/// Prints what an apply has done, or returns why it is not complete.
+pub(super) fn show_result(
+    args: &ApplyRequest,
+    done: &AppliedPlan,
+    session: &mut Session<'_, '_>,
+) -> Result<Code, WorkflowError> {
     let (applied, code) = (&done.applied, exit_code(&done.applied));
     if session.json() && code == Code::Ok {
         session.print_json(&json!({
@@ -24,7 +33,7 @@ pub(super) fn run(
         report_commit(applied, session);
         return Ok(code);
     }
-    report_outcome(args, &done, session)
+    report_outcome(args, done, session)
 }
 
 /// Reports the pushed commit, and warns if the checkout could not be updated to it.
@@ -131,9 +140,13 @@ fn report_outcome(
             session.print(&format!("{indent}{}\n", Untrusted::prose(line.trim_start())));
         }
     }
-    let mut fault = WorkflowError::new(code, message)
-        .because_all(&applied.stop)
-        .hint(format!("{written} written, {left} not; receipt {shown}"));
+    let fault = WorkflowError::new(code, message).because_all(&applied.stop);
+    // The hints of a job become the next steps in a comment, and its files are gone by then.
+    let mut fault = if args.is_job_of_merge() {
+        fault.because(format!("{written} written, {left} not"))
+    } else {
+        fault.hint(format!("{written} written, {left} not; receipt {shown}"))
+    };
     if receipt.outcome == Outcome::RolledBack {
         return Err(fault.hint("the target is free: fix the cause, then plan again"));
     }
@@ -159,7 +172,7 @@ fn report_outcome(
     if args.saved_plan.is_some() {
         resume = "--resume --saved-plan NEW_FILE";
     }
-    Err(fault.hint(format!("fix the cause, then `countersign apply {plan} {resume}`, or give up with `--abandon --reason …`")))
+    Err(fault.hint(format!("fix the cause, then `countersign apply {plan} {resume}`, or give up with `--abandon --reason …` and plan again")))
 }
 
 fn exit_code(applied: &ApplyResult) -> Code {

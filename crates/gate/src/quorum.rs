@@ -166,7 +166,9 @@ pub(super) fn recorded_quorum_class(plan: &Plan) -> Class {
     let mut sources = plan.document().proposal.sources.iter();
     let is_in_change = sources.any(|edit| matches!(edit.content, SourceContent::InChange(_)));
     match effect.target.source_scope() {
-        _ if effect.has_flag(Flag::EffectUnknown) => Class::DataLoss,
+        _ if effect.has_flag(Flag::EffectUnknown) || effect.planned_after().is_some() => {
+            Class::DataLoss
+        }
         Some(SourceScope::Rules | SourceScope::Unbuilt) => Class::DataLoss,
         // That no object is known to change does not make an edit as harmless as a comment.
         Some(SourceScope::Edits) => recorded.max(Class::Mutating),

@@ -1,7 +1,7 @@
 //! `ci merged`: checks the merged changes again and applies their plans.
 
-use countersign_commands::ApplyRequest;
 use countersign_commands::apply::merged::{JobResult, MergeApplier, MergeJob};
+use countersign_commands::{AppliedPlan, ApplyRequest};
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::output;
@@ -41,7 +41,9 @@ pub(super) fn run(
     let requests = &step.trusted.config.requests;
     OutcomeComment { outcome: &outcome, error: error.as_ref(), requests }
         .post(job.request_numbers()?, session);
-    job.settle(error.as_ref(), &mut session.workflow())?;
+    for (number, outcome) in job.settle(error.as_ref(), &mut session.workflow())? {
+        OutcomeComment { outcome: &outcome, error: None, requests }.post([number].into(), session);
+    }
     crate::cli::log::report_emergencies(session);
     error.map_or(Ok(Code::Ok), Err)
 }
@@ -49,8 +51,12 @@ pub(super) fn run(
 struct Terminal<'t, 's, 'w>(&'t mut Session<'s, 'w>);
 
 impl MergeApplier for Terminal<'_, '_, '_> {
-    fn apply(&mut self, request: &ApplyRequest) -> Result<(), WorkflowError> {
-        crate::cli::apply::run(request, self.0).map(drop)
+    fn show_result(
+        &mut self,
+        request: &ApplyRequest,
+        done: &AppliedPlan,
+    ) -> Result<(), WorkflowError> {
+        crate::cli::apply::show_result(request, done, self.0).map(drop)
     }
 
     fn show_error(&mut self, error: &WorkflowError) {

@@ -3,6 +3,7 @@
 use countersign_change::request::{RequestError, merge_result};
 use countersign_commands::check::PullRequestCheck;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
 use countersign_setup::pipeline::how_to_start_modules_job;
 
 use super::CiContext;
@@ -23,8 +24,8 @@ pub(super) fn check_out_merge(step: &CiContext) -> Result<Option<String>, Workfl
     Ok(Some(head.to_string()))
 }
 
-/// The sentence of the comment that starts the job, if a root module or a stack waits for its plan.
-pub(super) fn call_to_start(checked: &PullRequestCheck, step: &CiContext) -> Option<String> {
+/// The sentences of the comment that start the job, if a root module or a stack waits for its plan.
+pub(super) fn call_to_start(checked: &PullRequestCheck, step: &CiContext) -> Option<[String; 2]> {
     let CiContext { event, tree, base, trusted, .. } = step;
     let is_waiting = !checked.found.judgement.coverage().unplanned.is_empty();
     if !is_waiting || event.is_fork || trusted.config.pipeline.plan_modules {
@@ -32,5 +33,10 @@ pub(super) fn call_to_start(checked: &PullRequestCheck, step: &CiContext) -> Opt
     }
     let (url, branch, head) = (event.url.as_ref()?, event.branch.as_ref()?, event.head.as_ref()?);
     let command = how_to_start_modules_job(tree, base, url, branch, head)?;
-    Some(format!("Read the commit, then {command}."))
+    // That job has no token for comments, and its push to a ref starts no check.
+    let approve = format!("countersign approve {}", shell_quote(url));
+    Some([
+        format!("Read the commit, then {command}."),
+        format!("When that job has ended, an approver reads and signs its plans with `{approve}`."),
+    ])
 }

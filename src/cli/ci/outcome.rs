@@ -46,7 +46,14 @@ impl OutcomeComment<'_> {
         for number in numbers {
             let address = api.url_of_request(number);
             let address = address.map_or_else(|| format!("--pr {number}"), |url| shell_quote(&url));
-            let text = masker.mask_rendered(&self.render(&address, &masker));
+            let mut text = self.render(&address, &masker);
+            if self.can_be_retried()
+                && let Ok(commit) = self.outcome.commit.parse()
+            {
+                let step = api.how_to_start_merged_job(&commit);
+                text.push_str(&prose(&format!("To run the job again, {step}."), &masker));
+            }
+            let text = masker.mask_rendered(&text);
             if let Err(error) = api.post_outcome(number, text.as_str(), self.is_news()) {
                 session.note(&format!("Pull request {number} does not show this outcome: {error}"));
             }
@@ -57,6 +64,11 @@ impl OutcomeComment<'_> {
     fn is_news(&self) -> bool {
         self.error.is_some()
             || self.outcome.targets.iter().any(|target| target.state != TargetState::Recorded)
+    }
+
+    fn can_be_retried(&self) -> bool {
+        self.outcome.targets.iter().any(|target| target.can_be_retried)
+            || self.error.is_some_and(|error| !self.has_row_for(error))
     }
 
     /// `address` names the pull request for `approve`.
@@ -110,7 +122,7 @@ impl OutcomeComment<'_> {
             "Not everything is applied."
         } else if has(TargetState::Waiting) {
             "Something still waits."
-        } else if has(TargetState::Applied) {
+        } else if has(TargetState::Applied) && !has(TargetState::Superseded) {
             "Applied."
         } else {
             "Nothing is left to apply."
@@ -127,6 +139,7 @@ fn row(outcome: &TargetOutcome, masker: &Masker) -> String {
     let (environment, target) = outcome.target.split_once('/').unwrap_or_default();
     let state = match outcome.state {
         TargetState::Applied => "applied",
+        TargetState::Unchanged => "nothing to change",
         TargetState::Recorded => "recorded; this job deploys nothing there",
         TargetState::Superseded => "superseded by a later merge",
         TargetState::Waiting => "**waiting**",

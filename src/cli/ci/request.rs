@@ -21,7 +21,7 @@ pub(super) fn run(
             Ok(checked) => {
                 let workflow = &mut session.workflow();
                 let mut notices = forecast::notices(&checked, &step.tree, &step.trusted, workflow);
-                notices.extend(modules_job::call_to_start(&checked, &step));
+                notices.extend(modules_job::call_to_start(&checked, &step).into_iter().flatten());
                 step.event.warnings.extend(notices);
                 output::write(&checked, &step, comment, session)?;
                 return report_check(&checked, args.report_only, session);

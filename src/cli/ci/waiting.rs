@@ -4,6 +4,8 @@
 //! merge that was tried. It moves only afterwards, so a job that is killed loses nothing either. The mark
 //! proves nothing: each merge is checked under the rules of its own base, and the ledger has the locks.
 
+use std::cmp::Reverse;
+
 use countersign_change::request::{RequestError, WorkTree, config_at};
 use countersign_commands::session::{checkout, masker};
 use countersign_commands::{Landing, LandingFinder, RequestsOf};
@@ -190,13 +192,13 @@ impl Job<'_> {
         }
         let repository = self.tree.repository();
         // The job of an older commit leaves the ref of a newer merge to a later job.
-        let is_ancestor =
-            |commit: &ObjectId, of: &ObjectId| repository.is_ancestor(commit, of).unwrap_or(false);
-        let mut commits = take_retry_refs(repository, |commit| is_ancestor(commit, &self.tip))?;
+        let is_merged =
+            |commit: &ObjectId| repository.is_ancestor(commit, &self.tip).unwrap_or(false);
+        let mut commits = take_retry_refs(repository, is_merged)?;
         commits.retain(|commit| waiting.iter().all(|merge| merge.last != *commit));
-        let all = commits.clone();
         commits.sort_by_cached_key(|commit| {
-            all.iter().filter(|earlier| is_ancestor(earlier, commit)).count()
+            let later = repository.first_parents_after(commit, &self.tip);
+            Reverse(later.unwrap_or_default().len())
         });
         Ok(commits)
     }

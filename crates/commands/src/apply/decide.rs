@@ -18,7 +18,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
 use super::follow_up::{Remainder, Successors};
-use super::merged::{CheckedMerge, MergeJob};
+use super::merged::{CheckedMerge, MergeJob, has_only_outdated_trust, is_outdated_trust};
 use super::queue::{ReadyPlan, Retry, state_when_done};
 use super::{ApplyRequest, PlanOrigin};
 use crate::Session;
@@ -28,7 +28,8 @@ use crate::outstanding::{
 };
 use crate::plan_files::unapplied::{self, Progress};
 
-/// A plan of the merge that passes the check, or did when its first follow-up was made.
+/// A plan of the merge that has its quorum under the rules of the merge, or had when its first follow-up
+/// was made.
 pub(super) struct SignedPlan<'c> {
     pub(super) examined: &'c ExaminedPlan,
     pub(super) merged: &'c OfflineChecks,
@@ -43,6 +44,29 @@ impl SignedPlan<'_> {
 
     fn follow_up(&self) -> Option<&FollowUp> {
         self.successors.current.as_ref().map(|(follow_up, _)| follow_up)
+    }
+
+    fn queued(&self, request: ApplyRequest) -> ReadyPlan {
+        let mut ready = ReadyPlan::new(self.examined.name(), self.current(), request);
+        if self.follow_up().is_some() {
+            ready.is_follow_up = true;
+            ready.rules = self.successors.rules.clone();
+        }
+        ready
+    }
+
+    /// Why its current plan cannot be applied, whatever the target is like.
+    fn known_obstacle(&self) -> Option<String> {
+        let (name, current) = (shell_quote(self.examined.name()), self.current());
+        if let Some(earlier) = current.plan().document().effect.planned_after() {
+            return Some(format!("plans/{name} has only the code, and is planned after {earlier}"));
+        }
+        if current.refusals().iter().any(is_outdated_trust) {
+            return Some(format!("trust.json has changed since plans/{name} was approved"));
+        }
+        // Nobody has to renew the approvals of a plan only to learn again that it is stale.
+        (self.successors.has_open && !current.refusals().is_empty())
+            .then(|| format!("plans/{name} is stale"))
     }
 
     /// Whether it has a follow-up, signed or not.
@@ -67,7 +91,10 @@ impl MergeJob<'_> {
         let coverage = found.judgement.coverage();
         let shown = format!("plans/{}", shell_quote(name));
         let is_text = document.effect.target.source_scope().is_some();
-        let is_covering = coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name));
+        let mut awaiting = coverage.uncovered.iter().filter(|file| file.planned);
+        let is_covering = coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name))
+            || (has_only_outdated_trust(passed)
+                && awaiting.any(|file| file.plan.as_deref() == Some(name)));
         let has_unplanned = coverage.uncovered.iter().any(|file| !file.planned);
         let of_follow_up = signed.follow_up().and_then(|_| self.outcome_of(checks.plan(), session));
         if passed.is_applied() || of_follow_up == Some(Outcome::Applied) {
@@ -147,15 +174,14 @@ impl MergeJob<'_> {
             request.abandon = true;
             request.reason = Some("superseded by a later merge".to_owned());
             merge.skipped.push(line);
-            merge.queue.add(ReadyPlan::new(name, current, request));
+            merge.queue.add(signed.queued(request));
             return Ok(());
         }
 
         let is_made_of_edits = (is_covering || signed.is_followed())
             && is_written_after_merge(document, &self.trusted.config);
         let without = supersession.replaced_operations();
-        let mut ready = ReadyPlan::new(name, current, request);
-        ready.is_follow_up = signed.follow_up().is_some();
+        let mut ready = signed.queued(request);
         ready.new_plan_hint = is_made_of_edits.then(|| new_plan_hint(document, &origin));
         let omitted = signed.follow_up().map(|own| &own.entry.without);
         if omitted.is_none() || omitted != without.as_ref() {
@@ -166,9 +192,7 @@ impl MergeJob<'_> {
                 ready.stale.get_or_insert(WorkflowError::new(Code::PlanStale, message));
             }
         }
-        // Nobody has to renew the approvals of a plan only to learn again that it is stale.
-        if signed.successors.has_open && !current.refusals().is_empty() {
-            let message = format!("plans/{} is stale", shell_quote(name));
+        if let Some(message) = signed.known_obstacle() {
             ready.stale.get_or_insert(WorkflowError::new(Code::PlanStale, message));
         }
         // The next job makes a new plan for an auto-approval rule by itself.
@@ -178,6 +202,7 @@ impl MergeJob<'_> {
         {
             ready.remainder = Some(Remainder {
                 merged: plan.clone(),
+                quorum: signed.merged.quorum().cloned(),
                 request,
                 editors: signed.examined.editors().clone(),
                 follows: current.plan().digest(),

@@ -3,13 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{
-    Authors, ChangeSet, RecordedMerges, RequestError, RequestId, RequestRef, editors,
-    protected_tip, with_recorded_editors,
-};
+use countersign_change::request::{RecordedMerges, RequestError, RequestId, RequestRef};
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::{Digest, Label, ResourceId};
-use countersign_core::trust::quorum::Editors;
+use countersign_core::document::ids::{Digest, Label};
+use countersign_core::trust::quorum::{Editors, QuorumStatus};
 use countersign_gate::{OfflineChecks, Submission, VerifyInputs};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::receipt::Outcome;
@@ -17,31 +14,29 @@ use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_verify::records::PLAN_FILE;
 
+use super::follow_up_rules::FollowUpRules;
 use super::merged::MergeJob;
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::outstanding::{
-    FollowUp, FollowUpEntry, FollowUpFormat, FollowUps, Succession, is_applied, is_indivisible,
-    is_written_after_merge,
+    FollowUp, FollowUpEntry, FollowUpFormat, FollowUps, Succession, is_written_after_merge,
 };
 use crate::plan::plan_follow_up;
-use crate::pull_requests::authors::fetch_push_records;
 use crate::pull_requests::merged_records::remaining_refs;
-use crate::session::{checkout, keys};
+use crate::session::keys;
 
 const PLANNER_KEY: &str = "COUNTERSIGN_PLANNER_KEY";
 /// Set by a workflow in which `ci follow-up` runs after this job.
 const FOLLOW_UP_JOB: &str = "COUNTERSIGN_FOLLOW_UP_JOB";
-/// How many earlier merges are searched for plans that a follow-up carries.
-const MAX_EARLIER_MERGES: usize = 100;
 
 /// The follow-ups of one merged plan.
 #[derive(Default)]
 pub(super) struct Successors {
     /// The one that has taken the plan's place, with the gate's checks.
     pub(super) current: Option<(FollowUp, OfflineChecks)>,
+    /// The rules of those checks.
+    pub(super) rules: FollowUpRules,
     /// Whether another one waits for its plan or its signatures.
     pub(super) has_open: bool,
     /// The pull request whose ref can get one. Deleting that ref gives the plan up.
@@ -52,6 +47,7 @@ pub(super) struct Successors {
 pub(super) struct Remainder {
     /// It has had its quorum for the files of the checkout.
     pub(super) merged: Plan,
+    pub(super) quorum: Option<QuorumStatus>,
     pub(super) request: RequestId,
     pub(super) editors: Editors,
     pub(super) follows: Digest,
@@ -77,11 +73,13 @@ impl MergeJob<'_> {
     /// Finds the follow-ups of a merged plan, and records one that has got its quorum.
     pub(super) fn successors(
         &self,
-        merged: &Plan,
+        checks: &OfflineChecks,
+        editors: &Editors,
         recorded: &RecordedMerges,
         session: &mut Session<'_>,
     ) -> Result<Successors, WorkflowError> {
         let Self { tree, trusted, .. } = *self;
+        let merged = checks.plan();
         if !trusted.config.keeps_records_in_refs()
             || !is_written_after_merge(merged.document(), &trusted.config)
         {
@@ -92,9 +90,14 @@ impl MergeJob<'_> {
         let mut request =
             refs.find(|request| request.records.directory_signing(tree, name).is_some());
         let mut succession = self.succession(merged, request.as_ref())?;
-        let is_started = succession.recorded.is_some() || succession.open.is_some();
+        let rules = match succession.open.as_ref().or(succession.recorded.as_ref()) {
+            Some(newest) => {
+                self.rules_of_started(newest, checks, editors, request.as_ref(), session)?
+            }
+            None => Some(FollowUpRules::OfMerge),
+        };
         // A key that was removed since the merge must not sign under the rules before it.
-        if is_started && !self.has_newest_rules(merged, session)? {
+        if rules.is_none() {
             if let (Some(open), Some(request)) = (&succession.open, &mut request) {
                 let removal = tree.removal(&open.directory());
                 request.push_decisions(tree, &[removal], "Withdraw a follow-up")?;
@@ -107,6 +110,8 @@ impl MergeJob<'_> {
             succession.open = None;
         }
 
+        let rules = rules.unwrap_or_default();
+        let trusted = rules.trusted(self);
         let mut current = None;
         if let Some(open) = &succession.open
             && let Ok(checks) = examine(open, merged, trusted, session)
@@ -121,7 +126,7 @@ impl MergeJob<'_> {
             follow_up.record(tree)?;
         }
         let request = request.map(|request| request.id);
-        Ok(Successors { current, has_open: succession.open.is_some(), request })
+        Ok(Successors { current, rules, has_open: succession.open.is_some(), request })
     }
 
     /// Puts a follow-up into the ref of the pull request, unless that has it. `None` if this job is not set
@@ -131,18 +136,16 @@ impl MergeJob<'_> {
         remainder: &Remainder,
         session: &mut Session<'_>,
     ) -> Result<Option<Offer>, WorkflowError> {
-        let Self { tree, trusted, .. } = *self;
-        let merged = &remainder.merged;
-        let effect = &merged.document().effect;
+        let tree = self.tree;
+        let Remainder { merged, quorum, .. } = remainder;
+        let PlanDocument { proposal, effect, .. } = merged.document();
         let runs_code = effect.module().is_some() || effect.stack().is_some();
         if session.variable(if runs_code { FOLLOW_UP_JOB } else { PLANNER_KEY }).is_none() {
             return Ok(None);
         }
-        if !self.has_newest_rules(merged, session)? {
-            let message = "trust.json, the policies or the target have changed since the merge";
-            return Err(WorkflowError::new(Code::PlanStale, message));
-        }
-        let entry = self.entry_for(remainder, session)?;
+        let rules = self.follow_up_rules(proposal, quorum.as_ref(), session)??;
+        let trusted = rules.trusted(self);
+        let entry = self.entry_for(remainder, &rules, session)?;
         let mut request = RequestRef::read(tree, remainder.request.clone())?;
         // A fetch during this job may have found it deleted.
         if request.commit.is_none() {
@@ -158,7 +161,7 @@ impl MergeJob<'_> {
         let mut follow_up = FollowUp::sign(entry, &keys::load_applier(None, trusted, session)?)?;
         let mut offer = Offer::LeftToOtherJob;
         if !runs_code {
-            plan_follow_up(&mut follow_up, &merged.document().proposal, session)?;
+            rules.within(session, |session| plan_follow_up(&mut follow_up, proposal, session))?;
             offer =
                 Offer::Planned(ask_for_signatures(&follow_up, merged, &request, trusted, session)?);
         }
@@ -195,23 +198,35 @@ impl MergeJob<'_> {
         Ok(Succession { recorded: recorded.filter(is_own), open: open.filter(is_own) })
     }
 
-    /// People sign under the rules of the protected branch, and this job has those before its merge.
-    fn has_newest_rules(&self, plan: &Plan, session: &Session<'_>) -> Result<bool, WorkflowError> {
-        let Some(tip) = protected_tip(self.tree)? else { return Ok(false) };
-        let folder = checkout::extract_rules(self.tree, &tip, session)?;
-        let Ok(newest) = Trusted::load(folder.path()) else { return Ok(false) };
-        let (own, proposal) = (self.trusted, &plan.document().proposal);
-        let [then, now] = [own, &newest]
-            .map(|rules| rules.config.target(&proposal.environment, &proposal.target).ok());
-        Ok(newest.root == own.root && newest.bundle.digest() == own.bundle.digest() && then == now)
+    /// The rules for the follow-ups that a plan has already. `None` if they may get no more signatures.
+    fn rules_of_started(
+        &self,
+        newest: &FollowUp,
+        merged: &OfflineChecks,
+        editors: &Editors,
+        request: Option<&RequestRef>,
+        session: &mut Session<'_>,
+    ) -> Result<Option<FollowUpRules>, WorkflowError> {
+        let plan = merged.plan();
+        let rules = self.follow_up_rules(&plan.document().proposal, merged.quorum(), session)?.ok();
+        let (Some(newer @ FollowUpRules::Newer { .. }), Some(request)) = (&rules, request) else {
+            return Ok(rules);
+        };
+        // Its entry may be older than these rules, and lack an author whom only they know.
+        let authors = self.follow_up_editors(plan, editors, &request.id, newer, session);
+        let names_all = authors.is_ok_and(|authors| authors == newest.entry.editors());
+        Ok(rules.filter(|_| names_all))
     }
 
     fn entry_for(
         &self,
-        Remainder { merged, request, editors, follows, without }: &Remainder,
+        Remainder { merged, request, editors, follows, without, .. }: &Remainder,
+        rules: &FollowUpRules,
         session: &mut Session<'_>,
     ) -> Result<FollowUpEntry, WorkflowError> {
-        let mut entry = FollowUpEntry {
+        let Editors { named, pushers, has_unclaimed_edit } =
+            self.follow_up_editors(merged, editors, request, rules, session)?;
+        Ok(FollowUpEntry {
             format: FollowUpFormat::First,
             project: self.trusted.config.name.clone(),
             commit: self.head()?.to_string(),
@@ -219,99 +234,10 @@ impl MergeJob<'_> {
             merged_plan: merged.digest(),
             follows: *follows,
             without: without.clone(),
-            authors: BTreeSet::new(),
-            pushers: BTreeSet::new(),
-            has_unclaimed_edit: false,
-        };
-        fetch_push_records(self.tree, session);
-        let mut own = editors.clone();
-        own.named.extend(merged.document().proposal.requested_by.clone());
-        let own = self.require_editors(own, std::slice::from_ref(request), &entry.commit)?;
-        for editors in self.carried_editors(merged, session)?.into_iter().chain([own]) {
-            entry.authors.extend(editors.named);
-            entry.pushers.extend(editors.pushers);
-            entry.has_unclaimed_edit |= editors.has_unclaimed_edit;
-        }
-        Ok(entry)
-    }
-
-    /// Completes the `editors` of the merge that ends in `commit`. The check keeps whoever opens a pull
-    /// request from signing it, but no check runs for a follow-up.
-    fn require_editors(
-        &self,
-        editors: Editors,
-        requests: &[RequestId],
-        commit: &str,
-    ) -> Result<Editors, WorkflowError> {
-        let known = with_recorded_editors(editors, requests, self.tree.repository(), self.trusted)?;
-        known.ok_or_else(|| {
-            let message = format!("the author of merge {commit:.12} is unknown, and could sign it");
-            WorkflowError::new(Code::ApprovalRequired, message)
+            authors: named,
+            pushers,
+            has_unclaimed_edit,
         })
-    }
-
-    /// The authors of the earlier merges whose plans for the same objects were never applied. A plan has
-    /// whole objects, so it applies their edits too.
-    fn carried_editors(
-        &self,
-        merged: &Plan,
-        session: &mut Session<'_>,
-    ) -> Result<Vec<Editors>, WorkflowError> {
-        let Self { tree, base, trusted, .. } = *self;
-        let repository = tree.repository();
-        let (recorded, follow_ups) = (RecordedMerges::read(tree)?, FollowUps::recorded(tree)?);
-        let document = merged.document();
-        let target = (&document.proposal.environment, &document.proposal.target);
-        let is_whole = trusted.config.target(target.0, target.1).is_ok_and(is_indivisible);
-        // The objects that no apply has written, as far back as the search has come.
-        let mut left = Vec::from_iter(document.effect.changes.iter().map(|change| &change.id));
-        // A late decision records a merge again. Its first entry has its place in the history.
-        let mut seen = BTreeSet::new();
-        let merges =
-            Vec::from_iter(recorded.all().iter().filter(|one| seen.insert(&one.entry.last)));
-        let mut carried = Vec::new();
-        for earlier in merges.into_iter().rev().take(MAX_EARLIER_MERGES) {
-            let (start, last) = (earlier.entry.base.parse()?, earlier.entry.last.parse()?);
-            if !repository.contains(&last)? || !repository.is_ancestor(&last, base)? {
-                continue;
-            }
-            let find_editors = |requester: Option<Label>| -> Result<Editors, WorkflowError> {
-                let authors = Authors::of_merge(repository, &start, &last, trusted)?;
-                let mut found = editors(&authors, |path| tree.is_source(path, &trusted.config));
-                found.named.extend(requester);
-                let requests = earlier.entry.requests.iter().filter_map(|id| RequestId::parse(id));
-                self.require_editors(found, &Vec::from_iter(requests), &earlier.entry.last)
-            };
-            // A module or a stack is planned from all its files, also from those of a direct push.
-            if is_whole && earlier.records.documents().is_empty() {
-                let changes = ChangeSet::between(tree, &start, &last, trusted)?;
-                let mut edited = changes.modules.iter().map(|module| &module.text);
-                if edited.any(|text| (&text.environment, &text.target) == target) {
-                    carried.push(find_editors(None)?);
-                }
-            }
-            let documents = earlier.records.only(|path| path.ends_with(PLAN_FILE)).read(tree)?;
-            for plan in documents.into_values().filter_map(|bytes| Plan::open(bytes).ok()) {
-                let PlanDocument { proposal, effect, .. } = plan.document();
-                let has = |id: &&ResourceId| effect.changes.iter().any(|change| change.id == **id);
-                if (&proposal.environment, &proposal.target) != target
-                    || !(is_whole || left.iter().any(has))
-                {
-                    continue;
-                }
-                if is_written_after_merge(plan.document(), &trusted.config)
-                    && is_applied(&plan, &follow_ups, trusted, session)
-                {
-                    left.retain(|id| !has(id));
-                    if is_whole || left.is_empty() {
-                        return Ok(carried);
-                    }
-                    continue;
-                }
-                carried.push(find_editors(proposal.requested_by.clone())?);
-            }
-        }
-        Ok(carried)
     }
 }
 

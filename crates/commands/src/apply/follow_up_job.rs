@@ -92,7 +92,10 @@ impl RequestJob<'_> {
             let mut row = TargetOutcome::new(target, &name, TargetState::Waiting);
             match self.plan(follow_up, &merged, session) {
                 Ok(CallToSign { hint, signers }) => {
-                    row.causes.push(format!("plans/{name} is stale"));
+                    let noted = outcome.targets.iter().find(|earlier| {
+                        earlier.plan == name && earlier.state == TargetState::Waiting
+                    });
+                    row.causes = noted.map(|earlier| earlier.causes.clone()).unwrap_or_default();
                     row.next.push(hint.clone());
                     row.signers = signers;
                     results.push(Ok(format!("{}: {hint}", row.target)));

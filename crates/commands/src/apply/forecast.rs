@@ -10,7 +10,7 @@ use countersign_project::trusted::Trusted;
 use crate::Session;
 use crate::check::PullRequestCheck;
 use crate::targets::kinds::deploys_templates;
-use crate::targets::order::{ApplyOrder, target_name};
+use crate::targets::order::{ApplyOrder, planned_after_note, target_name};
 
 /// Sentences for the comment of a check. They have untrusted text.
 pub fn notices(
@@ -21,7 +21,8 @@ pub fn notices(
 ) -> Vec<String> {
     let plans = checked.found.plans.iter().filter_map(|examined| examined.plan());
     let plans = Vec::from_iter(plans.map(|plan| plan.document()));
-    let mut notices = planned_afterwards(&plans, trusted, session);
+    let mut notices = Vec::from_iter(plans.iter().copied().filter_map(planned_after_note));
+    notices.extend(readers_of_old_outputs(&plans, trusted, session));
     notices.extend(unapplied_templates(&checked.found.changes, tree, &trusted.config));
     notices
 }
@@ -32,7 +33,7 @@ pub(super) fn changes_outputs(plan: &PlanDocument) -> bool {
 }
 
 /// The modules that read outputs which the plans change.
-fn planned_afterwards(
+fn readers_of_old_outputs(
     plans: &[&PlanDocument],
     trusted: &Trusted,
     session: &mut Session<'_>,
@@ -46,15 +47,15 @@ fn planned_afterwards(
     let mut notices = Vec::new();
     for source in sources.iter().map(|plan| target_name(&plan.proposal)) {
         for reader in order.readers(&source) {
-            notices.push(if plans.iter().any(|plan| target_name(&plan.proposal) == reader) {
-                format!(
-                    "{reader} is planned after {source}, whose outputs it reads. Its plan here has the old outputs. If a changed one affects it, that plan is not applied, and a new one needs signatures after the merge."
-                )
-            } else {
-                format!(
-                    "{reader} reads outputs of {source}, which change. This pull request has no plan for it, so it keeps the old values."
-                )
-            });
+            match plans.iter().find(|plan| target_name(&plan.proposal) == reader) {
+                Some(plan) if plan.effect.planned_after().is_some() => {}
+                Some(_) => notices.push(format!(
+                    "{reader} reads outputs of {source}, and its plan has the old ones. If a changed one affects it, a new plan needs signatures after the merge."
+                )),
+                None => notices.push(format!(
+                    "{reader} reads outputs of {source}, which change. It keeps the old values, unless this pull request edits it too; a comment is enough."
+                )),
+            }
         }
     }
     notices

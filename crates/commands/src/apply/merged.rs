@@ -1,10 +1,12 @@
 //! The job of a merge: checks the merged changes again, and decides which of their plans are applied.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::{RecordedMerges, Records, RequestError, WorkTree};
+use countersign_change::request::{RecordedMerges, Records, RequestError, WorkTree, protected_tip};
 use countersign_core::document::exit_code::Code;
-use countersign_gate::request::{CheckInputs, ExaminedPlan, PathState, RecordPlace, Stage};
+use countersign_gate::request::{
+    CheckInputs, ExaminedPlan, PathState, PlanObjection, RecordPlace, Stage,
+};
 use countersign_gate::{Author, Refusal};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::files::Scratch;
@@ -55,6 +57,8 @@ pub struct CheckedMerge {
     pub(super) queue: ApplyQueue,
     order: ApplyOrder,
     pub(super) refusal: Option<WorkflowError>,
+    /// They replace the hints of the check, which cannot be followed once trust.json has changed.
+    new_plan_hints: Vec<String>,
     /// The directories of the plans that the check has made.
     pub(super) copies: Scratch,
 }
@@ -94,7 +98,9 @@ impl CheckedMerge {
         error: WorkflowError,
         retry: Retry,
     ) {
-        let outcome = TargetOutcome::new(target_name(&plan.proposal), name, TargetState::Failed);
+        let mut outcome =
+            TargetOutcome::new(target_name(&plan.proposal), name, TargetState::Failed);
+        outcome.can_be_retried = retry == Retry::MayHelp;
         self.queue.report(outcome.because_of(&error));
         self.queue.block(plan, retry);
         self.refusal.get_or_insert(error);
@@ -139,6 +145,7 @@ impl MergeJob<'_> {
             queue: ApplyQueue::default(),
             order: ApplyOrder::default(),
             refusal: checked.verdict().err(),
+            new_plan_hints: Vec::new(),
             copies: checkout::temp_folder("base", session)?,
         };
         let (changes, coverage) = (&checked.found.changes, checked.found.judgement.coverage());
@@ -170,6 +177,11 @@ impl MergeJob<'_> {
                 Some(plan) => signed.push(plan),
                 None => self.add_refused(examined, &checked, &mut merge, session)?,
             }
+        }
+        if !merge.new_plan_hints.is_empty() {
+            let hints = merge.new_plan_hints.iter();
+            merge.refusal =
+                merge.refusal.map(|error| hints.fold(error.without_hints(), WorkflowError::hint));
         }
         // If the check only misses the approvals of plans that have follow-ups, those decide.
         if signed.len() == plans().count()
@@ -242,7 +254,8 @@ impl MergeJob<'_> {
     }
 
     /// Deletes the refs that are finished, and warns of the merged plans that are not applied. If
-    /// this job's `error` is a stale plan, that has the only way on for its own merge.
+    /// this job's `error` is a stale plan, that has the only way on for its own merge. Returns the new
+    /// outcomes of earlier pull requests, by their numbers.
     ///
     /// # Errors
     /// The plans cannot be listed.
@@ -250,11 +263,15 @@ impl MergeJob<'_> {
         &self,
         error: Option<&WorkflowError>,
         session: &mut Session<'_>,
-    ) -> Result<(), WorkflowError> {
+    ) -> Result<BTreeMap<u64, MergeOutcome>, WorkflowError> {
         let Self { tree, trusted, .. } = *self;
         let head = self.head()?;
-        let outstanding =
-            ProtectedBranch::of_job(tree, &head)?.outstanding(&head, trusted, session)?;
+        let branch = ProtectedBranch::of_job(tree, &head)?;
+        let outstanding = branch.outstanding(&head, trusted, session)?;
+        let revised = branch.revise_outcomes(&head, trusted, session).unwrap_or_else(|error| {
+            session.warn(&format!("Earlier pull requests keep their outcome: {}", error.message()));
+            BTreeMap::new()
+        });
         if trusted.config.keeps_records_in_refs()
             && let Err(error) = merged_records::settle(tree, &outstanding, trusted, session)
         {
@@ -269,7 +286,7 @@ impl MergeJob<'_> {
                 session.warn(&plan.to_string());
             }
         }
-        Ok(())
+        Ok(revised)
     }
 
     pub(super) fn head(&self) -> Result<ObjectId, RequestError> {
@@ -325,12 +342,32 @@ impl MergeJob<'_> {
         session: &mut Session<'_>,
     ) -> Result<Option<SignedPlan<'c>>, WorkflowError> {
         let Some(merged) = examined.checks() else { return Ok(None) };
-        if !examined.passes() && !lacks_only_approvals(examined) {
+        // Under an outdated trust.json it is never applied itself, but it can get a follow-up.
+        let is_signed = examined.passes()
+            || (has_only_outdated_trust(examined)
+                && is_written_after_merge(merged.plan().document(), &self.trusted.config));
+        let may_be_followed = is_refused_only_by(examined, |refusal| {
+            refusal.awaits_approvals() || is_outdated_trust(refusal)
+        });
+        if !is_signed && !may_be_followed {
             return Ok(None);
         }
-        let successors = self.successors(merged.plan(), recorded, session)?;
+        let successors = self.successors(merged, examined.editors(), recorded, session)?;
         let signed = SignedPlan { examined, merged, successors };
-        Ok((examined.passes() || signed.is_followed()).then_some(signed))
+        Ok((is_signed || signed.is_followed()).then_some(signed))
+    }
+
+    /// Whether no signature can make a refused plan pass. However often this job runs, it has the
+    /// trust.json from before its merge, and takes late approvals only while that is the newest.
+    fn is_past_signing(&self, refused: &ExaminedPlan) -> Result<bool, RequestError> {
+        let refusals = refused.checks().map(|checks| checks.refusals()).unwrap_or_default();
+        if refusals.iter().any(is_outdated_trust) {
+            return Ok(true);
+        }
+        let Some(tip) = protected_tip(self.tree)? else { return Ok(false) };
+        Ok(self.trusted.config.keeps_records_in_refs()
+            && is_refused_only_by(refused, Refusal::awaits_approvals)
+            && !merged_records::has_same_trust(self.tree, self.base, &tip)?)
     }
 
     /// Notes a plan that the check has refused.
@@ -355,15 +392,14 @@ impl MergeJob<'_> {
                 .add_hint(format!("{ended}: see `countersign status plans/{}`", shell_quote(name)));
             outcome.causes = vec![ended];
             outcome.next = vec!["correct it in a new pull request".to_owned()];
-        } else if has_outdated_trust(refused)
+        } else if self.is_past_signing(refused)?
             && is_written_after_merge(plan.document(), &self.trusted.config)
         {
-            // However often this job runs, it has the trust.json from before its merge.
             retry = Retry::IsUseless;
             let hint = new_plan_hint(plan.document(), &self.own_merge()?);
-            merge.add_hint(&hint);
+            merge.new_plan_hints.push(hint.clone());
             outcome.next = vec![hint];
-        } else if lacks_only_approvals(refused) {
+        } else if is_refused_only_by(refused, Refusal::awaits_approvals) {
             outcome.state = TargetState::Waiting;
             outcome.next = vec!["an approver approves the pull request again".to_owned()];
         }
@@ -393,12 +429,17 @@ impl MergeJob<'_> {
 }
 
 /// Whether an apply has used a newer trust.json than that of the check.
-fn has_outdated_trust(plan: &ExaminedPlan) -> bool {
-    let refusals = plan.checks().map(|checks| checks.refusals()).unwrap_or_default();
-    refusals.iter().any(|refusal| matches!(refusal, Refusal::TrustRolledBack { .. }))
+pub(super) fn is_outdated_trust(refusal: &Refusal) -> bool {
+    matches!(refusal, Refusal::TrustRolledBack { .. })
 }
 
-fn lacks_only_approvals(plan: &ExaminedPlan) -> bool {
-    let refusals = plan.checks().map(|checks| checks.refusals()).unwrap_or_default();
-    !refusals.is_empty() && refusals.iter().all(Refusal::awaits_approvals)
+pub(super) fn has_only_outdated_trust(plan: &ExaminedPlan) -> bool {
+    is_refused_only_by(plan, is_outdated_trust)
+}
+
+fn is_refused_only_by(plan: &ExaminedPlan, is_meant: impl Fn(&Refusal) -> bool) -> bool {
+    !plan.passes()
+        && plan.objections().iter().all(
+            |objection| matches!(objection, PlanObjection::Refused(refusal) if is_meant(refusal)),
+        )
 }

@@ -2,15 +2,17 @@
 
 mod decide;
 mod follow_up;
+mod follow_up_authors;
 pub mod follow_up_job;
+mod follow_up_rules;
 pub mod forecast;
 mod recovery;
 mod git_commit;
 pub mod merged;
 pub mod process;
 mod queue;
-pub(crate) mod supersede;
-pub(crate) mod saved_plan;
+mod supersede;
+mod saved_plan;
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
@@ -31,6 +33,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
 use crate::Session;
+use crate::check::refusal::explain_stale_saved_plan;
 use crate::ledger::selection::LedgerSelection;
 use crate::ledger::stored_plans;
 use crate::outstanding::ProtectedBranch;
@@ -337,7 +340,7 @@ fn refusal_error(
 ) -> WorkflowError {
     let error = refusal.to_error(shown);
     if args.saved_plan.is_some() && matches!(refusal, Refusal::Stale { readable: true, .. }) {
-        return saved_plan::stale_error(&error, name);
+        return explain_stale_saved_plan(&error, name);
     }
     if matches!(refusal, Refusal::NothingBegun) && !args.resume {
         return WorkflowError::new(Code::LockHeld, "another apply of this plan has just ended")

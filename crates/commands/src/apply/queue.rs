@@ -11,9 +11,10 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
 use super::follow_up::{CallToSign, Offer, Remainder};
+use super::follow_up_rules::FollowUpRules;
 use super::forecast::changes_outputs;
 use super::merged::MergeJob;
-use super::{ApplyRequest, PlanOrigin};
+use super::{AppliedPlan, ApplyRequest, PlanOrigin};
 use crate::Session;
 use crate::outstanding::{TargetOutcome, TargetState};
 use crate::targets::order::{ApplyOrder, target_name};
@@ -38,6 +39,8 @@ pub(super) struct ReadyPlan {
     pub(super) new_plan_hint: Option<String>,
     /// Whether it is a follow-up.
     pub(super) is_follow_up: bool,
+    /// The rules under which it is applied.
+    pub(super) rules: FollowUpRules,
 }
 
 /// What can get a plan applied that this job has not.
@@ -62,17 +65,34 @@ pub(super) struct ApplyQueue {
 
 /// What an interface does for the applies of a merge.
 pub trait MergeApplier {
-    /// Applies a plan, and shows its result.
+    /// Shows the result of an apply.
     ///
     /// # Errors
     /// The plan is not applied completely.
-    fn apply(&mut self, request: &ApplyRequest) -> Result<(), WorkflowError>;
+    fn show_result(
+        &mut self,
+        request: &ApplyRequest,
+        done: &AppliedPlan,
+    ) -> Result<(), WorkflowError>;
 
     /// Shows a failure after the first, which is the result.
     fn show_error(&mut self, error: &WorkflowError);
 
     /// A session for the same user.
     fn session(&mut self) -> Session<'_>;
+}
+
+/// An apply that was refused, or has stopped.
+struct Failure {
+    error: WorkflowError,
+    /// Whether only another plan can do the rest.
+    is_stale: bool,
+}
+
+impl From<WorkflowError> for Failure {
+    fn from(error: WorkflowError) -> Self {
+        Self { is_stale: error.code() == Code::PlanStale, error }
+    }
 }
 
 /// Why a plan is not applied.
@@ -123,10 +143,9 @@ impl ApplyQueue {
                 blocked.iter().filter(|(other, _)| order.depends_on(&plan.target, other));
             let setback = match obstacles.max_by_key(|(_, retry)| **retry).filter(|_| plan.waits) {
                 Some((other, retry)) => Some(plan.wait_for(other, *retry)),
-                None => plan
-                    .apply(applier)
-                    .err()
-                    .map(|error| plan.explain(error, has_new_inputs, job, &mut applier.session())),
+                None => plan.apply(job, applier).err().map(|failure| {
+                    plan.explain(failure, has_new_inputs, job, &mut applier.session())
+                }),
             };
             let Some(Setback { error, outcome, retry }) = setback else {
                 if plan.changes_outputs {
@@ -159,6 +178,10 @@ pub(super) fn state_when_done(plan: &PlanDocument, commits: bool) -> TargetState
     let target = &plan.effect.target;
     if target.source_scope().is_some() || (target.folder().is_some() && !commits) {
         TargetState::Recorded
+    } else if plan.effect.files().is_empty()
+        && plan.effect.changes.iter().all(|change| change.actions.is_empty())
+    {
+        TargetState::Unchanged
     } else {
         TargetState::Applied
     }
@@ -179,11 +202,12 @@ impl ReadyPlan {
             changes_outputs: !request.abandon && changes_outputs(document),
             request,
             result,
-            waits: result == TargetState::Applied && !is_emergency,
+            waits: matches!(result, TargetState::Applied | TargetState::Unchanged) && !is_emergency,
             stale: None,
             remainder: None,
             new_plan_hint: None,
             is_follow_up: false,
+            rules: FollowUpRules::OfMerge,
         }
     }
 
@@ -195,19 +219,23 @@ impl ReadyPlan {
         }
     }
 
-    fn apply(&self, applier: &mut dyn MergeApplier) -> Result<(), WorkflowError> {
-        self.stale.clone().map_or_else(|| applier.apply(&self.request), Err)
+    fn apply(&self, job: &MergeJob<'_>, applier: &mut dyn MergeApplier) -> Result<(), Failure> {
+        if let Some(stale) = &self.stale {
+            return Err(stale.clone().into());
+        }
+        let done = self.rules.apply(&self.request, job, &mut applier.session())?;
+        let shown = applier.show_result(&self.request, &done);
+        shown.map_err(|error| Failure { error, is_stale: done.applied.is_stale })
     }
 
     /// Gives a failure its way on. For a stale plan that is a follow-up, if the job can offer one.
     fn explain(
         &self,
-        mut error: WorkflowError,
+        Failure { mut error, is_stale }: Failure,
         has_new_inputs: bool,
         job: &MergeJob<'_>,
         session: &mut Session<'_>,
     ) -> Setback {
-        let is_stale = error.code() == Code::PlanStale;
         if let Some(remainder) = self.remainder.as_ref().filter(|_| is_stale) {
             match job.offer_follow_up(remainder, session) {
                 Ok(Some(offer)) => return self.wait_for_follow_up(error, offer),
@@ -237,7 +265,9 @@ impl ReadyPlan {
         };
         let is_over = is_stale || matches!(error.code(), Code::AppliedNotReady | Code::RolledBack);
         let retry = if is_over { Retry::IsUseless } else { Retry::MayHelp };
-        Setback { error, outcome: self.outcome(TargetState::Failed), retry }
+        let outcome =
+            TargetOutcome { can_be_retried: !is_over, ..self.outcome(TargetState::Failed) };
+        Setback { error, outcome, retry }
     }
 
     fn wait_for_follow_up(&self, stale: WorkflowError, offer: Offer) -> Setback {
@@ -264,13 +294,16 @@ impl ReadyPlan {
                 "that needs another plan; once {earlier} is right, plan this one again: {hint}"
             ),
             (Retry::IsUseless | Retry::MayHelp, _) => format!(
-                "apply a plan of {earlier}, then run this job again; the approvals are not used yet"
+                "mend {earlier} first, then run this job again; the approvals are not used yet"
             ),
         };
         let message = format!("plans/{name} is not applied, because it comes after {earlier}");
         Setback {
             error: WorkflowError::new(Code::NotApplyable, message).hint(hint),
-            outcome: self.outcome(TargetState::Waiting),
+            outcome: TargetOutcome {
+                can_be_retried: retry == Retry::MayHelp,
+                ..self.outcome(TargetState::Waiting)
+            },
             retry: retry.min(Retry::MayHelp),
         }
     }
@@ -279,6 +312,6 @@ impl ReadyPlan {
 fn new_inputs_hint(target: &str) -> String {
     let selection = target.replacen('/', " --target ", 1);
     format!(
-        "{target} depends on outputs that this push changed: run `countersign plan --env {selection}`, and merge the new plan with its approvals"
+        "{target} depends on outputs that this push changed: run `countersign plan --env {selection}`, and merge the new plan with its approvals; or edit the module in a pull request, if only a comment"
     )
 }

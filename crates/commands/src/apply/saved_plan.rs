@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::Label;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -31,11 +30,4 @@ pub(super) fn submission(
     let submission = runner.submission(&plan, trusted, session);
     session.approval_directories.clear();
     submission
-}
-
-/// The usual way on for a stale plan is `plan --again`, which cannot make the runner's plan file.
-pub(crate) fn stale_error(stale: &WorkflowError, name: &Label) -> WorkflowError {
-    WorkflowError::new(stale.code(), stale.message()).because_all(stale.causes()).hint(format!(
-        "save a new plan file, run `countersign plan --saved-plan FILE --name {name}`, and ask for new approvals"
-    ))
 }

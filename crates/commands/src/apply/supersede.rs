@@ -21,11 +21,9 @@ use crate::Session;
 use crate::outstanding::FollowUps;
 use crate::plan_files::folder::PlanFolder;
 use crate::plan_files::index::{PlanIndex, git_for_history};
+use crate::plan_files::receipts::SUPERSEDED;
 use crate::session::checkout;
 use crate::targets::connect::{self, ConnectOptions};
-
-/// How the reason in the receipt of a superseded apply begins.
-pub(crate) const SUPERSEDED: &str = "superseded by plan";
 
 /// The plan of an apply that stopped half-way.
 struct Unfinished {

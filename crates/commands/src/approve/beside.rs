@@ -11,6 +11,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::beside::request_subject;
 
 use super::{ApproveOutcome, SignedDecision, confirm, new_decision, signature_files};
+use crate::outstanding::FollowUps;
 use crate::pull_requests::merged_records::{has_same_trust, signed_for};
 use crate::pull_requests::open_requests::{Origin, PullRequest};
 use crate::session::keys;
@@ -121,6 +122,7 @@ impl InRef<'_> {
 }
 
 /// A merge is judged by the trust.json before it, under which nobody can sign once it is replaced.
+/// Follow-up plans are signed under the newest one.
 pub(super) fn ensure_not_too_late(
     Origin { tree, tip, .. }: &Origin,
     request: &PullRequest,
@@ -128,7 +130,10 @@ pub(super) fn ensure_not_too_late(
 ) -> Result<(), WorkflowError> {
     let (Some(base), Some(beside)) = (&request.merged_onto, &request.beside) else { return Ok(()) };
     let is_emergency = !signed_for(Purpose::Emergency, &beside.records, tree, trusted)?.is_empty();
-    if is_emergency || has_same_trust(tree, base, tip)? {
+    if is_emergency
+        || has_same_trust(tree, base, tip)?
+        || FollowUps::recorded(tree)?.with_ref(beside).has_any_in_ref()
+    {
         return Ok(());
     }
     Err(WorkflowError::new(Code::Error, "the pull request is merged, and trust.json has changed since")

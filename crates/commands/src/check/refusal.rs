@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Label;
 use countersign_core::document::statement::Approval;
 use countersign_core::trust::quorum::QuorumStatus;
 use countersign_gate::Refusal;
@@ -13,7 +14,6 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
 
 use super::PullRequestCheck;
-use crate::apply::saved_plan;
 use crate::standing::manage;
 
 const PLAN_THE_BRANCH: &str = "on the pull request's branch, run `countersign plan --base BRANCH` (BRANCH is what it merges into, such as main), and commit plans/";
@@ -82,7 +82,7 @@ impl PullRequestCheck {
             }
             PlanObjection::Refused(refusal @ Refusal::Stale { readable: true, .. }) => {
                 match saved {
-                    Some(saved) => saved_plan::stale_error(&refusal.to_error(&shown), &saved.name),
+                    Some(saved) => explain_stale_saved_plan(&refusal.to_error(&shown), &saved.name),
                     None if is_of_edits => explain_stale_edits(refusal, &shown),
                     None => refusal.to_error(&shown),
                 }
@@ -259,4 +259,11 @@ fn explain_doubt(doubt: &AuthorDoubt) -> WorkflowError {
             ))
         }
     }
+}
+
+/// The usual way on for a stale plan is `plan --again`, which cannot make the runner's plan file.
+pub(crate) fn explain_stale_saved_plan(stale: &WorkflowError, name: &Label) -> WorkflowError {
+    WorkflowError::new(stale.code(), stale.message()).because_all(stale.causes()).hint(format!(
+        "save a new plan file, run `countersign plan --saved-plan FILE --name {name}`, and ask for new approvals"
+    ))
 }

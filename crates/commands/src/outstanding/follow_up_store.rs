@@ -104,7 +104,7 @@ impl FollowUps {
     }
 
     /// Whether the ref has any.
-    pub(super) fn has_any_in_ref(&self) -> bool {
+    pub(crate) fn has_any_in_ref(&self) -> bool {
         !self.in_refs.is_empty()
     }
 

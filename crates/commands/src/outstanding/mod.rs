@@ -42,7 +42,7 @@ pub const BEGUN_IN_PIPELINE: &str = "In a pipeline, run the CI job of its merge 
 /// A merged plan that has no complete receipt.
 #[derive(Debug)]
 pub struct OutstandingPlan {
-    /// The name of its directory in `plans/`.
+    /// The name of its directory in `plans/`, or of its target while it is [`State::Unplanned`].
     pub name: String,
     /// What has brought it.
     pub merge: Merge,
@@ -53,6 +53,8 @@ pub struct OutstandingPlan {
 /// What is left to do about a merged plan.
 #[derive(Debug, PartialEq, Eq)]
 pub enum State {
+    /// It passes without signatures, so the job of its merge makes the plan. That job has not run.
+    Unplanned,
     /// No apply has written anything.
     Unapplied,
     /// An apply has stopped half-way, or is running.
@@ -86,6 +88,15 @@ impl ProtectedBranch {
             merges.push((merge, recorded.records.clone(), follow_ups.with_ref(request)));
         }
         for (merge, records) in self.unrecorded_merges(head, trusted)? {
+            if records.documents().is_empty() {
+                for name in self.clusters_reached_by(&merge, trusted)? {
+                    found.push(OutstandingPlan {
+                        name,
+                        merge: merge.clone(),
+                        state: State::Unplanned,
+                    });
+                }
+            }
             merges.push((merge, records, follow_ups.clone()));
         }
         for (merge, records, follow_ups) in &merges {
@@ -244,6 +255,11 @@ impl fmt::Display for OutstandingPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let plan = shell_quote(&format!("plans/{}", self.name));
         match &self.state {
+            State::Unplanned => write!(
+                f,
+                "An edit that may change {} is merged, and not applied: wait for the job `merged`, or start it.",
+                self.name
+            ),
             State::Begun => write!(f, "{plan} is begun, and not finished. {BEGUN_IN_PIPELINE}"),
             State::Superseded => write!(f, "{plan} is superseded by later merges."),
             State::NeedsNewPlan(hint) => {

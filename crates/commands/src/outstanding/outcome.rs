@@ -1,11 +1,18 @@
 //! What the job of a merge has done to each target.
 
+use std::collections::BTreeMap;
+
 use countersign_change::request::{RequestError, RequestRef, WorkTree};
 use countersign_core::document::ids::Label;
+use countersign_project::git::ObjectId;
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use serde::{Deserialize, Serialize};
 
 use super::follow_up_store::{FOLLOW_UPS, FollowUps};
+use super::{Merge, ProtectedBranch, State};
+use crate::Session;
+use crate::pull_requests::merged_records::remaining_refs;
 
 const OUTCOME_FILE: &str = "outcome.json";
 const MAX_BYTES: u64 = 4 << 20;
@@ -18,6 +25,8 @@ const MAX_CAUSES: usize = 3;
 pub enum TargetState {
     /// Countersign has changed the target, and it is ready.
     Applied,
+    /// The target was as the plan wants it already.
+    Unchanged,
     /// The merge itself is the change, or something else deploys it.
     Recorded,
     /// Later merges have changed or reverted all of it.
@@ -46,6 +55,8 @@ pub struct TargetOutcome {
     pub signers: Vec<Label>,
     /// Whether the job has made the plan itself, for an auto-approval rule or `sign-from`.
     pub is_made_by_job: bool,
+    /// Whether running the job again can help.
+    pub can_be_retried: bool,
 }
 
 impl TargetOutcome {
@@ -58,6 +69,7 @@ impl TargetOutcome {
             next: Vec::new(),
             signers: Vec::new(),
             is_made_by_job: false,
+            can_be_retried: false,
         }
     }
 
@@ -106,6 +118,44 @@ impl MergeOutcome {
             return Ok(());
         };
         request.push_decisions(tree, &[edit], "Note the outcome of the merge")
+    }
+}
+
+impl ProtectedBranch {
+    /// Notes in the outcomes of the merges before `head` what is superseded by now, so that their pull
+    /// requests tell nobody to apply it. Returns those outcomes by the numbers of the pull requests.
+    pub(crate) fn revise_outcomes(
+        &self,
+        head: &ObjectId,
+        trusted: &Trusted,
+        session: &mut Session<'_>,
+    ) -> Result<BTreeMap<u64, MergeOutcome>, WorkflowError> {
+        let mut revised = BTreeMap::new();
+        for (mut request, recorded) in remaining_refs(&self.tree, &self.recorded, head)? {
+            let merge = Merge::of_entry(&recorded.entry)?;
+            let noted = MergeOutcome::read(&request, &self.tree);
+            let Some(noted) = noted.filter(|_| merge.last != *head) else { continue };
+            let mut plans = BTreeMap::from_iter(self.documents_to_apply(&recorded.records)?);
+            let left_of_job = self.unapplied_plans_of_job(&request, &merge)?;
+            let mut outcome = noted.clone();
+            for row in outcome.targets.iter_mut().filter(|row| row.is_open()) {
+                let is_superseded = match plans.remove(&row.plan) {
+                    Some(plan) => {
+                        self.state_of(plan, &merge, trusted, session) == State::Superseded
+                    }
+                    None => row.is_made_by_job && !left_of_job.contains(&row.plan),
+                };
+                if is_superseded {
+                    *row =
+                        TargetOutcome::new(row.target.clone(), &row.plan, TargetState::Superseded);
+                }
+            }
+            if outcome != noted {
+                outcome.store(&mut request, &self.tree)?;
+                revised.extend(request.id.number().map(|number| (number, outcome)));
+            }
+        }
+        Ok(revised)
     }
 }
 

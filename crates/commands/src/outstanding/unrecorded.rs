@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{Records, RequestRef};
+use countersign_change::request::{ChangeSet, Records, RequestRef, owners};
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -48,6 +48,27 @@ impl ProtectedBranch {
         }
         merges.reverse();
         Ok(merges)
+    }
+
+    /// The clusters that a merge may change without a signed plan, as `ENVIRONMENT/TARGET`. Nothing is
+    /// rendered for this.
+    pub(super) fn clusters_reached_by(
+        &self,
+        merge: &Merge,
+        trusted: &Trusted,
+    ) -> Result<Vec<String>, WorkflowError> {
+        let config = &trusted.config;
+        let may_pass = !trusted.standing.is_empty() || config.passes_unsigned_changes();
+        let Some(base) = merge.base.as_ref().filter(|_| may_pass) else { return Ok(Vec::new()) };
+        let changes = ChangeSet::between(&self.tree, base, &merge.last, trusted)?;
+        let mut reached = BTreeSet::from_iter(changes.not_built.iter().cloned());
+        for file in &changes.files {
+            reached.extend(owners(config, &file.path).iter().map(|owner| owner.target()));
+        }
+        reached.retain(|(environment, name)| {
+            config.target(environment, name).is_ok_and(|target| target.as_cluster().is_some())
+        });
+        Ok(reached.iter().map(|(environment, name)| format!("{environment}/{name}")).collect())
     }
 
     /// The names of the plans that the job of a merge has made for an auto-approval rule or `sign-from`,

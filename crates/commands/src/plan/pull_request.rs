@@ -114,7 +114,7 @@ pub fn plan_pull_request(
         session.enable_sandbox();
         let mut proposals = planning.edited_module_proposals(asked.branch, &found, session)?;
         planning.add_module_sources(&mut proposals, &found)?;
-        for planned in planning.plan_in_parallel(proposals, session)? {
+        for planned in planning.plan_before_merge(proposals, session)? {
             // One failure must not block the other plans.
             let made = planned.and_then(|(plan, notes, input)| {
                 updater.write_unless_present(plan, &notes, input, session)

@@ -13,6 +13,9 @@ use countersign_review::approvals::IgnoredApproval;
 
 use super::folder::PlanFolder;
 
+/// How the reason in the receipt of a superseded apply begins.
+pub(crate) const SUPERSEDED: &str = "superseded by plan";
+
 /// The receipts in a plan's folder.
 #[derive(Default)]
 pub(crate) struct Receipts {

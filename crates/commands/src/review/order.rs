@@ -5,12 +5,16 @@ use countersign_project::trusted::read_settings;
 
 use crate::Context;
 use crate::outstanding::is_written_after_merge;
+use crate::targets::order::planned_after_note;
 
 /// More targets are only counted.
 const MAX_NAMED: usize = 5;
 
-/// `None` unless the job of the merge applies the plan, and `after` holds it back for other targets.
+/// `None` unless the job of the merge holds the plan back for other targets.
 pub(super) fn order_note(plan: &PlanDocument, context: &Context) -> Option<String> {
+    if let Some(note) = planned_after_note(plan) {
+        return Some(note);
+    }
     let (config, _) = read_settings(&context.trusted_folder(false).ok()?).ok()?;
     let environment = &plan.proposal.environment;
     let target = config.target(environment, &plan.proposal.target).ok()?;

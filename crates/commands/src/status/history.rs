@@ -11,7 +11,7 @@ use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::trusted::Trusted;
 
 use crate::Session;
-use crate::apply::supersede::SUPERSEDED;
+use crate::plan_files::receipts::SUPERSEDED;
 use crate::session::checkout;
 
 /// What became of an apply that ended without success.

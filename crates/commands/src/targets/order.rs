@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_gate::observe::StateLinks;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -24,6 +25,15 @@ pub struct ApplyOrder {
 /// The name of a proposal's target in an [`ApplyOrder`].
 pub fn target_name(proposal: &Proposal) -> String {
     format!("{}/{}", proposal.environment, proposal.target)
+}
+
+/// Explains a plan that has only the code of a module.
+pub(crate) fn planned_after_note(plan: &PlanDocument) -> Option<String> {
+    Some(format!(
+        "{} is planned after {}, whose outputs it reads. You sign only its code here. Its plan gets the policies and your signature after the merge.",
+        target_name(&plan.proposal),
+        plan.effect.planned_after()?
+    ))
 }
 
 impl ApplyOrder {

@@ -81,6 +81,8 @@ pub struct ApplyResult {
     pub snippet: String,
     /// Whether an interrupt stopped it.
     pub interrupted: bool,
+    /// Whether it stopped because the target does not fit the rest of the plan. What it wrote is known.
+    pub is_stale: bool,
     /// The pushed commit; `None` if none was requested or the plan was not fully applied.
     pub pushed: Option<commit::PushedCommit>,
 }
@@ -128,6 +130,11 @@ pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyR
     Ok(ApplyResult {
         stop: describe_stop(&report),
         interrupted: matches!(report.stop(), Some(StopReason::Interrupted)),
+        is_stale: receipt.outcome != Outcome::Indeterminate
+            && matches!(
+                report.stop(),
+                Some(StopReason::Stale { .. } | StopReason::Diverged { .. })
+            ),
         snippet: report.snippet,
         pushed,
         ..result_from_receipt(plan.signed(), receipt, envelope)
@@ -143,6 +150,7 @@ pub fn result_from_receipt(plan: &Plan, receipt: Receipt, envelope: Vec<u8>) -> 
         stop: Vec::new(),
         snippet: String::new(),
         interrupted: false,
+        is_stale: false,
         pushed: None,
     }
 }

@@ -33,6 +33,14 @@ pub enum StopReason {
         /// What was found instead.
         found: String,
     },
+    /// What an earlier attempt has left to do is not what was approved.
+    #[error("the rest needs a new plan: {}. Written: {written}", .differences.join("; "))]
+    Diverged {
+        /// Each object that differs, and how.
+        differences: Vec<String>,
+        /// The changes that are complete.
+        written: String,
+    },
     /// The check before a wave found that related objects changed or cannot be read.
     #[error("related objects changed after planning: {found}")]
     RelatedObjectsChanged {

@@ -105,6 +105,17 @@ pub trait Preview: fmt::Debug {
         StateLinks::default()
     }
 
+    /// Whether the target's code may use this output of another module. Runs no program.
+    fn refers_to_output(&self, _output: &ResourceId) -> bool {
+        false
+    }
+
+    /// Only the code of a target that is planned after the `earlier` one; `None` if that cannot be read.
+    /// Runs no program.
+    fn observe_code(&self, _proposal: Proposal, _earlier: &str) -> Option<Observed> {
+        None
+    }
+
     /// Compares the target with the record of what was applied.
     ///
     /// # Errors

@@ -285,6 +285,11 @@ impl Effect {
         self.content.module()
     }
 
+    /// See [`RootModule::planned_after`].
+    pub fn planned_after(&self) -> Option<&str> {
+        self.module()?.planned_after.as_deref()
+    }
+
     /// The highest class of its changes.
     pub fn worst_class(&self) -> Class {
         self.changes.iter().map(|change| change.class).max().unwrap_or(Class::None)

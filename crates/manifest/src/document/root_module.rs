@@ -40,7 +40,7 @@ pub fn address_of(id: &ResourceId) -> Option<String> {
 }
 
 /// An OpenTofu or Terraform root module: its code, backend, inputs and planned changes.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RootModule {
     /// Version of the program.
@@ -84,6 +84,10 @@ pub struct RootModule {
     /// The program's masked plan JSON, for policies that take it as input. Omitted if none does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub document: Option<Value>,
+    /// The target whose new outputs the module waits for. Such a plan has only `files`: it approves the
+    /// code for a merge, and is never applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_after: Option<String>,
 }
 
 /// A module that is not a part of the repository.
@@ -111,7 +115,7 @@ pub struct Provider {
 }
 
 /// Where a state is kept.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Backend {
     /// `local`, `s3`, `http` ...

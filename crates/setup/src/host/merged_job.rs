@@ -11,7 +11,7 @@ use countersign_commands::approve::RequestToCheck;
 use countersign_commands::pull_requests::web_address::web_address;
 use countersign_project::git::{ObjectId, RefUpdate, UpdateError};
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::Untrusted;
+use countersign_review::{Untrusted, shell_quote};
 use serde_json::json;
 
 use super::http::Method;
@@ -94,7 +94,7 @@ fn how_to_retry(forge: Option<Forge>, merge: &ObjectId) -> String {
 }
 
 /// Whether the workflows of `tip` look for refs that ask for a retry. Those of earlier releases do not,
-/// and neither does the job of a published project. On GitLab, a comment above the job names those refs.
+/// and neither does the job of a published project. On GitLab, a variable of the job names those refs.
 fn takes_retry_refs(forge: Forge, tree: &WorkTree, tip: &ObjectId) -> Result<bool, WorkflowError> {
     let paths: &[&str] = match forge {
         Forge::Github => &[],
@@ -134,14 +134,33 @@ impl Api {
 
     /// The web address of a pull request.
     pub fn url_of_request(&self, number: u64) -> Option<String> {
-        let (_, path) = self.repository.split_once('/')?;
-        let path = path.replace("%2F", "/");
         let list = match self.forge {
             Forge::Github => "pull",
             Forge::Gitea => "pulls",
             Forge::Gitlab => "-/merge_requests",
         };
-        Some(format!("{}/{path}/{list}/{number}", self.server.trim_end_matches('/')))
+        Some(format!("{}/{list}/{number}", self.url_of_repository()?))
+    }
+
+    /// What a person does to try a merge again. Repeating a run that looks for new merges would not do.
+    pub fn how_to_start_merged_job(&self, commit: &ObjectId) -> String {
+        match (self.forge, self.url_of_repository()) {
+            (Forge::Github, Some(address)) => format!(
+                "run `gh workflow run countersign-merged.yml -R {} -f commit={commit}`",
+                shell_quote(&address)
+            ),
+            (Forge::Gitea, Some(address)) => format!(
+                "start `{address}-applier/actions?workflow=merged.yml` with the commit `{commit}`"
+            ),
+            (Forge::Gitlab, _) | (_, None) => {
+                format!("retry it in the pipeline of `{commit}`, or approve the pull request again")
+            }
+        }
+    }
+
+    fn url_of_repository(&self) -> Option<String> {
+        let (_, path) = self.repository.split_once('/')?;
+        Some(format!("{}/{}", self.server.trim_end_matches('/'), path.replace("%2F", "/")))
     }
 
     fn start_job_of(&self, commit: &ObjectId, branch: &str) -> Result<(), ApiError> {

@@ -1,5 +1,6 @@
 //! `plan` without `-f` for root modules, whose changes are computed by OpenTofu or Terraform.
 
+mod dependents;
 mod parallel;
 pub(super) mod saved;
 mod saved_target;

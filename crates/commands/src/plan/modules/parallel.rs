@@ -18,7 +18,7 @@ use crate::targets::order::target_name;
 const MAX_PARALLEL_PLANS: usize = 4;
 
 /// A plan with its notes and the digest of its input.
-type Planned = Result<(Plan, Vec<String>, Digest), WorkflowError>;
+pub(super) type Planned = Result<(Plan, Vec<String>, Digest), WorkflowError>;
 
 impl PlanningContext<'_> {
     /// Returns the results in the order of the proposals.

@@ -22,6 +22,10 @@ impl PlanningContext<'_> {
         plan: &PlanDocument,
         session: &mut Session<'_>,
     ) -> Result<Option<String>, WorkflowError> {
+        // Its state has not been read.
+        if plan.effect.planned_after().is_some() {
+            return Ok(None);
+        }
         let (config, proposal) = (&self.trusted.config, &plan.proposal);
         let target = config.target(&proposal.environment, &proposal.target).ok();
         let is_unpinned =

@@ -174,7 +174,7 @@ impl Origin {
                 None => {}
             }
         }
-        follow_ups::replace_followed_plans(&mut plans, request, tree, &files, session)?;
+        follow_ups::replace_followed_plans(&mut plans, request, self, &files, session)?;
         let standing = RequestStanding::read(changes, tree, &files, trusted, session.now())?;
         Ok(RequestPlans {
             plans,

@@ -12,6 +12,11 @@ use countersign_manifest::object;
 pub(super) fn differences(planned: &Effect, now: &Effect) -> Vec<String> {
     let mut found = Vec::new();
     let (Some(was), Some(is)) = (planned.module(), now.module()) else { return found };
+    if let Some(earlier) = was.planned_after.as_ref().filter(|_| is.planned_after.is_none()) {
+        return vec![format!(
+            "it has only the code of the module, which is planned after {earlier}"
+        )];
+    }
     compare_lineage(&planned.target, &now.target, &mut found);
     compare_code(was, is, &mut found);
     compare_entries(&was.inputs, &is.inputs, &mut found, ToString::to_string);

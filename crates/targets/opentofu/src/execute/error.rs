@@ -33,14 +33,6 @@ pub enum ModuleError {
         imports(.0)
     )]
     Orphaned(Vec<(String, String)>),
-    /// What remains is not what was approved.
-    #[error("the rest needs a new plan: {}. Written: {}. Give this apply up with `--abandon --reason …`, then run `countersign plan`", .diverged.join("; "), list(.written))]
-    Diverged {
-        /// Each object that differs, and how.
-        diverged: Vec<String>,
-        /// The changes that are complete.
-        written: Vec<String>,
-    },
     /// The module or its inputs have changed.
     #[error("the rest cannot be applied: {}", .0.join("; "))]
     Drifted(Vec<String>),
@@ -51,8 +43,4 @@ fn imports(lost: &[(String, String)]) -> String {
     let block =
         |(address, id): &(String, String)| format!("to = {address}, id = {}", quote_hcl(id));
     lost.iter().map(block).collect::<Vec<_>>().join("; ")
-}
-
-fn list(items: &[String]) -> String {
-    if items.is_empty() { "nothing else".to_owned() } else { items.join(", ") }
 }

@@ -115,8 +115,10 @@ pub(super) fn plan_remaining(
         report.mark_changed();
         let done =
             effective_changes(plan).filter(|one| found.get(&one.id) == Some(&ChangeProgress::Done));
-        let written = done.map(|change| object::display_id(&change.id)).collect();
-        return Err(module_error(ModuleError::Diverged { diverged, written }));
+        let written = Vec::from_iter(done.map(|change| object::display_id(&change.id)));
+        let written =
+            if written.is_empty() { "nothing else".to_owned() } else { written.join(", ") };
+        return Err(StopReason::Diverged { differences: diverged, written });
     }
     Ok((prepared, found))
 }

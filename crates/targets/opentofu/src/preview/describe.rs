@@ -93,6 +93,7 @@ impl ModuleObserver<'_> {
                 })?),
                 false => None,
             },
+            planned_after: None,
         };
         Ok((module, projection))
     }

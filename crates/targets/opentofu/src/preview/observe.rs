@@ -12,7 +12,6 @@ use super::configuration::Configuration;
 use super::error::ModuleRefusal;
 pub(super) use super::error::ObserveError as Error;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_manifest::document::effect::TargetIdentity;
 use countersign_manifest::document::operation::{Action, ModuleBody, Operation};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::check::Observed;
@@ -73,17 +72,11 @@ pub(super) fn observe(
     };
     let (module, projection) = run.describe_module(&planned, &initialized)?;
     let Initialized { program, tree, work_dir, .. } = initialized;
-    let identity = TargetIdentity::Opentofu {
-        program: module_target.target.program.name().to_owned(),
-        path: module_target.target.path.to_string(),
-        workspace: module_target.target.workspace.clone(),
-        lineage: planned.lineage.clone(),
-    };
     let masked = has_masks(&module, &projection.changes);
     let masking = if masked { module_target.vault.key_id().to_owned() } else { String::new() };
     let observed = Observed {
         proposal,
-        target: identity,
+        target: module_target.identity(planned.lineage.clone()),
         changes: projection.changes,
         content: Content::Module(Box::new(module)),
         masking,

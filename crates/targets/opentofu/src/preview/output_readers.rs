@@ -46,7 +46,7 @@ fn state_links(sources: &Sources, target: &OpentofuTarget) -> StateLinks {
 }
 
 /// Whether the code selects a member of that name. The outputs may reach it through a local value.
-fn refers_to(sources: &Sources, output: &ResourceId) -> bool {
+pub(super) fn refers_to(sources: &Sources, output: &ResourceId) -> bool {
     let name = regex::escape(output.name.strip_prefix("output.").unwrap_or(&output.name));
     let selection = Regex::new(&format!(r#"(?-u:\.){name}(?-u:[^\w-]|$)|[\[,] *"{name}""#));
     selection.is_ok_and(|selection| {

@@ -23,7 +23,7 @@ use super::secrets::collect_secrets;
 use super::{commands, document, outside_changes, projection};
 
 /// Stands for what the JSON does not say.
-const UNKNOWN: &str = "unknown";
+pub(super) const UNKNOWN: &str = "unknown";
 
 /// A JSON plan, as far as a review can show it.
 #[derive(Debug)]
@@ -95,6 +95,7 @@ pub fn observe_show_json(
         ignored: BTreeMap::new(),
         not_secret: target.not_secret.clone(),
         document,
+        planned_after: None,
     };
 
     let is_masked = has_masks(&module, &projection.changes);

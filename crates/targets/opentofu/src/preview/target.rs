@@ -6,14 +6,17 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use countersign_core::document::ids::Digest;
+use countersign_core::document::ids::{Digest, ResourceId};
 use countersign_gate::observe::{DriftInput, Preview, StateLinks};
 use countersign_ledger::applied::Drift;
-use countersign_manifest::document::effect::Effect;
+use countersign_manifest::document::content::Content;
+use countersign_manifest::document::effect::{Effect, TargetIdentity};
 use countersign_manifest::document::proposal::Proposal;
+use countersign_manifest::document::root_module::RootModule;
 use countersign_plan::check::Observed;
 use countersign_project::config::OpentofuTarget;
 use countersign_project::custody::vault::Vault;
+use countersign_risk::objects::observed::RelatedObjects;
 use countersign_target::Inspect;
 use countersign_target::evidence::{FactSet, Question};
 use serde_json::Value;
@@ -21,7 +24,8 @@ use serde_json::Value;
 use super::checkout::{Sources, bind_committed_lock_file, find_sources};
 use super::mask::ModuleMasker;
 use super::run_files::RunFiles;
-use super::{evidence, observe};
+use super::show_json::UNKNOWN;
+use super::{evidence, observe, output_readers};
 use crate::client::{Program, WorkDir};
 
 /// A root module and everything needed to plan or apply it.
@@ -90,6 +94,15 @@ impl ModuleTarget<'_> {
         match self.sources.found.get() {
             Some(sources) => Ok(sources),
             None => find_sources(self).map(|found| self.sources.found.get_or_init(|| found)),
+        }
+    }
+
+    pub(super) fn identity(&self, lineage: String) -> TargetIdentity {
+        TargetIdentity::Opentofu {
+            program: self.target.program.name().to_owned(),
+            path: self.target.path.to_string(),
+            workspace: self.target.workspace.clone(),
+            lineage,
         }
     }
 
@@ -185,6 +198,28 @@ impl Preview for ModuleTarget<'_> {
             code.state_links(self.target, checkout, &checkout.storage.top)
         });
         found.unwrap_or_default()
+    }
+
+    fn refers_to_output(&self, output: &ResourceId) -> bool {
+        self.sources().is_ok_and(|sources| output_readers::refers_to(sources, output))
+    }
+
+    fn observe_code(&self, proposal: Proposal, earlier: &str) -> Option<Observed> {
+        let sources = self.sources().ok().filter(|sources| sources.code.unparsed.is_empty())?;
+        let module = RootModule {
+            files: sources.digests(),
+            planned_after: Some(earlier.to_owned()),
+            ..RootModule::default()
+        };
+        Some(Observed {
+            proposal,
+            target: self.identity(self.target.lineage.as_deref().unwrap_or(UNKNOWN).to_owned()),
+            changes: Vec::new(),
+            content: Content::Module(Box::new(module)),
+            masking: String::new(),
+            other_objects: RelatedObjects::default(),
+            related: None,
+        })
     }
 
     fn drift(

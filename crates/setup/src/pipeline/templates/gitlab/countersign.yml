@@ -64,7 +64,7 @@ countersign:
     expose_as: what the request changes
 
 #if !published
-# It also applies earlier merges whose pipelines were cancelled or skipped, and those that @RETRY_REFS@/* name.
+# It also applies earlier merges whose pipelines were cancelled or skipped.
 #end
 countersign merged:
   extends: .countersign
@@ -82,6 +82,10 @@ countersign merged:
     - if: $CI_PIPELINE_SOURCE == "web" && $CI_COMMIT_BRANCH == "@BRANCH@" && $COMMIT == null
       when: manual
       allow_failure: true
+#if !published
+  # Tells `countersign approve` that this job tries the merges again which such refs name.
+  variables: {RETRY_REFS: @RETRY_REFS@}
+#end
   environment: countersign/apply
   @APPLY_TOKENS@
   resource_group: countersign
