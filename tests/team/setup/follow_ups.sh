@@ -3,7 +3,7 @@
 # Plans that are stale after their merge, and the plans that follow them.
 
 # shellcheck source=/dev/null
-. "$TESTS/refs.sh"
+. "$TESTS/refs.sh" && . "$TESTS/cluster.sh"
 
 # module NAME: a deployed root module, with the code on standard input.
 module() {
@@ -33,6 +33,10 @@ END
   countersign -q init --opentofu network app
   for who in bob carol; do countersign -q trust add $who --key "$ROOT/$who/.ssh/id_ed25519.pub" --role approver; done
   for name in network app; do countersign -q trust quorum $name --require approver=1; done
+  start_pipeline
+}
+
+start_pipeline() {
   set_up -q github
   push
   git -C "$ROOT/bob/shop" pull -q
@@ -62,13 +66,17 @@ follow_up_authors() {
   remote show "refs/countersign-requests/1:$(follow_up_files | grep entry.json)" | jq -r '.payload | @base64d | fromjson | .authors | join(" ")'
 }
 
-# merge_both COMMAND: carol edits both modules, the command runs, and bob signs. MERGE becomes the merge.
-merge_both() {
+edit_both() {
   as carol && branch both
   sed -i s/subnet-old/subnet-new/ network/main.tf
   sed -i s/small/large/ app/main.tf
   push
   request_event both carol >/dev/null
+}
+
+# merge_both COMMAND: carol edits both modules, the command runs, and bob signs. MERGE becomes the merge.
+merge_both() {
+  edit_both
   "$@"
   exits 0 modules both
   exits 11 check both carol
@@ -81,6 +89,8 @@ a_stale_module_gets_a_follow_up_that_people_sign() {
   team_with_modules
   start=$(tip main)
   merge_both true
+  says "is planned after network/main"
+  lacks "~ terraform_data.web"
   grep -F "is planned after" "$ROOT/comment.md"
 
   # The job of an earlier release has no job after it.
@@ -103,6 +113,11 @@ a_stale_module_gets_a_follow_up_that_people_sign() {
   exits 13 job "$MERGE"
   says "countersign approve --pr 1"
   same "$(state_of_app)" "small subnet-old"
+
+  # A job that fails before it gets to the plans keeps what the ref says about them.
+  noted=$(remote rev-parse refs/countersign-requests/1:outcome.json)
+  COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 1 in_job "$MERGE" ci merged --base HEAD^ --rules-since nowhere
+  same "$(remote rev-parse refs/countersign-requests/1:outcome.json)" "$noted"
   as bob && branch main
   exits 0 countersign status
   says "has a follow-up plan"
@@ -161,21 +176,132 @@ a_follow_up_counts_only_if_it_is_what_the_applier_has_left() {
   approve bob both 1
   same "$(remote archive refs/countersign-requests/1 follow-ups | tar -xO --wildcards '*/plan.json' | jq -c .proposal.sources)" null
 
-  # They count only while the approvers are those before the merge.
+  # Rules that nobody has approved withdraw it.
   rm -r plans
   person dave
-  rules dave countersign -q trust add dave --key "$ROOT/dave/.ssh/id_ed25519.pub" --role approver
-  ! job "$MERGE" >"$ROOT/said" 2>&1 || fail "the job has passed"
-  says "have changed since the merge" "countersign plan --env app --target main"
-  same "$(state_of_app)" "small subnet-old"
-  same "$(follow_up_files)" ""
+  add_approver dave && push
+  exits 13 job "$MERGE"
+  says "not valid, or not approved" "countersign plan --env app --target main"
+  same "$(state_of_app) $(follow_up_files)" "small subnet-old "
 
-  # Once an apply has used the new trust.json, the check refuses the merged plan itself.
-  person erin
-  rules erin countersign -q trust add erin --key "$ROOT/erin/.ssh/id_ed25519.pub" --role approver
-  ! job "$MERGE" >"$ROOT/said" 2>&1 || fail "the job has passed"
-  says "countersign plan --env app --target main"
-  lacks "no follow-up plan"
+  # No job runs code whose signer has been removed.
+  remote update-ref refs/heads/main "$MERGE"
+  branch without-bob && countersign -q trust remove bob && push
+  git -C "$ROOT/carol/shop" pull -q --rebase origin main
+  sign without-bob carol alice
+  land without-bob
+  exits 13 job "$MERGE"
+  says "has been revoked or removed"
+  same "$(follow_up_files)" ""
+}
+
+add_approver() { countersign -q trust add "$1" --key "$ROOT/$1/.ssh/id_ed25519.pub" --role approver; }
+
+a_new_output_and_its_first_use_are_one_pull_request() {
+  team_with_modules
+  add_zone() {
+    echo 'output "zone" { value = "subnet-zone" }' >>network/main.tf
+    sed -i s/outputs.subnet/outputs.zone/ app/main.tf
+    push
+    request_event both carol >/dev/null
+  }
+  merge_both add_zone
+  same "$(remote show refs/countersign-requests/1:plans/pr-1-both-change/change.json | jq -r .change.environments.app.class)" data-loss
+  exits 13 job "$MERGE"
+
+  # Signed code is no signed plan.
+  as alice && branch main
+  remote archive refs/countersign-requests/1 plans | tar -x
+  COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 13 countersign apply plans/pr-1-both-app-main --trusted .
+  says "has only the code"
+
+  exits 0 follow_up
+  exits 0 approve bob both 1
+  exits 0 job "$MERGE"
+  grep -q '"large"' "$ROOT/app.tfstate"
+}
+
+a_plan_that_is_denied_with_the_old_outputs_is_not_put_off() {
+  team_with_modules
+  deny_large() { printf 'package team.sizes\n\ndeny contains {"msg": "too large"} if input.effect.changes[_].after.input[0] == "large"\n' >policies/sizes.rego; }
+  rules sizes deny_large
+  edit_both
+  modules both || true
+  exits 10 check both carol
+  says "too large"
+}
+
+# A team whose pipeline applies the ConfigMaps a and b to a cluster.
+team_with_cluster() {
+  serve_cluster
+  serve_github
+  git init -q --bare -b main "$ROOT/remote.git"
+  found "$ROOT/remote.git"
+  kubectl create namespace shop && kubectl apply -f manifests
+  countersign -q init --context shop --namespace shop
+  sed -i '/^namespaces/a source = "manifests"' countersign.toml
+  enrol
+  start_pipeline
+}
+values() { kubectl -n shop get configmap a b -o 'jsonpath={.items[*].data.value}'; }
+
+a_follow_up_keeps_up_with_the_protected_branch() {
+  team_with_cluster
+  refuse_writes shop b
+  as carol && branch both && edit a 2 && edit b 2 && push
+  sign both
+  squash_of dave both
+  MERGE=$(tip main)
+  exits 21 job "$MERGE"
+  exits 0 outcome
+  says "countersign-merged.yml -R $URL/team/shop -f commit=$MERGE"
+
+  # The rest cannot be resumed.
+  allow_writes
+  eventually kubectl -n shop label configmap b seen=yes
+  exits 21 job "$MERGE"
+  says "countersign approve --pr 1"
+  same "$(follow_up_authors)" carol
+
+  # A follow-up leaves out what a later push has changed. It is not enough once that push is reverted.
+  change alice main a 3
+  exits 13 job "$MERGE"
+  exits 0 approve bob both 1
+  change alice main a 2
+  exits 13 job "$MERGE"
+  says "lacks a part"
+  same "$(values)" "2 1"
+
+  # Dave has written the commit. He and Erin are enrolled now, and the ledger has seen the new trust.json.
+  for who in dave erin; do
+    person $who
+    rules $who add_approver $who
+    git clone -q "$ROOT/remote.git" "$ROOT/$who/shop"
+  done
+  exits 13 job "$MERGE"
+  lacks "use the current trust.json"
+  exits 1 approve dave both 1
+  says "Nothing was signed"
+  exits 0 approve erin both 1
+  exits 0 job "$MERGE"
+  same "$(values) $(open_refs)" "2 2 "
+}
+
+what_passes_unsigned_is_listed_until_it_is_applied() {
+  team_with_cluster
+  rules less sign_from
+  refuse_writes shop c
+  change carol one c 1
+  exits 0 check one carol
+  squash one
+  as bob && branch main
+  countersign status --requests
+  exits 0 countersign status
+  says "is merged, and not applied" "pull request 2"
+  exits 20 job "$(tip main)"
+  countersign status --requests
+  exits 0 countersign status
+  says "is merged, and not applied" "pull request 2"
 }
 
 a_follow_up_needs_a_known_author() {
@@ -243,11 +369,7 @@ the_authors_of_all_that_a_follow_up_carries_cannot_sign_it() {
   ! job "$(tip main)" >/dev/null 2>&1 || fail "the job has passed"
   mv "$ROOT/away" "$ROOT/app.tfstate"
 
-  as carol && branch both
-  sed -i s/subnet-old/subnet-new/ network/main.tf
-  sed -i s/small/large/ app/main.tf
-  push
-  request_event both carol >/dev/null
+  edit_both
   exits 0 modules both
   exits 0 approve bob both 2
   squash_of carol both
@@ -295,16 +417,22 @@ a_signature_after_the_merge_retries_the_newest_job_of_gitlab() {
   same "$(retry_refs)" ""
 }
 
+# CLOUD becomes the address of LocalStack.
+serve_cloud() {
+  read -r CLOUD < <(sleep infinity | "$LOCALSTACK_PYTHON" "$TESTS/../../tools/localstack/serve.py" cloudformation s3 sns sqs sts)
+  export AWS_ACCESS_KEY_ID=111111111111 AWS_SECRET_ACCESS_KEY=only-for-this-cloud AWS_EC2_METADATA_DISABLED=true
+}
+aws() { "${PYTHON%/*}/aws" --region eu-west-1 --endpoint-url "$CLOUD" "$@"; }
+
 a_template_is_applied_only_as_the_source_of_a_stack() {
-  serve aws.py
-  export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test AWS_EC2_METADATA_DISABLED=true
+  serve_cloud
   git init -q --bare -b main "$ROOT/remote.git"
   found "$ROOT/remote.git"
   mkdir stacks
   printf 'Parameters: {Name: {Type: String}}\nResources:\n  Events: {Type: "AWS::SNS::Topic", Properties: {TopicName: !Ref Name}}\n' >stacks/shop-data.yaml
   echo 'Resources: {Topic: {Type: "AWS::SNS::Topic"}}' >stacks/other.yaml
   for name in prod staging; do echo "[{\"ParameterKey\": \"Name\", \"ParameterValue\": \"$name-events\"}]" >stacks/shop-data.$name.json; done
-  exits 0 countersign init --stack 'shop-*' --region eu-west-1 --endpoint "$URL"
+  exits 0 countersign init --stack 'shop-*' --region eu-west-1 --endpoint "$CLOUD"
   says "shop-data is deployed from stacks/shop-data.yaml with stacks/shop-data.prod.json"
   enrol
   set_up -q github
@@ -337,6 +465,21 @@ a_template_is_applied_only_as_the_source_of_a_stack() {
   remote update-ref refs/countersign-requests/1 "$records"
   land one
   says "Applied plans/pr-1-one" "shop-data/Orders" "Recorded plans/"
+
+  # The stack changes between the signature and the merge.
+  branch two && echo '  Jobs: {Type: "AWS::SQS::Queue"}' >>stacks/shop-data.yaml && push
+  request_event two carol >/dev/null
+  exits 0 modules two
+  exits 0 approve bob two 2
+  aws cloudformation update-stack --stack-name shop-data --parameters file://stacks/shop-data.prod.json \
+    --template-body "$(git show origin/main:stacks/shop-data.yaml && echo 'Outputs: {Hand: {Value: made}}')"
+  squash_of carol two
+  exits 13 job "$(tip main)"
+  says "the job \`follow-up\`"
+  exits 0 follow_up
+  exits 0 approve bob two 2
+  exits 0 job "$(tip main)"
+  says follow-up shop-data/Jobs
 }
 
 init_finds_the_backend_that_terragrunt_generates() {

@@ -33,6 +33,7 @@ fn run(file: &str, function: &str) {
         .env("RUST_TOOLS", Path::new(env!("CARGO")).parent().unwrap())
         .env("RENOVATE", std::env::var_os("RENOVATE").unwrap_or_default())
         .env("PYTHON", installed("venv/bin").join("python"))
+        .env("LOCALSTACK_PYTHON", installed("localstack/bin").join("python"))
         .env("GITLAB_CI_LOCAL", installed("gitlab/node_modules/.bin/gitlab-ci-local"))
         .stdin(Stdio::null())
         .output()
@@ -45,6 +46,12 @@ fn run(file: &str, function: &str) {
 #[ignore = "`tests/run trials` starts it"]
 fn trial_of_a_month_on_a_strict_gitea() {
     run("month", "a_month_takes_one_signature_for_each_approver_and_pull_request");
+}
+
+#[test]
+#[ignore = "`tests/run trials` starts it"]
+fn trial_of_merges_that_go_wrong_on_gitea() {
+    run("setbacks", "every_target_ends_equal_to_main");
 }
 
 #[test]
@@ -107,6 +114,10 @@ scripts! {
     follow_ups: [
         a_stale_module_gets_a_follow_up_that_people_sign,
         a_follow_up_counts_only_if_it_is_what_the_applier_has_left,
+        a_new_output_and_its_first_use_are_one_pull_request,
+        a_plan_that_is_denied_with_the_old_outputs_is_not_put_off,
+        a_follow_up_keeps_up_with_the_protected_branch,
+        what_passes_unsigned_is_listed_until_it_is_applied,
         a_follow_up_needs_a_known_author,
         a_follow_up_has_the_author_of_a_direct_push_that_it_carries,
         apply_refuses_a_follow_up_whose_merge_is_reverted,
