@@ -89,7 +89,7 @@ impl<'s> Saver<'s> {
             return context.plan_modules(modules, Some(found), self.done, session).map(|()| None);
         };
         let mut failure = None;
-        for planned in context.plan_in_parallel(request.module_proposals(session)?, session)? {
+        for planned in context.plan_before_merge(request.module_proposals(session)?, session)? {
             let saved = planned.and_then(|(plan, notes, input)| {
                 self.write_unless_present(plan, &notes, input, session)
             });

@@ -176,7 +176,7 @@ impl Origin {
                 None => {}
             }
         }
-        follow_ups::replace_followed_plans(&mut plans, request, tree, &files, session)?;
+        follow_ups::replace_followed_plans(&mut plans, request, self, &files, session)?;
         let standing = RequestStanding::read(changes, tree, &files, trusted, session.now())?;
         // Without a build, only its plan shows that a rendered target changes.
         let changes_target = judgement.coverage().changes_target
