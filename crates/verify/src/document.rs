@@ -136,6 +136,7 @@ struct ProposalHeader {
 struct EffectHeader {
     target: TargetHeader,
     changes: Vec<ClassHeader>,
+    module: Option<BTreeMap<String, serde::de::IgnoredAny>>,
 }
 
 #[derive(Deserialize)]
@@ -225,7 +226,10 @@ impl Document {
         }
         let refers_to_change =
             document.edits.iter().any(|edit| matches!(edit.content, SourceContent::InChange(_)));
+        let module = effect.module.unwrap_or_default();
         let lowest = match effect.target.scope {
+            // Such a plan has only the code of a root module, whose effect is unknown.
+            _ if module.contains_key("plannedAfter") => Class::DataLoss,
             // The diffs of a change need its lowest class, also where a plan refers to them.
             None if refers_to_change => Class::Mutating,
             None => Class::None,

@@ -143,7 +143,7 @@ def class_of_plan(effect: Json, sources: dict[str, Source]) -> int:
     if scope == "edits" or any("inChange" in source.content for source in sources.values()):
         classes.append(MUTATING)
     is_unknown = any("effect-unknown" in change.get("flags", []) for change in changes)
-    if is_unknown or scope in ("rules", "unbuilt"):
+    if is_unknown or scope in ("rules", "unbuilt") or "plannedAfter" in (effect.get("module") or {}):
         classes.append(DATA_LOSS)
     return max(classes, default=0)
 

@@ -49,7 +49,9 @@ in_job() (
   runner && git switch -q --detach "$1" && echo '{}' >../event.json
   GITHUB_EVENT_PATH=../event.json COUNTERSIGN_PLANNER_KEY=$ROOT/ci-planner countersign "${@:2}"
 )
-modules() { in_job "origin/$1" ci request --base refs/remotes/origin/main --branch "$1" --allow "$(tip "$1")" --report-only; }
+modules() {
+  COUNTERSIGN_FOLLOW_UP_JOB=true in_job "origin/$1" ci request --base refs/remotes/origin/main --branch "$1" --allow "$(tip "$1")" --report-only
+}
 follow_up() { COUNTERSIGN_API_TOKEN=none in_job origin/main ci follow-up; }
 # job COMMIT: the job `merged`, as `ci setup` writes it.
 job() {

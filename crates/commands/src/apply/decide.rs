@@ -18,6 +18,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
 use super::follow_up::{Remainder, Successors};
+use super::follow_up_rules::approvals_of;
 use super::merged::{CheckedMerge, MergeJob, has_only_outdated_trust, is_outdated_trust};
 use super::queue::{ReadyPlan, Retry, state_when_done};
 use super::{ApplyRequest, PlanOrigin};
@@ -202,7 +203,7 @@ impl MergeJob<'_> {
         {
             ready.remainder = Some(Remainder {
                 merged: plan.clone(),
-                quorum: signed.merged.quorum().cloned(),
+                approvals: approvals_of(signed.merged),
                 request,
                 editors: signed.examined.editors().clone(),
                 follows: current.plan().digest(),

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use countersign_change::request::{RecordedMerges, RequestError, RequestId, RequestRef};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
-use countersign_core::trust::quorum::{Editors, QuorumStatus};
+use countersign_core::document::statement::Approval;
+use countersign_core::trust::quorum::Editors;
 use countersign_gate::{OfflineChecks, Submission, VerifyInputs};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::receipt::Outcome;
@@ -15,20 +16,19 @@ use countersign_project::attestations::Attestations;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::follow_up_rules::FollowUpRules;
+use super::follow_up_rules::{FollowUpRules, approvals_of};
 use super::merged::MergeJob;
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::outstanding::{
-    FollowUp, FollowUpEntry, FollowUpFormat, FollowUps, Succession, is_written_after_merge,
+    FOLLOW_UP_JOB, FollowUp, FollowUpEntry, FollowUpFormat, FollowUps, Succession,
+    is_written_after_merge,
 };
 use crate::plan::plan_follow_up;
 use crate::pull_requests::merged_records::remaining_refs;
 use crate::session::keys;
 
 const PLANNER_KEY: &str = "COUNTERSIGN_PLANNER_KEY";
-/// Set by a workflow in which `ci follow-up` runs after this job.
-const FOLLOW_UP_JOB: &str = "COUNTERSIGN_FOLLOW_UP_JOB";
 
 /// The follow-ups of one merged plan.
 #[derive(Default)]
@@ -47,7 +47,7 @@ pub(super) struct Successors {
 pub(super) struct Remainder {
     /// It has had its quorum for the files of the checkout.
     pub(super) merged: Plan,
-    pub(super) quorum: Option<QuorumStatus>,
+    pub(super) approvals: Vec<Approval>,
     pub(super) request: RequestId,
     pub(super) editors: Editors,
     pub(super) follows: Digest,
@@ -137,13 +137,13 @@ impl MergeJob<'_> {
         session: &mut Session<'_>,
     ) -> Result<Option<Offer>, WorkflowError> {
         let tree = self.tree;
-        let Remainder { merged, quorum, .. } = remainder;
+        let Remainder { merged, approvals, .. } = remainder;
         let PlanDocument { proposal, effect, .. } = merged.document();
         let runs_code = effect.module().is_some() || effect.stack().is_some();
         if session.variable(if runs_code { FOLLOW_UP_JOB } else { PLANNER_KEY }).is_none() {
             return Ok(None);
         }
-        let rules = self.follow_up_rules(proposal, quorum.as_ref(), session)??;
+        let rules = self.follow_up_rules(proposal, approvals, session)??;
         let trusted = rules.trusted(self);
         let entry = self.entry_for(remainder, &rules, session)?;
         let mut request = RequestRef::read(tree, remainder.request.clone())?;
@@ -208,7 +208,8 @@ impl MergeJob<'_> {
         session: &mut Session<'_>,
     ) -> Result<Option<FollowUpRules>, WorkflowError> {
         let plan = merged.plan();
-        let rules = self.follow_up_rules(&plan.document().proposal, merged.quorum(), session)?.ok();
+        let rules =
+            self.follow_up_rules(&plan.document().proposal, &approvals_of(merged), session)?.ok();
         let (Some(newer @ FollowUpRules::Newer { .. }), Some(request)) = (&rules, request) else {
             return Ok(rules);
         };

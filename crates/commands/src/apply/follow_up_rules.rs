@@ -5,8 +5,9 @@ use std::rc::Rc;
 
 use countersign_change::request::protected_tip;
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::trust::principal::APPLIER;
-use countersign_core::trust::quorum::QuorumStatus;
+use countersign_gate::{CheckedApproval, OfflineChecks};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_project::files::Scratch;
 use countersign_project::trusted::Trusted;
@@ -69,7 +70,14 @@ impl FollowUpRules {
     ) -> T {
         match self {
             Self::OfMerge => work(session),
-            Self::Newer { folder, .. } => work(&mut session.with_rules(folder.path())),
+            Self::Newer { folder, .. } => {
+                let mut own = session.with_rules(folder.path());
+                let result = work(&mut own);
+                if own.apply_started() {
+                    session.mark_apply_started();
+                }
+                result
+            }
         }
     }
 
@@ -90,12 +98,18 @@ impl FollowUpRules {
     }
 }
 
+/// The approvals of a merged plan. Expired ones are among them, because a follow-up outlives those.
+pub(super) fn approvals_of(merged: &OfflineChecks) -> Vec<Approval> {
+    let decisions = merged.approvals().iter().filter_map(CheckedApproval::statement);
+    decisions.filter(|signed| signed.decision == Decision::Approve).cloned().collect()
+}
+
 impl MergeJob<'_> {
-    /// The rules for a follow-up of a merged plan, which has this `quorum` under the rules of its merge.
+    /// The rules for a follow-up of a merged plan, which has these `approvals` under the rules of its merge.
     pub(super) fn follow_up_rules(
         &self,
         Proposal { environment, target, .. }: &Proposal,
-        quorum: Option<&QuorumStatus>,
+        approvals: &[Approval],
         session: &mut Session<'_>,
     ) -> Result<Result<FollowUpRules, RulesObstacle>, WorkflowError> {
         let Self { tree, trusted: own, .. } = *self;
@@ -117,10 +131,10 @@ impl MergeJob<'_> {
         }
 
         // Planning runs the merged code, which a stolen key may have signed.
-        for counted in quorum.into_iter().flat_map(|quorum| &quorum.counted) {
-            let keys = newest.root.keys_of(&counted.principal);
-            if newest.root.is_revoked_approval(&counted.approval)
-                || own.root.keys_of(&counted.principal).iter().any(|key| !keys.contains(key))
+        for approval in approvals {
+            let keys = newest.root.keys_of(&approval.principal);
+            if newest.root.is_revoked_approval(&approval.approval_id)
+                || own.root.keys_of(&approval.principal).iter().any(|key| !keys.contains(key))
             {
                 return Ok(Err(RulesObstacle::Revoked));
             }

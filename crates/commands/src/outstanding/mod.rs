@@ -36,6 +36,9 @@ use crate::plan_files::folder;
 use crate::plan_files::unapplied::{self, Progress};
 use crate::pull_requests::merged_records::remaining_refs;
 
+/// Set in the jobs of a pipeline that runs `ci follow-up` after a merge.
+pub(crate) const FOLLOW_UP_JOB: &str = "COUNTERSIGN_FOLLOW_UP_JOB";
+
 /// The way on for a merged plan that stopped half-way.
 pub const BEGUN_IN_PIPELINE: &str = "In a pipeline, run the CI job of its merge commit again to resume it, or merge an approved correction, which supersedes it.";
 

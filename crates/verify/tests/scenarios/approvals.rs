@@ -301,6 +301,15 @@ scenarios! {
         vec![history.commit()]
     }
 
+    fn a_module_that_is_planned_after_the_merge_needs_the_highest_quorum(history) {
+        let edits = [history.scale(PROD)];
+        let plan = history.plan_with("web", "mutating", &edits, |plan| {
+            plan["effect"]["module"] = json!({"plannedAfter": "prod/network"});
+        });
+        history.approve(&plan, OPERATORS);
+        vec![history.commit()]
+    }
+
     fn other_flags_of_a_plan_raise_no_quorum(history) {
         let plan = propose_plan_with_flag(history, "privilege");
         history.approve(&plan, OPERATORS);

@@ -14,6 +14,7 @@ use countersign_target::Connection;
 
 use super::parallel::Planned;
 use crate::Session;
+use crate::outstanding::FOLLOW_UP_JOB;
 use crate::plan::PlanningContext;
 use crate::targets::connect;
 use crate::targets::order::{ApplyOrder, target_name};
@@ -25,8 +26,9 @@ impl PlanningContext<'_> {
         mut proposals: Vec<Proposal>,
         session: &mut Session<'_>,
     ) -> Result<Vec<Planned>, WorkflowError> {
-        // Only a ref can get a follow-up plan.
-        if proposals.len() < 2 || !self.trusted.config.keeps_records_in_refs() {
+        let can_follow_up = self.trusted.config.keeps_records_in_refs()
+            && session.variable(FOLLOW_UP_JOB).is_some();
+        if proposals.len() < 2 || !can_follow_up {
             return self.plan_in_parallel(proposals, session);
         }
         let order = ApplyOrder::load(&self.trusted, session)?;

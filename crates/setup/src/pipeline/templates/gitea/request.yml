@@ -27,6 +27,9 @@ jobs:
         env:
           COUNTERSIGN_API_TOKEN: ${{ github.token }}
           COUNTERSIGN_PLANNER_KEY: ${{ secrets.COUNTERSIGN_PLANNER_KEY }}
+#if follow-up
+          COUNTERSIGN_FOLLOW_UP_JOB: "true"
+#end
           @REQUEST_SECRETS@
         run: |
           @REQUEST_EXPORTS@

@@ -35,6 +35,9 @@ jobs:
 #end
           COUNTERSIGN_API_TOKEN: ${{ github.token }}
           COUNTERSIGN_PLANNER_KEY: ${{ secrets.COUNTERSIGN_PLANNER_KEY }}
+#if follow-up
+          COUNTERSIGN_FOLLOW_UP_JOB: "true"
+#end
           @REQUEST_SECRETS@
         run: |
           @REQUEST_EXPORTS@

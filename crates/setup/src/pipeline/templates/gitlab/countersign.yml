@@ -52,6 +52,9 @@ countersign:
 #end
     - |
       @REQUEST_EXPORTS@
+#if follow-up
+      export COUNTERSIGN_FOLLOW_UP_JOB=true
+#end
       base=()
       if [ "$CI_MERGE_REQUEST_TARGET_BRANCH_NAME" != @BRANCH@ ]; then
         git fetch --quiet --no-tags origin +refs/heads/@BRANCH@:refs/remotes/origin/@BRANCH@
