@@ -144,7 +144,7 @@ fn text(row: &Row) -> String {
         (!row.approvers.is_empty()).then(|| format!("approved by {}", names(&row.approvers))),
     );
     parts.extend((row.commits > 1).then(|| format!("{} commits as one", row.commits)));
-    parts.extend((!row.rebuilt).then(|| "not rebuilt".to_owned()));
+    parts.extend((!row.rebuilt).then(|| "not rendered again".to_owned()));
     parts.extend(row.review.is_some().then(|| review(row)));
     let commit = if row.commit.is_empty() { "no commit" } else { &row.commit };
     let mut line = format!("{}  {commit:<12.12}  {kind:<11}  {}\n", row.time, parts.join(", "));

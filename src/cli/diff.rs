@@ -480,7 +480,7 @@ fn exit_code(diff: &Diff, thresholds: &[Threshold], session: &mut Session<'_, '_
     } else if !diff.not_examined.is_empty() {
         "a part of the change was not examined"
     } else if diff.has_unknown_effect() {
-        "a part of the change could not be built"
+        "a part of the change could not be rendered"
     } else {
         return Code::Ok;
     };

@@ -44,7 +44,7 @@ Environment:
   COUNTERSIGN_APPLIER_KEY  key of apply, in a pipeline: a file, or its text
   COUNTERSIGN_MASKING_KEY  masks the secrets of a plan, in a pipeline: 64 hexadecimal digits
   COUNTERSIGN_API_TOKEN    lets a job comment on its pull request
-  COUNTERSIGN_FORGE_TOKEN  token of approve, reject and doctor, instead of the login of gh or glab
+  COUNTERSIGN_FORGE_TOKEN  Git host's token for approve, reject and doctor, instead of gh or glab
   COUNTERSIGN_FORGE_URL    web address of the repository, if its remote does not tell
   KUBECONFIG               kubeconfig files of Kubernetes targets, instead of ~/.kube/config
   COUNTERSIGN_STATE        keys and ledgers, instead of ~/.local/state/countersign

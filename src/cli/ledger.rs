@@ -99,8 +99,9 @@ pub(super) fn run(
             if session.json() {
                 session.print_json(&json!({"start": commit}));
             } else {
-                session
-                    .print_line(&format!("The rules of commit {commit} are the starting point."));
+                session.print_line(&format!(
+                    "The configuration of commit {commit} is the starting point."
+                ));
             }
         }
         LedgerCommand::Show(whose) => show(whose, session)?,

@@ -247,7 +247,7 @@ fn print_json(done: &PlanOutcome, session: &mut Session<'_, '_>) {
 /// Prints the notes that follow the plans.
 fn print_notes(done: &PlanOutcome, request: &PlanRequest, session: &mut Session<'_, '_>) {
     if done.plans.is_empty() && !done.sources.is_empty() {
-        session.print("No change: the edits build the same objects. Nothing was written.\n");
+        session.print("No change: the edits render the same objects. Nothing was written.\n");
     } else if done.from_edits && done.plans.is_empty() && done.unchanged.is_empty() {
         session.print(&countersign_commands::no_edits_message(request.base.as_deref()));
         if done.has_exempt {

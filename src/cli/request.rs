@@ -14,7 +14,7 @@ use countersign_terminal::session::Session;
 use serde_json::json;
 
 /// The notice for a project that lets rules change without approval.
-const UNGUARDED_RULES: &str = "This pull request changes the rules, and nobody has to approve that. To require approval, put `approve-rule-changes = true` at the top of countersign.toml.";
+const UNGUARDED_RULES: &str = "This pull request changes the configuration, and nobody has to approve that. To require approval, put `approve-rule-changes = true` at the top of countersign.toml.";
 
 /// The notice for a project that lets our builds decide whether anybody signs.
 const UNSIGNED_SOURCES: &str = "Some files pass without a signature, only because no effect of theirs is known. To have every change signed, set `sign-sources = true`: `countersign doctor` prints the lines to add.";
@@ -102,7 +102,7 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
     {
         let state = match state {
             PathState::Outside => "is outside all targets",
-            PathState::NoEffect => "has no effect on what is built",
+            PathState::NoEffect => "has no effect on what is rendered",
             PathState::Covered if !listed.contains(path) => {
                 "is covered by the plans of the targets that render it"
             }
@@ -117,7 +117,7 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
 pub(super) fn ended_standing_message(name: &str) -> String {
     let name = countersign_review::shell_quote(name);
     format!(
-        "These rules end auto-approval rule {name}. After the merge, propose it again: `countersign standing renew {name} --until DATE`"
+        "This configuration ends auto-approval rule {name}. After the merge, propose it again: `countersign standing renew {name} --until DATE`"
     )
 }
 

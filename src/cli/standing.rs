@@ -19,7 +19,7 @@ use countersign_terminal::session::Session;
 
 use serde_json::{Value, json};
 
-/// Approve routine changes in advance, such as new image tags
+/// Manage auto-approval rules, which approve routine changes such as new image tags
 #[derive(Debug, Subcommand)]
 pub(super) enum StandingCommand {
     Create(Box<CreateArgs>),

@@ -27,7 +27,7 @@ use serde_json::json;
 /// Manage approvers, their keys and the quorum, in trust.json
 #[derive(Debug, Subcommand)]
 pub(super) enum TrustCommand {
-    /// Show people, machine keys, quorums and revocations
+    /// Show people, planner and applier keys, quorums and revocations
     ///
     /// Example: countersign trust show
     Show,
@@ -52,12 +52,12 @@ pub(super) enum TrustCommand {
     Renew(RenewArgs),
 }
 
-/// Add a person or a machine key, or give somebody another key or role
+/// Add a person, a planner or an applier, or give somebody another key or role
 ///
 /// Example: countersign trust add bob --key bob.pub --role approver
 #[derive(Debug, Args)]
 pub(super) struct AddArgs {
-    /// The name of the person or machine key
+    /// The name of the person, planner or applier
     name: Label,
     /// The public key: an OpenSSH `.pub` file (Ed25519 or ECDSA P-256) or its contents
     #[arg(long, value_name = "PUB")]
@@ -68,19 +68,19 @@ pub(super) struct AddArgs {
     /// Add a planner or applier key, which never counts as an approver
     #[arg(long, requires = "owner")]
     machine: bool,
-    /// The person responsible for the machine key
+    /// The person responsible for the planner or applier key
     #[arg(long, requires = "machine", value_name = "PERSON")]
     owner: Option<Label>,
 }
 
-/// Remove a person with all their keys, or a machine key
+/// Remove a person with all their keys, or a planner or an applier
 ///
 /// Example: countersign trust remove bob
 #[derive(Debug, Args)]
 pub(super) struct RemoveArgs {
-    /// The name of the person or machine key
+    /// The name of the person, planner or applier
     name: Label,
-    /// Give their pipeline keys to this person, and remove the machine keys of their own computer
+    /// Give their pipeline keys to this person, and remove the planner and applier keys of their own computer
     #[arg(long, value_name = "PERSON")]
     hand_over_to: Option<Label>,
 }

@@ -31,7 +31,7 @@ pub enum LedgerError {
         wanted: Label,
     },
     /// It was written by another version of this program.
-    #[error("the ledger at {place} has format {found}; this program reads format {known}")]
+    #[error("the ledger at {place} has format {found}; this version reads format {known}")]
     Format {
         /// Where it is.
         place: String,

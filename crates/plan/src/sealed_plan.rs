@@ -59,7 +59,7 @@ pub enum OpenError {
     Canonical(#[from] CanonicalError),
     /// Made by a newer version of the rules.
     #[error(
-        "plan.json was made by version {found} of the rules; this program reads up to version {RULES}"
+        "plan.json was made by version {found} of the rules; this binary reads up to version {RULES}"
     )]
     Rules {
         /// The version in the plan.

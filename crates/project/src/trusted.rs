@@ -26,7 +26,7 @@ const MAX_FILE_SIZE: u64 = 4 << 20;
 #[derive(Debug, Error)]
 pub enum TrustedError {
     /// A file cannot be read.
-    #[error("the rules of the project cannot be read")]
+    #[error("the configuration of the project cannot be read")]
     File(#[from] FileError),
     /// countersign.toml does not load.
     #[error("countersign.toml does not load")]
@@ -171,13 +171,13 @@ impl From<TrustedError> for WorkflowError {
                 "restore it with `git checkout`; in a new project `countersign init` creates countersign.toml, trust.json and policies/"
             }
             TrustedError::File(_) | TrustedError::Text(_) | TrustedError::Config(_) => {
-                "fix it where the rules are read from: this checkout, or the `--trusted` directory; `countersign schema config` describes countersign.toml"
+                "fix it where the configuration is read from: this checkout, or the `--trusted` directory; `countersign schema config` describes countersign.toml"
             }
             TrustedError::Root(_) => {
                 "restore the last good version; `countersign trust --help` lists commands to edit it"
             }
             TrustedError::Bundle(_) => {
-                "fix or remove that file where the rules are read from: this checkout, or the `--trusted` directory"
+                "fix or remove that file where the configuration is read from: this checkout, or the `--trusted` directory"
             }
         };
         Self::from_error(code, &error).hint(hint)

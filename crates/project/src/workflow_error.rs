@@ -63,7 +63,7 @@ impl WorkflowError {
 
     /// The error for a Cargo feature that this build lacks.
     pub fn missing_feature(feature: &str) -> Self {
-        Self::new(Code::Error, format!("this program was built without `{feature}`"))
+        Self::new(Code::Error, format!("this binary was built without `{feature}`"))
             .hint(format!("build it with `--features {feature}`, or use a release binary"))
     }
 

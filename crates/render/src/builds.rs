@@ -190,7 +190,7 @@ impl Builds {
     }
 
     /// What a kustomization, chart or command reads at a commit or tree; `None` for an entry point, of which
-    /// only a build can tell.
+    /// only rendering can tell.
     ///
     /// # Errors
     /// A fault of this machine.
@@ -374,8 +374,8 @@ impl Builds {
     }
 
     pub(super) fn announce(&self, target: &Label) {
-        tracing::info!("building {target}");
-        (self.setup.progress)(&format!("building {target}"));
+        tracing::info!("rendering {target}");
+        (self.setup.progress)(&format!("rendering {target}"));
     }
 
     pub(super) fn record_renderer(&self, config: &Config, environment: &Label, target: &Label) {

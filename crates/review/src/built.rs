@@ -248,8 +248,10 @@ pub(super) fn lead(effect: &Effect) -> Option<Line> {
         line.push(Span::text(" and others"));
     }
     line.push(Span::text(match changes_of(effect, Record::BuildInputs).next() {
-        Some(_) => ": no built object changes, but the cluster may get others, so read the diff.",
-        None => ": no built object changes.",
+        Some(_) => {
+            ": no rendered object changes, but the cluster may get others, so read the diff."
+        }
+        None => ": no rendered object changes.",
     }));
     Some(line)
 }
@@ -336,7 +338,7 @@ pub(super) fn cluster_values_note(effect: &Effect, detail: Detail) -> Option<Lin
         return None;
     }
     let mut line = vec![Span::text(
-        "Built without values that only the cluster has, so the deployed objects may differ: ",
+        "Rendered without values that only the cluster has, so the deployed objects may differ: ",
     )];
     line.extend(comma_list(&conditional, detail, Span::clone));
     line.push(Span::text("."));

@@ -58,7 +58,7 @@ pub fn flag(flag: Flag) -> &'static str {
         Flag::Adopts => "adopts (an object that is there already is managed from now on)",
         Flag::BundledProvider => "bundled-provider (a provider from a directory of the project)",
         Flag::EffectUnknown => {
-            "effect-unknown (it cannot be built or planned; read the source diff)"
+            "effect-unknown (it cannot be rendered or planned; read the source diff)"
         }
         Flag::RuleChange => "rule-change (changes who approves, or what is checked)",
         Flag::Escalation => "escalation (permissions that allow a takeover)",

@@ -27,7 +27,7 @@ pub(super) fn retell(item: &mut ChangeItem) {
 
 /// The sentence about `objects` of one application, without its full stop.
 pub(super) fn sentence(owner: &str, objects: Line, worst: Class) -> Line {
-    let mut line = vec![Span::text("Cannot build "), name_application(owner)];
+    let mut line = vec![Span::text("Cannot render "), name_application(owner)];
     line.push(Span::text(", so nothing shows what happens to "));
     line.extend(objects);
     if worst >= Class::Outage {

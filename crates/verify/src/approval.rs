@@ -181,7 +181,7 @@ pub enum ApprovalError {
 #[derive(Debug, Error)]
 pub enum EmergencyError {
     /// The change is about the rules.
-    #[error("a change of the rules always needs its quorum")]
+    #[error("a configuration change always needs its quorum")]
     RuleChange,
     /// The environment has no emergency rule.
     #[error("trust.json allows no emergencies in {0}")]

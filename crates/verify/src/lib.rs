@@ -1,8 +1,8 @@
 //! Proves that people signed what a Git branch changes. For each merge since a pinned commit:
 //!
-//! > Every changed path is listed as not deployed or exempt, or fits signed standing terms, or is
+//! > Every changed path is listed as not deployed or exempt, or fits a signed auto-approval rule, or is
 //! > exactly a diff that a quorum of the previous `trust.json` signed. In an emergency, one signer is
-//! > enough if every affected environment allows that person emergencies. Changes of the rules had
+//! > enough if every affected environment allows that person emergencies. Configuration changes had
 //! > the highest quorum. No approval counted twice.
 //!
 //! The crate reads Git objects, JSON and TOML. It has no YAML parser, renderer, policy engine or

@@ -18,7 +18,7 @@ Proves that a quorum signed every change of a Git branch since a commit that you
 Usage: countersign-verify --from COMMIT [OPTIONS]
 
 Options:
-      --from COMMIT        The commit whose files, keys and rules you trust
+      --from COMMIT        The commit whose files, keys and configuration you trust
       --to COMMIT          The last commit to verify [default: HEAD]
       --pr COMMIT          Also verify this pull request, as if it were merged now
       --each-commit        Verify each commit by itself; refuses rebased pull requests

@@ -193,7 +193,7 @@ impl Report<'_> {
         }
         if !self.diff.is_broken() {
             for details in merge_notes(&self.notes_about_edit()) {
-                gaps.push(Gap { lead: "Not built", details, advice: "" });
+                gaps.push(Gap { lead: "Not rendered", details, advice: "" });
             }
         }
         for details in self.diff.warnings.iter().take(MAX_LISTED).cloned() {

@@ -46,7 +46,7 @@ fn every_edit_that_does_not_fit_is_reported_and_none_is_made() {
         "limits: {memory: 256Mi}",
         "several times (line 5, line 36)",
         "did you mean manifests/flags.yaml?",
-        "belongs to the rules",
+        "belongs to the configuration",
         "not a path within the project",
     ] {
         assert!(said.contains(reason), "{reason}: {said}");
@@ -81,7 +81,7 @@ fn the_calls_of_an_agent_add_up_to_a_pull_request_that_passes() {
     run_git(&shop, "checkout -q -b more");
     let mut client = Client::start(shop.command(&["mcp", "--edit"]));
     let broken = edits(&[(PROD, "../../base", "../../gone")]);
-    client.refuses("plan_propose", &broken, "cannot be built");
+    client.refuses("plan_propose", &broken, "cannot be rendered");
     assert_eq!(run_git(&shop, "status --porcelain"), "");
     client.data("plan_propose", &edits(&[(PROD, "count: 3", "count: 4")]));
     run_git(&shop, "add -A");
@@ -140,7 +140,7 @@ fn a_chart_value_that_becomes_a_secret_is_hidden_and_survives_an_edit() {
     // Without a build, nothing tells which values are secret.
     shop.write("shop/chart/templates/secret.yaml", "{{ fail \"broken\" }}");
     run_git(&shop, "commit -q -a -m broken");
-    client.refuses("file_read", &json!({"path": "values-prod.yaml"}), "until its chart builds");
+    client.refuses("file_read", &json!({"path": "values-prod.yaml"}), "until its chart renders");
     client.leaves();
 }
 

@@ -108,7 +108,7 @@ fn an_overlay_cannot_include_the_ignored_state_of_a_module() {
         );
     plan(&shop, &answer, &["--target", "prod", "--trusted", "."])
         .exits(1)
-        .says(&["cannot be built", "terraform.tfstate"]);
+        .says(&["cannot be rendered", "terraform.tfstate"]);
 }
 
 #[test]

@@ -67,7 +67,7 @@ const REFUSALS: &[Limit] = &[
     Limit {
         judges: &[Judge::Verifier],
         page: "verifier.md",
-        quotation: "Nothing is verified after an unsigned change of the rules",
+        quotation: "Nothing is verified after an unsigned [configuration change]",
         applies: |world, index| {
             // A late approval does not make the verifier go on.
             let unchecked =

@@ -74,7 +74,7 @@ fn a_build_that_fails_is_denied_and_does_not_read_like_a_deletion() {
     let text = team.says(
         "cs review plans/two* --full || true",
         0,
-        "in case what was not built is deleted",
+        "in case what was not rendered is deleted",
     );
     assert!(text.contains("BROKEN in prod") && text.contains(" in db/claim.yaml"), "{text}");
     for misleading in ["Deleted: ", "-kind: Deployment", "destroy_allowed"] {

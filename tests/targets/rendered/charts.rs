@@ -111,7 +111,7 @@ fn an_edit_behind_a_condition_of_the_cluster_needs_an_approved_plan() {
     let shop = with(&format!("{TEMPLATE}{hidden}"));
     shop.project.edit("charts/shop/templates/all.yaml", "name: old", "name: new");
     shop.commit("Hidden");
-    shop.verify().assert_message(Code::ApprovalRequired, "the inputs of a chart built for");
+    shop.verify().assert_message(Code::ApprovalRequired, "the inputs of a chart rendered for");
     shop.project.run_ok(&["plan", "--trusted", ".", "--base", "main", "--requested-by", "erin"]);
     crate::targets::gitops::requests::approve(&shop);
 }

@@ -98,7 +98,7 @@ fn rules_and_rendered_output_need_separate_pull_requests() {
     shop.approve(NAME);
     shop.write("countersign.toml", &format!("{}\n# changed\n", shop.read("countersign.toml")));
     shop.commit("Both");
-    shop.verify().assert_message(Code::NotApplyable, "changes both the rules and a target");
+    shop.verify().assert_message(Code::NotApplyable, "changes both the configuration and a target");
 }
 
 #[test]
@@ -146,8 +146,10 @@ fn a_project_in_a_subfolder_sees_a_base_outside_of_it() {
     shop.commit("Edited");
     let infra = shop.project.file("infra");
     let verify = ["verify", "--request", "--trusted", "../../trusted/infra"];
-    run_in(&shop, &infra, &verify)
-        .assert_message(Code::ApprovalRequired, "Deployment shop/web built for prod/shop: no plan");
+    run_in(&shop, &infra, &verify).assert_message(
+        Code::ApprovalRequired,
+        "Deployment shop/web rendered for prod/shop: no plan",
+    );
 }
 
 #[test]

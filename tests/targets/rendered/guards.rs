@@ -110,7 +110,7 @@ fn reading_a_plan_builds_nothing_and_a_request_cannot_ask_for_it() {
     shop.write("countersign.toml", &shop.read("countersign.toml").replace("overlays/prod", "base"));
     shop.project
         .run(&["plan"])
-        .assert_message(Code::Error, "target shop is built by Kustomize from base");
+        .assert_message(Code::Error, "target shop is rendered by Kustomize from base");
     shop.git(&["checkout", "--quiet", "countersign.toml"]);
     plan(&shop).assert_code(Code::Ok);
     let marked = with_script("touch \"$HOME/../../../../ran\"; exit 1");

@@ -44,7 +44,7 @@ fn what_an_edit_of_the_base_builds_is_planned_approved_merged_and_recorded() {
     let said = shop.verify();
     said.assert_code(Code::Ok);
     assert!(
-        said.out.contains("Deployment shop/web built for prod/shop  as approved"),
+        said.out.contains("Deployment shop/web rendered for prod/shop  as approved"),
         "{}",
         said.out
     );
@@ -90,7 +90,7 @@ fn a_request_may_build_nothing_else_than_was_approved() {
     shop.git(&["reset", "--quiet", "--hard", "HEAD^"]);
     shop.write("overlays/prod/kustomization.yaml", &format!("{OVERLAY}namePrefix: x-\n"));
     shop.commit("Other names");
-    shop.verify().assert_message(Code::PlanStale, "Deployment shop/web built for prod/shop");
+    shop.verify().assert_message(Code::PlanStale, "Deployment shop/web rendered for prod/shop");
 }
 
 #[test]
@@ -104,8 +104,10 @@ fn a_base_that_environments_share_needs_a_plan_for_each() {
     let name = format!("{NAME}-prod-shop");
     shop.approve(&name);
     shop.commit("One of them");
-    shop.verify()
-        .assert_message(Code::ApprovalRequired, "Deployment shop/web built for test/shop: no plan");
+    shop.verify().assert_message(
+        Code::ApprovalRequired,
+        "Deployment shop/web rendered for test/shop: no plan",
+    );
     plan(&shop, &["--env", "test", "--base", "main"]).assert_code(Code::Ok);
     assert_eq!(
         shop.opened(&format!("{NAME}-test-shop")).effect.changes[0].after["spec"]["replicas"],
@@ -154,7 +156,7 @@ fn outside_git_plan_says_how_to_plan_an_overlay_and_that_works() {
     let refusal = team.says(
         "rm -rf .git; cs plan -f ../note.yaml --name note --target overlay",
         1,
-        "overlay is built by Kustomize from the files in Git",
+        "overlay is rendered by Kustomize from the files in Git",
     );
     assert!(!refusal.contains("-f FILE"), "{refusal}");
     team.says(

@@ -97,7 +97,7 @@ fn a_release_that_nothing_follows_says_that_its_chart_was_not_built() {
     ]);
     let edited = diff(&team, "sed -i s/small/large/ apps/web/release.yaml");
     assert_eq!(changes(&edited), ["update HelmRelease/shop/web"]);
-    team.says(&with_programs("cs diff"), 0, "Not built: the chart of HelmRelease web");
+    team.says(&with_programs("cs diff"), 0, "Not rendered: the chart of HelmRelease web");
 }
 
 #[test]

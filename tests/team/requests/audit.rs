@@ -187,7 +187,7 @@ fn a_first_parent_from_before_the_project_brings_no_first_rules() {
     office.says("cs audit", 11, "without their quorum");
     office.ok("cs audit --rules-since main");
     let script = "branch two; bump manifests 2; cs plan; approve mallory; land";
-    office.says(script, 11, "the rules on this branch are not approved");
+    office.says(script, 11, "the configuration on this branch is not approved");
 }
 
 #[test]
@@ -250,11 +250,11 @@ fn built_targets_are_built_unless_a_receipt_vouches_for_them() {
         (office.kinds(""), office.kinds("--rebuild")),
         (expected.to_owned(), expected.to_owned())
     );
-    office.says("cs audit", 11, "not rebuilt: signatures");
+    office.says("cs audit", 11, "not rendered again: signatures");
     office.says(
         "mkdir ../bare; ln -s $(command -v git) ../bare/; PATH=$PWD/../bare cs audit",
         11,
-        "only a build can tell what it changes",
+        "only rendering can tell what it changes",
     );
 }
 

@@ -36,7 +36,7 @@ fn rules_may_change_with_an_exempt_file_but_not_with_a_target_that_cannot_be_bui
     );
     team.ok("echo '# note' | tee -a countersign.toml manifests/a.txt; cs plan; approve bob; check");
     let edit = "sed -i s/one/two/ overlay/kustomization.yaml; check";
-    team.says(edit, 16, "changes both the rules and a target");
+    team.says(edit, 16, "changes both the configuration and a target");
 }
 
 #[test]

@@ -158,7 +158,7 @@ fn allowing_emergencies_is_a_rule_change() {
     let comment = office.read("../comment");
     assert!(comment.contains("lets one approver approve alone in an emergency in staging, with a review within 24 hours"), "{comment}");
     assert!(comment.contains("allows no more emergencies in prod"), "{comment}");
-    office.says("alone carol", 12, "a change of the rules always needs its quorum");
+    office.says("alone carol", 12, "a configuration change always needs its quorum");
     office.says("cs trust show", 0, "in an emergency: 1 × approver");
     // Earlier releases can read a file without any.
     office.ok("cs trust emergency staging --off; ! grep emergencies trust.json");

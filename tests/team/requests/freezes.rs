@@ -46,7 +46,7 @@ fn other_environments_go_on_and_the_quorum_can_lift_it() {
     office.says(
         "branch two; sed -i '/freezes/,$d' countersign.toml; bump manifests 2; verify",
         16,
-        "both the rules and a target",
+        "both the configuration and a target",
     );
     office.ok("branch three; sed -i '/freezes/,$d' countersign.toml; cs plan --target rules");
     office.ok("approve bob; check; land");

@@ -83,7 +83,11 @@ fn commands_and_the_doctor_name_a_trap() {
     let office = office();
     assert!(!office.ok("cs trust renew").contains("warning"));
     office.says("cs trust remove bob", 0, "the highest quorum needs everybody");
-    office.says("cs -q doctor", 1, "advice no person in trust.json can get a rule change approved");
+    office.says(
+        "cs -q doctor",
+        1,
+        "advice no person in trust.json can get a configuration change approved",
+    );
     office.says(
         "git checkout -q .; for environment in prod staging; do cs trust quorum $environment --from data-loss --require approver=1; done
         sed -i '1i key-recovery = false' countersign.toml; cs trust quorum prod --from data-loss --require approver=2",

@@ -70,7 +70,7 @@ fn what_is_listed_as_not_deployed_passes_only_while_no_target_reads_it() {
         &team,
         "echo 'configMapGenerator: [{name: page, namespace: shop, files: [page.md]}]' >> overlay/kustomization.yaml; echo one > overlay/page.md",
     );
-    team.says("echo two > overlay/page.md; check", 11, "built for prod/overlay");
+    team.says("echo two > overlay/page.md; check", 11, "rendered for prod/overlay");
 }
 
 #[test]
@@ -318,7 +318,8 @@ fn the_check_counts_each_file_once_and_calls_no_object_a_file() {
         11,
         "1 change of the pull request is not covered",
     );
-    let annotation = "::error title=Countersign::ConfigMap shop/b built for staging/overlay: plan";
+    let annotation =
+        "::error title=Countersign::ConfigMap shop/b rendered for staging/overlay: plan";
     assert!(said.contains(annotation) && !said.contains("file=ConfigMap"), "{said}");
 }
 

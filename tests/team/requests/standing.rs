@@ -174,12 +174,12 @@ fn it_matches_what_is_built_for_each_environment() {
         11,
         "it does not allow this change",
     );
-    office.says(&format!("{}; verify", edit("base", "absent")), 11, "cannot be built");
-    office.says("branch one; bump base 2; verify", 11, "built for prod/prod-built: no plan");
+    office.says(&format!("{}; verify", edit("base", "absent")), 11, "cannot be rendered");
+    office.says("branch one; bump base 2; verify", 11, "rendered for prod/prod-built: no plan");
     office.says(
         &format!("{}; check; land", edit("v1", "v2")),
         0,
-        "built for staging/staging-built under auto-approval rule images",
+        "rendered for staging/staging-built under auto-approval rule images",
     );
     let row = |options| office.rows(options).pop().unwrap();
     assert_eq!((&row("")["kind"], &row("")["rebuilt"]), (&json!("standing"), &json!(false)));

@@ -82,8 +82,10 @@ fn the_end_of_a_standing_approval_is_announced() {
     assert!(office.later(24 * 20, &["status"]).out.contains("auto-approval rule images ends at"));
     assert!(office.later(24 * 20, &["doctor"]).out.contains("auto-approval rule images ends at"));
     office.says("sed -i s/50/60/ policies/replicas.rego; check", 11, "is not approved");
-    assert!(office.read("../comment").contains("These rules end auto-approval rule images"));
-    office.says("approve bob; verify", 0, "These rules end auto-approval rule images");
+    assert!(
+        office.read("../comment").contains("This configuration ends auto-approval rule images")
+    );
+    office.says("approve bob; verify", 0, "This configuration ends auto-approval rule images");
     office.says("land; cs status", 0, "images is not in force: it was signed under other policies");
 }
 

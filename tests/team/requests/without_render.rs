@@ -2,7 +2,7 @@
 
 use super::team::{Team, config_map};
 
-const NOT_BUILT: &str = "NOT BUILT";
+const NOT_BUILT: &str = "NOT RENDERED";
 
 fn team() -> Team {
     Team::new(
@@ -21,7 +21,7 @@ fn team() -> Team {
 #[test]
 fn plan_review_approval_and_comment_say_that_a_patch_is_not_built() {
     let team = team();
-    let note = "NOT BUILT: Kustomize builds manifests/prod, and its target lacks";
+    let note = "NOT RENDERED: Kustomize renders manifests/prod, and its target lacks";
     team.says("sed -i s/one/two/ manifests/prod/patches/c.yaml; cs plan", 0, note);
     team.says("cs review plans/one", 0, note);
     team.says(

@@ -13,7 +13,7 @@ setting_up_again_changes_nothing_and_bad_input_changes_nothing() {
   # shellcheck disable=SC2329 # `exits` calls it.
   decline() { echo n | script --quiet --return --command "countersign ci setup github --program $ROOT/program" /dev/null; }
   exits 1 decline
-  says "This pushes to $ROOT/remote.git: the program for the runners (1 MB)" "a branch for the ledger"
+  says "This pushes to $ROOT/remote.git: the binary for the runners (1 MB)" "a branch for the ledger"
   same "$(git status --porcelain)$(git ls-remote other '*countersign*')" ""
   git remote rename other origin
 
@@ -365,7 +365,7 @@ the_doctor_names_each_fix() {
   enrol
   set_up -q gitea
   exits 1 countersign -q doctor
-  says "main does not have the rules and workflows of this checkout"
+  says "main does not have the configuration and workflows of this checkout"
   push
   exits 0 countersign -q doctor
   says "set COUNTERSIGN_FORGE_URL" "not checked: 1"
@@ -376,7 +376,7 @@ the_doctor_names_each_fix() {
   git push -q origin ":$(git ls-remote origin 'refs/countersign-program/*' | cut -f 2)"
   push
   exits 1 countersign -q doctor
-  says "they lack \`helm_version=\`" gitIgnoredAuthors "a planner of its own" "lacks the program for runners"
+  says "they lack \`helm_version=\`" gitIgnoredAuthors "a planner of its own" "lacks the binary for runners"
   set_up -q gitea --bot renovate
   push
   # These changes of the rules were pushed without approval.

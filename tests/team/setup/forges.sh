@@ -558,5 +558,5 @@ a_queue_sees_the_unapproved_request_ahead() {
   echo "# more" >>.github/workflows/countersign.yml
   push
   exits 16 queue workflow two
-  says "both the rules and a target"
+  says "both the configuration and a target"
 }

@@ -157,7 +157,7 @@ approvers_are_enrolled_only_with_confirmed_keys() {
 
   as bob
   exits 0 countersign init
-  says "you need no machine keys"
+  says "you need no planner or applier key"
 }
 
 a_mistyped_login_keeps_the_check_from_being_required() {

@@ -164,7 +164,7 @@ impl<'a> Resolver<'a, '_, '_> {
                 }
                 let named = self.only_target(
                     found,
-                    &format!("built from {typed}"),
+                    &format!("rendered from {typed}"),
                     "add it to countersign.toml, with `render = \"kustomize\"`",
                 )?;
                 return self.deploy(named, DeploymentKind::Files).map(|()| Vec::new());
@@ -233,7 +233,7 @@ impl<'a> Resolver<'a, '_, '_> {
         let Some(settings) = named.2.render_settings() else { return Ok(()) };
         if self.targets_at(vec![named], &command.chart).is_empty() {
             let message = format!(
-                "the release {} is built from the chart in {}, and the command names another",
+                "the release {} is rendered from the chart in {}, and the command names another",
                 command.release, settings.folder
             );
             return Err(self.refuse(message, "name that directory as the chart"));

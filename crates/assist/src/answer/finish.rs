@@ -417,7 +417,7 @@ fn ensure_built_as_asked(
     }) {
         if !changes.iter().any(|change| realizes(object, change)) {
             return refuse(format!(
-                "{} would be built otherwise than asked",
+                "{} would be rendered otherwise than asked",
                 object::display_id(&object.found.resource.id())
             ));
         }

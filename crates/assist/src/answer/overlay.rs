@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use super::Resolver;
 use super::objects::PendingObject;
 
-pub(super) const EDIT_SOURCES: &str = "give a diff of the files that it is built from";
+pub(super) const EDIT_SOURCES: &str = "give a diff of the files that it is rendered from";
 
 impl Resolver<'_, '_, '_> {
     /// An object as the answer's edits define it: null if they take it away, `None` if they leave
@@ -76,7 +76,7 @@ impl Resolver<'_, '_, '_> {
                 }
                 (Some(DirectoryTarget { render: Some(renderer), .. }), _) => {
                     let message = format!(
-                        "{} is built by {}, so no command can change it",
+                        "{} is rendered by {}, so no command can change it",
                         object::display_id(&object.found.resource.id()),
                         renderer.name()
                     );
@@ -163,7 +163,7 @@ impl Resolver<'_, '_, '_> {
             .map_err(|error| self.refuse(format!("{path}: {error}"), EDIT_SOURCES))?;
         self.write_file(&path, edited)?;
         self.notes.push(format!(
-            "{} is built by Kustomize, so the change is made in {path}.",
+            "{} is rendered by Kustomize, so the change is made in {path}.",
             object::display_id(&resource.id())
         ));
         Ok(())

@@ -205,7 +205,7 @@ fn plan_copy(
     if let Some(text) = found.unbuilt.first() {
         let fault = WorkflowError::new(
             Code::Error,
-            format!("with these edits, target {} cannot be built", text.target),
+            format!("with these edits, target {} cannot be rendered", text.target),
         );
         return Err(fault
             .because(text.reason.clone())

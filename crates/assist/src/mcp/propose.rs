@@ -252,7 +252,7 @@ pub(super) fn propose(proposed: Proposed, with: &ToolContext) -> Result<Reply, W
     }
     if !done.sources.is_empty() {
         let paths: Vec<&str> = done.sources.iter().map(|file| file.path.as_str()).collect();
-        text.push(masker.mask_message(&format!("Built from edits of {}.\n", paths.join(", "))));
+        text.push(masker.mask_message(&format!("Rendered from edits of {}.\n", paths.join(", "))));
     }
     let mut text = pagination::page(&Masked::concat(&text), 1)?;
     if !done.plans.is_empty() {

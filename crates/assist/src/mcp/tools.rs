@@ -91,7 +91,7 @@ const APPLY: &str = "plan_apply";
 const TOOLS: [Tool; 13] = [
     Tool {
         name: "object_list",
-        description: "The objects of the targets, as they are built or as the cluster has them; also stacks, and the resources of root modules",
+        description: "The objects of the targets, as they are rendered or as the cluster has them; also stacks, and the resources of root modules",
         input_schema: schema_of::<read::Which>,
         output_schema: schema_of::<read::Objects>,
         read_only: true,

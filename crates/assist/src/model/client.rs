@@ -204,7 +204,7 @@ async fn signature(
     _: &str,
     _: &[u8],
 ) -> Result<HeaderMap, String> {
-    Err("this program was built without `cloudformation`, which has the AWS credentials".to_owned())
+    Err("this binary was built without `cloudformation`, which has the AWS credentials".to_owned())
 }
 
 /// What the response headers say about sending a request again.

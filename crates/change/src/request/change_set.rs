@@ -51,7 +51,7 @@ pub struct ChangeSet {
     /// Whether an application that cannot be built is bound to the files that it only may read. Only a
     /// review that nobody signs may turn this off.
     pub binds_guesses: bool,
-    /// The targets that only a build can tell about, and that have not been built.
+    /// The targets that only rendering can tell about, and that have not been built.
     pub not_built: BTreeSet<TargetName>,
     /// The entry points that change although no target declares them, if they were looked for.
     pub new_entry_points: Vec<NewEntryPoint>,

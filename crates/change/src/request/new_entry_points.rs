@@ -277,7 +277,7 @@ fn declare(
 
 fn undeclared_error(error: &RenderError, target: Option<&DirectoryTarget>) -> WorkflowError {
     let message = match target {
-        Some(target) => format!("{}/ is no target, and cannot be built", target.path),
+        Some(target) => format!("{}/ is no target, and cannot be rendered", target.path),
         None => "the applications of Flux or Argo CD cannot be followed".to_owned(),
     };
     WorkflowError::new(Code::Error, message)

@@ -113,7 +113,9 @@ impl MergeJob<'_> {
         } else if let Some(frozen) = self.later_freeze(checks, session)? {
             merge.refuse(name, document, frozen.to_error(&shown), Retry::MayHelp);
         } else if !passed.has_ledger() || root.is_expired(session.now()) {
-            let line = format!("{shown} is approved. The previous rules allow no receipt for it.");
+            let line = format!(
+                "{shown} is approved. The previous configuration allows no receipt for it."
+            );
             merge.skip(name, document, TargetState::Recorded, line);
         } else if has_unplanned && is_built_folder(document, config) {
             // The audit takes such a receipt for the statement that all builds were as planned.

@@ -327,7 +327,7 @@ impl MergeJob<'_> {
         let states = &checked.found.judgement.coverage().states;
         let mut rules = checked.found.changes.rules.iter();
         if rules.any(|path| states.get(path) == Some(&PathState::Uncovered)) {
-            let cause = "nothing was applied, because the new rules are not approved";
+            let cause = "nothing was applied, because the new configuration is not approved";
             return Err(refusal.because(cause));
         }
         Ok(checked)

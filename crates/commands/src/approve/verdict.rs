@@ -251,13 +251,15 @@ fn unbuilt_part(plan: &Plan, environment: &Label) -> String {
         for (record, when) in [(&gap.after, "with"), (&gap.before, "without")] {
             if let Some(reason) = record.get("reason").and_then(|reason| reason.as_str()) {
                 return format!(
-                    "a part of {environment} cannot be built {when} this change ({reason})"
+                    "a part of {environment} cannot be rendered {when} this change ({reason})"
                 );
             }
         }
     }
     let target = &document.proposal.target;
-    format!("what it changes in target {target} of {environment} could not all be built or planned")
+    format!(
+        "what it changes in target {target} of {environment} could not all be rendered or planned"
+    )
 }
 
 /// Why neither `sign-from` nor an auto-approval rule lets a plan pass that has no such danger.

@@ -157,7 +157,7 @@ impl Auditor<'_> {
         }
         row.reason = match (run.is_empty(), self.stored.contains_key(&plan)) {
             (true, _) => format!(
-                "no applier of the approved rules has signed its receipt as {}",
+                "no applier of the approved configuration has signed its receipt as {}",
                 receipt.principal
             ),
             (false, true) => {

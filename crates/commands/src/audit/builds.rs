@@ -83,7 +83,7 @@ impl Auditor<'_> {
             Err(error) => {
                 let why = [&[error.message().to_owned()], error.causes(), error.hints()].concat();
                 let why = why.join(": ");
-                Ok(Built::Failed(format!("only a build can tell what it changes, and {why}")))
+                Ok(Built::Failed(format!("only rendering can tell what it changes, and {why}")))
             }
         }
     }

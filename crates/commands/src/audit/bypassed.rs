@@ -32,7 +32,7 @@ impl Auditor<'_> {
                 {
                     format!("it leads past the recorded merge {last}")
                 } else if first_uses.contains(last) && self.replaces_rules_of(last, at, session)? {
-                    format!("it replaces the rules of {last} without their quorum")
+                    format!("it replaces the configuration of {last} without its quorum")
                 } else {
                     continue;
                 };

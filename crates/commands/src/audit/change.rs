@@ -230,7 +230,7 @@ impl Auditor<'_> {
             let reason = if is_set_up && needs_approval(rules) {
                 "it came with the first push".to_owned()
             } else {
-                "the rules before it asked for no approval".to_owned()
+                "the configuration before it asked for no approval".to_owned()
             };
             judged.rows.push(Row { kind: Kind::RuleChange, reason, ..row });
         } else if covering.is_empty() {

@@ -199,7 +199,7 @@ fn audit_line(
     auditor.walk(session)?;
     auditor.add_bypassed(tip, session)?;
     if auditor.rules.in_force().is_none() {
-        return Err(WorkflowError::new(Code::TrustInvalid, format!("no commit up to {tip} has rules that load"))
+        return Err(WorkflowError::new(Code::TrustInvalid, format!("no commit up to {tip} has a configuration that loads"))
             .hint("commit countersign.toml and trust.json to the protected branch, or name another with --branch"));
     }
     let mut rows = auditor.finish(session)?;
@@ -218,7 +218,7 @@ fn audit_line(
         ),
         (
             count(|row| !row.rebuilt),
-            "not rebuilt: signatures are checked, but the output of Kustomize, Helm or a root module is taken from the receipt; --rebuild renders manifests again",
+            "not rendered again: signatures are checked, but the output of Kustomize, Helm or a root module is taken from the receipt; --rebuild renders manifests again",
         ),
         (
             count(|row| row.policies_by_receipt),

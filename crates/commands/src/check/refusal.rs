@@ -96,8 +96,7 @@ impl PullRequestCheck {
     fn explain(&self, objection: &Objection) -> WorkflowError {
         match objection {
             Objection::BrokenRules(broken) => {
-                let message =
-                    "the pull request has invalid rules that would break all later checks";
+                let message = "the pull request has an invalid configuration that would break all later checks";
                 let error = WorkflowError::new(broken.code(), message)
                     .because(broken.message())
                     .because_all(broken.causes());
@@ -105,11 +104,11 @@ impl PullRequestCheck {
             }
             Objection::Rejected(rejections) => explain_rejections(rejections),
             Objection::RulesAndTargets => {
-                let message = "the pull request changes both the rules and a target";
+                let message = "the pull request changes both the configuration and a target";
                 let rules = self.found.changes.rules.iter();
                 WorkflowError::new(Code::NotApplyable, message)
                     .because_all(rules.map(|path| format!("it changes {path}")))
-                    .hint("split it into two pull requests, and merge the one with these files first: new rules count only once they are merged")
+                    .hint("split it into two pull requests, and merge the one with these files first: a new configuration counts only once it is merged")
             }
             Objection::Uncovered => self.explain_uncovered(),
             Objection::RefusedPlan => self.explain_refused_plans(),
@@ -118,7 +117,7 @@ impl PullRequestCheck {
                 let message = format!("auto-approval rule {name} is not in force: {error}");
                 WorkflowError::new(Code::ApprovalRequired, message)
                     .because(
-                        "the rules of the protected branch count, so merge a change of them first",
+                        "the configuration of the protected branch counts, so merge a change of it first",
                     )
                     .hint(manage::hint(error, &name))
             }

@@ -227,7 +227,7 @@ fn list_folder(typed: &Path, session: &Session<'_>) -> Result<Vec<PathBuf>, Work
             )
             .because(format!("it has {}", below.display()))
             .hint("compare what `helm template` or `kustomize build` prints")
-            .hint("in a repository, `countersign diff` builds both sides itself"));
+            .hint("in a repository, `countersign diff` renders both sides itself"));
         }
         if entry.path().is_file() && (is_from_kubectl || object::is_manifest_name(&name)) {
             paths.push(below);

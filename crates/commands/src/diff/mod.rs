@@ -202,7 +202,7 @@ impl Diff {
         deployed.map(shown_edit).collect()
     }
 
-    /// Whether a part of the change could not be built, so that any effect may hide in it.
+    /// Whether a part of the change could not be rendered, so that any effect may hide in it.
     pub fn has_unknown_effect(&self) -> bool {
         self.paths.values().any(|state| *state > ReadState::Rendered)
             || self.drafts.iter().any(|draft| {

@@ -155,7 +155,7 @@ impl<'c> ProjectFiles<'c> {
             || is_git_or_ci_config(&format!("{}{lower}", self.prefix))
             || self.config.policy.folders().any(|folder| checked.relative_to(folder).is_some())
         {
-            return Some("belongs to the rules or the plans");
+            return Some("belongs to the configuration or the plans");
         }
         if path.split('/').any(|part| part.starts_with('.')) {
             return Some("is hidden");

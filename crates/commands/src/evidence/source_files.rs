@@ -72,7 +72,7 @@ impl Inspector<'_> {
             match masked_source(path, &text, self.masker) {
                 Some(masked) => return Ok(masked),
                 None if self.masker.declared().is_withheld(path) => {
-                    "is not shown until its chart builds, because the build tells which values become Secrets"
+                    "is not shown until its chart renders, because the result tells which values become Secrets"
                 }
                 None => "is not shown, because its secrets cannot be masked",
             }

@@ -1,4 +1,4 @@
-//! The walk through history. The audit, the publisher and the check of the rules each bring a judge.
+//! The walk through history. The audit, the publisher and the check of configuration changes each bring a judge.
 
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;

@@ -60,7 +60,7 @@ pub fn restore(plan: Digest, session: &mut Session<'_>) -> Result<String, Workfl
         stored.map(|one| (one.file_bytes(), one.name)).filter(|(files, _)| !files.is_empty());
     let Some((mut files, name)) = found else {
         return Err(WorkflowError::new(Code::Error, format!("no ledger has plan {plan}"))
-            .because("a ledger keeps only the plans of standing and emergency approvals")
+            .because("a ledger keeps only the plans of auto-approvals and emergency approvals")
             .hint("`countersign audit` names the commit that has any other"));
     };
     let place = format!("plans/{name}");

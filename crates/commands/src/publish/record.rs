@@ -227,7 +227,7 @@ impl RecordStore {
         let cause = match serde_json::from_slice::<Record>(&stored.bytes) {
             Ok(record) if record.format == FORMAT => return Ok(Some(record)),
             Ok(record) => {
-                format!("it has format {}, and this program reads {FORMAT}", record.format)
+                format!("it has format {}, and this version reads {FORMAT}", record.format)
             }
             Err(error) => error.to_string(),
         };

@@ -66,7 +66,7 @@ impl RunnerCheckout {
             }
             Err(error) => {
                 return Err(WorkflowError::from(error)
-                    .because("--saved-plan takes the rules from the default branch of the remote `origin`")
+                    .because("--saved-plan takes the configuration from the default branch of the remote `origin`")
                     .hint("let this job fetch from it, or name a checkout of that branch with `--trusted DIR`"));
             }
         };

@@ -33,7 +33,7 @@ pub(crate) fn render_note(plan: &PlanDocument, context: &Context) -> Option<Stri
     }
     let tool = renderer.name();
     Some(format!(
-        "NOT BUILT: {tool} builds {}, and its target lacks `render = \"{}\"`. The deployed objects may differ from those that are shown and checked here; see `countersign doctor`.",
+        "NOT RENDERED: {tool} renders {}, and its target lacks `render = \"{}\"`. The deployed objects may differ from those that are shown and checked here; see `countersign doctor`.",
         if folder.is_empty() { "the project" } else { &folder },
         tool.to_lowercase(),
     ))

@@ -33,8 +33,8 @@ pub fn find_trap(config: &Config, root: &TrustRoot) -> Option<Trap> {
         find_lock_out(root, config.key_recovery).filter(|_| config.approve_rule_changes)?;
     Some(match lock_out {
         LockOut::EverybodyIsNeeded => Trap {
-            problem: "no person in trust.json can get a rule change approved: the highest quorum needs everybody, and its author does not count".to_owned(),
-            fix: "add another approver (`countersign trust add`) or lower that quorum (`countersign trust quorum`), before these rules are merged",
+            problem: "no person in trust.json can get a configuration change approved: the highest quorum needs everybody, and its author does not count".to_owned(),
+            fix: "add another approver (`countersign trust add`) or lower that quorum (`countersign trust quorum`), before this configuration is merged",
         },
         LockOut::Irreplaceable(people) => {
             let people = people.into_iter().map(Label::as_str).collect::<Vec<_>>().join(" or ");

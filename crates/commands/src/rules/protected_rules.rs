@@ -35,7 +35,7 @@ pub fn newer(fetches: bool, session: &mut Session<'_>) -> Option<Scratch> {
     rules.iter().find(|one| !is_git_or_ci_config(&one.path))?;
     let files = checkout::extract_rules(&tree, &tip, session).ok()?;
     Trusted::load(files.path()).ok()?;
-    session.note("The protected branch has newer rules than this one, so those are used; `--trusted .` uses the rules here.");
+    session.note("The protected branch has a newer configuration, which is used; `--trusted .` uses the configuration of this branch.");
     Some(files)
 }
 

@@ -106,7 +106,7 @@ pub(crate) fn ensure_approved_since(
     if repository.is_shallow() && since.is_none() {
         return Err(WorkflowError::new(
             Code::Error,
-            "a shallow clone cannot show that the rules were approved",
+            "a shallow clone cannot show that the configuration was approved",
         )
         .hint(
             "fetch the whole history: `git fetch --unshallow`, or `fetch-depth: 0` in a pipeline",
@@ -135,7 +135,7 @@ pub(crate) fn ensure_approved_since(
     let (Some(commit), Some(accepted)) = (&search.first_unapproved, search.rules.commit()) else {
         return Ok(());
     };
-    Err(WorkflowError::new(Code::ApprovalRequired, "the rules on this branch are not approved; nothing was applied")
+    Err(WorkflowError::new(Code::ApprovalRequired, "the configuration on this branch is not approved; nothing was applied")
   .because(format!("commit {commit} changed them without the previous quorum"))
   .hint(format!("take back what is unwanted, then approve the rest: `countersign plan --base {accepted} --target {RULES_TARGET}`, then merge that plan with its approvals"))
   .hint("if that quorum has lost its keys, an administrator passes `--rules-since COMMIT`"))

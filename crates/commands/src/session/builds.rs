@@ -62,14 +62,14 @@ fn ensure_in_git(config: &Config, project: &Path) -> Result<(), WorkflowError> {
         return Ok(());
     }
     let message = format!(
-        "{} is built by {} from the files in Git, and {} is not in a Git checkout",
+        "{} is rendered by {} from the files in Git, and {} is not in a Git checkout",
         built.folder,
         built.renderer.name(),
         project.display()
     );
     Err(WorkflowError::new(Code::Error, message)
         .hint("commit the project first: `git init && git add --all && git commit -m Start`")
-        .hint("then edit the files that it is built from, and run `countersign plan`"))
+        .hint("then edit the files that it is rendered from, and run `countersign plan`"))
 }
 
 /// New builds for the project at `prefix` in a repository. They run no command of a target.

@@ -300,7 +300,9 @@ fn plan_status(
     let mut notes = Vec::new();
     if rounds.is_empty() && history::is_merged_rule_change(examined.plan(), &papers, session) {
         (state, refusals) = (PlanState::Applied, Vec::new());
-        notes.push("This rule change was approved and merged, so it is in effect.".to_owned());
+        notes.push(
+            "This configuration change was approved and merged, so it is in effect.".to_owned(),
+        );
     }
     let mut unread = None;
     if matches!(state, PlanState::Waiting | PlanState::Ready | PlanState::Frozen)

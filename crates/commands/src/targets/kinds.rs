@@ -129,7 +129,7 @@ fn cluster<'a>(
     _: BTreeMap<String, String>,
     _: Context<'a, '_>,
 ) -> Box<dyn Connection + 'a> {
-    Box::new(UnreachableTarget("this program was built without `kubernetes`".to_owned()))
+    Box::new(UnreachableTarget("this binary was built without `kubernetes`".to_owned()))
 }
 
 #[cfg(feature = "cloudformation")]
@@ -162,7 +162,7 @@ fn account<'a>(
     _: &BTreeMap<String, String>,
     _: Context<'a, '_>,
 ) -> Box<dyn Connection + 'a> {
-    Box::new(UnreachableTarget("this program was built without `cloudformation`".to_owned()))
+    Box::new(UnreachableTarget("this binary was built without `cloudformation`".to_owned()))
 }
 
 #[cfg(feature = "opentofu")]
@@ -209,7 +209,7 @@ fn module<'a>(
     _: &Config,
     _: Context<'a, '_>,
 ) -> Box<dyn Connection + 'a> {
-    Box::new(UnreachableTarget("this program was built without `opentofu`".to_owned()))
+    Box::new(UnreachableTarget("this binary was built without `opentofu`".to_owned()))
 }
 
 /// Whether a target deploys CloudFormation templates.

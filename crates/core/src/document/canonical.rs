@@ -76,7 +76,7 @@ pub fn value_to_bytes(value: &Value) -> Result<Vec<u8>, CanonicalError> {
 }
 
 /// As [`to_jcs`], but an integer beyond 2^53 is written with all its digits. For digests and for input
-/// that only this program reads.
+/// that only this version reads.
 ///
 /// # Errors
 /// [`CanonicalError`] for nesting beyond the limit.

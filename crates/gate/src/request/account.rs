@@ -202,7 +202,7 @@ impl Coverage {
                 )
             } else {
                 format!(
-                    "no plan has its source diff, and {environment}/{target} cannot be built: {reason}"
+                    "no plan has its source diff, and {environment}/{target} cannot be rendered: {reason}"
                 )
             };
             let fitting = plans.iter().filter(|one| text.matches(one.plan.document()));

@@ -95,9 +95,8 @@ pub fn ensure_repair_keeps_trust(
         return Err(older);
     }
     if old.is_some_and(|root| root.digest() != repaired.digest()) {
-        return Err(
-            broken.hint("repair the rules in a pull request that leaves trust.json as it is")
-        );
+        return Err(broken
+            .hint("repair the configuration in a pull request that leaves trust.json as it is"));
     }
     Ok(())
 }

@@ -86,7 +86,7 @@ impl Coverage {
         let named = |file: &ChangedFile| match built {
             None => file.path.clone(),
             Some((environment, target)) => {
-                format!("{} built for {environment}/{target}", describe_object(file))
+                format!("{} rendered for {environment}/{target}", describe_object(file))
             }
         };
         let changed: BTreeMap<&str, &ChangedFile> =

@@ -119,7 +119,7 @@ impl Terms {
         } else if terms.flags.contains(&Flag::EffectUnknown)
             || terms.flags.contains(&Flag::RuleChange)
         {
-            "unknown effects and rule changes always need people"
+            "unknown effects and configuration changes always need people"
         } else if !terms.objects.iter().all(|id| is_plain(&id.to_string()))
             || !terms.charts.iter().all(|chart| is_plain(chart))
             || !paths().all(|path| is_plain(path.as_str()))

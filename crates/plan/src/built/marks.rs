@@ -44,7 +44,7 @@ pub enum Listed {
     WithDescendants,
     /// All that an edit of the application changes.
     Changes,
-    /// The edit changes no built object, but the chart may render others in a cluster.
+    /// The edit changes no rendered object, but the chart may render others in a cluster.
     Conditional,
 }
 

@@ -41,7 +41,7 @@ impl Config {
             }
             let rendering = target.render_settings()?;
             let with = rendering.renderer.name();
-            Some(format!("target {name} is built by {with} from {}", rendering.folder.as_str()))
+            Some(format!("target {name} is rendered by {with} from {}", rendering.folder.as_str()))
         });
         let own = self.environments.values().filter_map(|environment| environment.ledger.as_ref());
         let ledgers = self.all_targets().filter_map(|(.., target)| target.ledger()).chain(own);

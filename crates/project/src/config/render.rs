@@ -1,4 +1,4 @@
-//! Targets whose manifests are built by Kustomize or Helm.
+//! Targets whose manifests are rendered by Kustomize or Helm.
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Renderer;
@@ -99,7 +99,7 @@ pub(super) fn validate_options(
     has_folder: bool,
 ) -> Result<(), String> {
     if render.is_some() && !has_folder {
-        return Err("`render` needs `source`, the directory that is built".to_owned());
+        return Err("`render` needs `source`, the directory that is rendered".to_owned());
     }
     if matches!(render, None | Some(Renderer::Kustomize | Renderer::Command))
         && *helm != HelmOptions::default()

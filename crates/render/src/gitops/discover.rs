@@ -155,7 +155,7 @@ impl Context<'_> {
             let count = AtomicUsize::new(nodes.len() + 1);
             let built = on_threads(threads, &level, |one| {
                 let (at, path) = (count.fetch_add(1, Ordering::Relaxed), &self.entry.path);
-                self.engine.progress(&format!("building {path}: application {at} of {total}"));
+                self.engine.progress(&format!("rendering {path}: application {at} of {total}"));
                 self.build(one)
             });
             for mut node in built {

@@ -94,7 +94,7 @@ impl RenderError {
     pub fn of_target(&self, target: &Label) -> WorkflowError {
         let settings =
             if let Self::MissingSettings(missing) = self { missing.toml() } else { Vec::new() };
-        WorkflowError::new(Code::Error, format!("target {target} cannot be built"))
+        WorkflowError::new(Code::Error, format!("target {target} cannot be rendered"))
             .with_listing(settings)
             .because(self.to_string())
             .because_all(error_chain::causes(self))

@@ -123,7 +123,7 @@ pub(crate) fn of_plan(
         let mut title = vec![Span::text(format!("{demand} by policy "))];
         title.extend(rule_name(finding, context.is_verbose));
         if is_about_gap {
-            title.push(Span::text(", in case what was not built is deleted"));
+            title.push(Span::text(", in case what was not rendered is deleted"));
         }
         let acceptable = rule
             .filter(|_| severity == Severity::Denied && verdict.awaits_acceptance())

@@ -265,10 +265,11 @@ fn gap_sentence(
 ) -> Line {
     let unread = plans_where(plans, |plan| plan.first_unread.is_some());
     if !places.besides(&unread, told).is_empty() {
-        let start = vec![Span::text(" A part was not built")];
+        let start = vec![Span::text(" A part was not rendered")];
         return [start, places.in_sentence(&unread), vec![Span::text(".")]].concat();
     }
-    let sentence = context.gap_summary.or((!unread.is_empty()).then_some("A part was not built."));
+    let sentence =
+        context.gap_summary.or((!unread.is_empty()).then_some("A part was not rendered."));
     Vec::from_iter(sentence.map(|sentence| Span::text(format!(" {sentence}"))))
 }
 
@@ -304,7 +305,7 @@ fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Line {
         return vec![
             Span::text("The effect is unknown: "),
             name,
-            Span::text(" could not be built."),
+            Span::text(" could not be rendered."),
         ];
     }
     if let Some(summary) = context.gap_summary {
@@ -322,6 +323,6 @@ fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Line {
             vec![Span::text("Only version labels, checksums, defaults or empty fields change.")]
         }
         (false, true) => vec![Span::text("No object changes in "), subject, Span::text(".")],
-        (false, false) => vec![Span::text("No built object shows what the edits do.")],
+        (false, false) => vec![Span::text("No rendered object shows what the edits do.")],
     }
 }

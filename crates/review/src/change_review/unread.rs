@@ -59,14 +59,14 @@ pub(super) fn lines(
         for (reason, mut ids) in group_by(reasons) {
             ids.sort();
             ids.dedup();
-            let mut line = vec![Span::text("Not built: ")];
+            let mut line = vec![Span::text("Not rendered: ")];
             line.extend(comma_list(&ids, context.detail, |id| Span::Object((*id).clone())));
             line.extend(reason);
             lines.push(line);
         }
         let reason = effect.target.unbuilt_reason();
         if !reason.is_empty() && !reason.split("; ").all(lacks_download) {
-            lines.push(vec![Span::text("Not built: "), Span::prose(reason)]);
+            lines.push(vec![Span::text("Not rendered: "), Span::prose(reason)]);
         }
     }
     let notes = items.iter().filter(|item| is_application(item)).flat_map(|item| &item.notes);
@@ -76,8 +76,9 @@ pub(super) fn lines(
         items.iter().filter(|item| !is_application(item)).map(|item| &item.id).collect();
     if !missing.is_empty() {
         let objects = labels::count(missing.len() as u64, "object");
-        let text =
-            format!("Not built: {objects}, which classes and policies count as deleted to be safe");
+        let text = format!(
+            "Not rendered: {objects}, which classes and policies count as deleted to be safe"
+        );
         let mut line = vec![Span::text(text)];
         if context.detail == Detail::Full {
             line.push(Span::text(": "));

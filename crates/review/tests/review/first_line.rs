@@ -122,5 +122,5 @@ fn what_cannot_be_built_does_not_hide_a_certain_outage() {
     let review = countersign_review::json(&page(&plan));
     let summary = review["summary"].as_str().unwrap();
     assert!(summary.starts_with("OUTAGE"), "{summary}");
-    assert!(summary.ends_with("A part was not built."), "{summary}");
+    assert!(summary.ends_with("A part was not rendered."), "{summary}");
 }

@@ -43,7 +43,7 @@ use crate::pipeline::{self, Forge, Needs, Pipeline, Secrets, read_text as read};
 /// Write the workflows for this project, create the pipeline's keys and a shared ledger, and print
 /// the commands that set the secrets and protect the branches
 ///
-/// Runs `init` first if there is no project. Pushes the ledger and a copy of this program to the
+/// Runs `init` first if there is no project. Pushes the ledger and a copy of this binary to the
 /// repository, and on a terminal asks first. Run it again after adding a target, or to upgrade.
 ///
 /// Example: countersign ci setup github --approver alice-smith,bob-jones,carol-wu

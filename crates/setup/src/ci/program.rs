@@ -127,10 +127,10 @@ fn find_misfit(program: &[u8], has_own_runners: bool) -> Option<&'static str> {
     if program.starts_with(b"#!") {
         None
     } else if !program.starts_with(b"\x7fELF") {
-        Some("this program does not run on Linux")
+        Some("this binary does not run on Linux")
     } else if program.get(ELF_MACHINE_OFFSET) == Some(&ELF_ARM64) && !has_own_runners {
         Some(
-            "this program is for arm64, and runners are x86-64 unless `runs-on` in `[pipeline]` names others",
+            "this binary is for arm64, and runners are x86-64 unless `runs-on` in `[pipeline]` names others",
         )
     } else {
         None
@@ -232,7 +232,7 @@ impl Upload {
     pub(super) fn describe(&self) -> String {
         let megabytes = self.bytes.len().div_ceil(1_000_000);
         format!(
-            "the program for the runners ({megabytes} MB), below {PROGRAM_REFS}, which clones do not fetch"
+            "the binary for the runners ({megabytes} MB), below {PROGRAM_REFS}, which clones do not fetch"
         )
     }
 
@@ -241,7 +241,7 @@ impl Upload {
         repository: &Repository,
         session: &mut Session<'_, '_>,
     ) -> Result<(), WorkflowError> {
-        session.progress("storing the program in the repository");
+        session.progress("storing the binary in the repository");
         self.replace(None, repository).map_err(|error| error.hint(OTHER_WAYS))
     }
 
@@ -260,7 +260,7 @@ impl Upload {
         })?;
         let update = RefUpdate { name, expected, new: made.commit };
         repository.update_remote_ref(&repository.default_remote()?, update).map_err(|error| {
-            WorkflowError::new(Code::Error, "the remote did not take the program")
+            WorkflowError::new(Code::Error, "the remote did not take the binary")
                 .because(error.to_string())
         })
     }

@@ -207,7 +207,7 @@ pub(super) fn logins_note(forge: Forge, without_login: &[Label], root: &TrustRoo
     }
     if approvers::count_people(root) == 1 {
         notes.push(format!(
-            "Only one person approves. Add colleagues before you run the script, after which that is a change of the rules: `{command} LOGIN,LOGIN`"
+            "Only one person approves. Add colleagues before you run the script, after which that is a configuration change: `{command} LOGIN,LOGIN`"
         ));
     }
     notes

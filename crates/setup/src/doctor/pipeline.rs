@@ -44,8 +44,10 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         |(_, folder, _): &(_, &str, _)| workflow_texts(&tree, folder).contains("--rules-since");
     if trusted.config.approve_rule_changes && !installed.as_ref().is_some_and(is_reset) {
         findings.attempt(
-            format!("each change of the rules on {branch} was approved"),
-            format!("the rules on {branch} are not known to be approved, so no merge is applied"),
+            format!("each configuration change on {branch} was approved"),
+            format!(
+                "the configuration on {branch} is not known to be approved, so no merge is applied"
+            ),
             rule_history::ensure_approved(&tree, &protected.head, None, session),
         );
     }
@@ -113,8 +115,8 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
     };
     findings.require(
         matches!(unmerged, Ok(None)),
-        format!("{branch} has the rules and workflows of this checkout"),
-        format!("{branch} does not have the rules and workflows of this checkout"),
+        format!("{branch} has the configuration and workflows of this checkout"),
+        format!("{branch} does not have the configuration and workflows of this checkout"),
         fix,
     );
 
@@ -140,8 +142,8 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
             .is_ok_and(|found| found.is_some());
         findings.require(
             is_there,
-            "the repository has the program for runners",
-            "the repository lacks the program for runners",
+            "the repository has the binary for runners",
+            "the repository lacks the binary for runners",
             &again,
         );
     }

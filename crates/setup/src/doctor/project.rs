@@ -68,8 +68,8 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
     check_order(config, findings);
     findings.advise(
         config.approve_rule_changes,
-        "changes of the rules (countersign.toml, trust.json, policies, CI) need approval",
-        "the rules (countersign.toml, trust.json, policies, CI) can be changed without approval",
+        "changes of the configuration (countersign.toml, trust.json, policies, CI) need approval",
+        "the configuration (countersign.toml, trust.json, policies, CI) can be changed without approval",
         "put `approve-rule-changes = true` at the top of countersign.toml",
     );
     let mut environments = config.environments.keys();
@@ -87,7 +87,7 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         format!("an approval lasts {} hours, which is less than a weekend", validity::approval_hours(trusted)),
         "put `approval-hours = 96` at the top of countersign.toml, and run `countersign trust renew --approval-max-hours 96`",
     );
-    let check = "enough approvers remain to change the rules";
+    let check = "enough approvers remain to change the configuration";
     match find_trap(config, root) {
         Some(Trap { problem, fix }) => findings.fail(State::Advice, check, problem, fix),
         None => findings.add(State::Ok, check, ""),

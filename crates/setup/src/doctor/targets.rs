@@ -86,7 +86,7 @@ fn check_entry_points(config: &Config, findings: &mut Findings, session: &mut Se
         };
         findings.add_with_lines(
             State::Advice,
-            format!("{} builds {}, and no target plans the result", renderer.name(), target.path),
+            format!("{} renders {}, and no target plans the result", renderer.name(), target.path),
             "if it is not deployed, list it in `not-deployed`; else check the environment, and add this to countersign.toml:",
             target_lines(&target, &environment, &name),
         );
@@ -158,14 +158,14 @@ fn check_render(config: &Config, files: &RepositoryFiles, findings: &mut Finding
             lines.truncate(if target.as_cluster().is_some() { 1 } else { lines.len() });
             findings.add_with_lines(
                 State::Problem,
-                format!("{environment}/{name} has no `render`, so policies and reviews miss what {tool} builds from {path}"),
+                format!("{environment}/{name} has no `render`, so policies and reviews miss what {tool} renders from {path}"),
                 format!("add this under `[environments.{environment}.targets.{name}]` in countersign.toml:"),
                 lines,
             );
         } else if let Some(holder) = plain.iter().find(|target| target.contains(build)) {
             findings.add_with_lines(
                 State::Problem,
-                format!("{}/{} has no `render`, so policies and reviews miss what {tool} builds from {path}", holder.environment, holder.name),
+                format!("{}/{} has no `render`, so policies and reviews miss what {tool} renders from {path}", holder.environment, holder.name),
                 "add this to countersign.toml, or `exclude` the directory if it is not deployed:",
                 target_lines(&build.target(), holder.environment, &name),
             );

@@ -170,7 +170,7 @@ fn module_tables(
     session: &mut Session<'_, '_>,
 ) -> Result<String, WorkflowError> {
     if !discovery.modules.is_empty() {
-        session.warn("warning: the root modules are left out, because this program was built without `opentofu`");
+        session.warn("warning: the root modules are left out, because this binary was built without `opentofu`");
     }
     Ok(String::new())
 }

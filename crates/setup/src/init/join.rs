@@ -109,7 +109,7 @@ pub(super) fn join(
     text.extend(commands.iter().map(|command| format!("  {command}\n")));
     if !optional.is_empty() && !session.quiet() {
         text.push_str(
-            "To approve, you need no machine keys: the pipeline plans and applies. Only to do that on this\n\
+            "To approve, you need no planner or applier key: the pipeline has those. Only to plan and apply on this\n\
              machine too, have these added:\n",
         );
         text.extend(optional.iter().map(|command| format!("  {command}\n")));

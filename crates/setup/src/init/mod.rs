@@ -187,7 +187,7 @@ pub fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, Workf
     external_access::record_confirmation(&config, &session.workflow())?;
     for program in missing_renderers(&config, session) {
         session.warn(&format!(
-            "warning: {program} is not on the PATH; install it before `countersign plan`, which builds the targets with it"
+            "warning: {program} is not on the PATH; install it before `countersign plan`, which renders the targets with it"
         ));
     }
 
@@ -218,7 +218,7 @@ pub fn run(args: &InitArgs, session: &mut Session<'_, '_>) -> Result<Code, Workf
          \x20 countersign.toml  {target}\n\
          \x20                   files that need no approval: {}\n\
          \x20 trust.json        {person} approves, with key {}\n\
-         \x20                   two new machine keys sign plans and receipts; they cannot approve\n\
+         \x20                   new planner and applier keys sign plans and receipts; they cannot approve\n\
          \x20 {:<17} {}\n\
          \x20 .gitattributes    {}\n\
          Those keys and the ledger (a list of used approvals) are in {}\n\

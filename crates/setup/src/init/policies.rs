@@ -51,7 +51,7 @@ impl Policies {
             Code::Error,
             format!("{first}/ and {second}/ both hold something else"),
         )
-        .hint(format!("move what is in {second}/, which is for policies of this program")))
+        .hint(format!("move what is in {second}/, which is for policies of Countersign")))
     }
 
     /// Writes the prices file and, if there are no policies yet, an example with tests.

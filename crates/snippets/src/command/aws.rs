@@ -91,7 +91,7 @@ pub(super) fn translate_framework(call: &Call<'_>) -> Translation {
     let mut words = call.arguments.iter().map(|word| word.text.as_str());
     let verb = words
         .find(|word| ["delete", "deploy", "destroy", "rollback", "sync", "watch"].contains(word));
-    let refusal = Err("this program has no translation".to_owned());
+    let refusal = Err("this command has no translation".to_owned());
     Translation {
         destination: verb.filter(|_| flags.last("help").is_none()).map(|_| stack_of(&flags)),
         ..Translation::writes(verb.unwrap_or_default(), refusal, FORMS)

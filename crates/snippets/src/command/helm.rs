@@ -7,7 +7,7 @@ use super::flags::{Flags, Syntax};
 use super::{Call, ClusterChoice, Destination, TargetKind, Translation};
 use crate::steps::Change;
 
-const FORMS: &str = "`helm upgrade RELEASE CHART` with `-f`, `--set`, `--set-string` and `--set-json` is translated, for a release that a target builds; or give a diff of its values";
+const FORMS: &str = "`helm upgrade RELEASE CHART` with `-f`, `--set`, `--set-string` and `--set-json` is translated, for a release that a target renders; or give a diff of its values";
 
 /// Guards against a list that `--set a[999999999]=x` would fill.
 const MAX_INDEX: usize = 1_000;

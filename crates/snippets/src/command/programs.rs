@@ -283,6 +283,6 @@ pub(super) fn translate(program: &str, call: Call<'_>, state: &mut ShellState) -
         }
         ("curl" | "wget", _) if checks::only_fetches(program, &texts) => reads(None),
         _ if READERS.contains(&program) => reads(None),
-        _ => with("", Effect::Refused("this program has no translation".to_owned(), FORMS)),
+        _ => with("", Effect::Refused("this command has no translation".to_owned(), FORMS)),
     }
 }

@@ -39,7 +39,7 @@ pub enum HistoryError {
     #[error("the pinned commit {0} is not among the first parents of the branch")]
     NotOnBranch(String),
     /// The pinned commit has no rules to verify by.
-    #[error("the rules of the pinned commit {0} cannot be used")]
+    #[error("the configuration of the pinned commit {0} cannot be used")]
     PinnedRules(String, #[source] RulesError),
 }
 

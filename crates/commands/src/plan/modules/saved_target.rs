@@ -97,5 +97,5 @@ fn with_state_of<'c>(
     _: &[NamedTarget<'c>],
     _: &Path,
 ) -> Result<Vec<NamedTarget<'c>>, WorkflowError> {
-    Err(WorkflowError::new(Code::Error, "this program was built without `opentofu`"))
+    Err(WorkflowError::new(Code::Error, "this binary was built without `opentofu`"))
 }

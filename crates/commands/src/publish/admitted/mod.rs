@@ -64,7 +64,7 @@ pub(super) fn judge_waiting(
         }
         newest = tree.rules;
     }
-    Err(WorkflowError::new(Code::Error, "the waiting changes of the rules contradict each other")
+    Err(WorkflowError::new(Code::Error, "the waiting configuration changes contradict each other")
         .hint("revert them"))
 }
 

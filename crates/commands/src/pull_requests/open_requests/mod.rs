@@ -89,7 +89,7 @@ impl Origin {
         let rules = checkout::extract_rules(&self.tree, &self.tip, session)?;
         let trusted = Trusted::load(rules.path()).map_err(|error| {
             WorkflowError::from(error)
-                .because("these are the rules on the protected branch of origin")
+                .because("this is the configuration on the protected branch of origin")
         })?;
         work(&trusted, &mut session.with_rules(rules.path()))
     }

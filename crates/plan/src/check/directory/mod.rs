@@ -87,7 +87,8 @@ impl super::Check for Check {
         let TargetIdentity::Directory { path, render, .. } = target else { return Vec::new() };
         let mut parts =
             vec![DescriptionPart::text("directory "), DescriptionPart::name(format!("{path}/"))];
-        parts.extend(render.map(|by| DescriptionPart::text(format!(", built by {}", by.name()))));
+        parts
+            .extend(render.map(|by| DescriptionPart::text(format!(", rendered by {}", by.name()))));
         parts
     }
 

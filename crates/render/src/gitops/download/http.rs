@@ -163,7 +163,7 @@ impl Engine {
     #[cfg(not(feature = "download"))]
     fn send(&self, _: &Url, request: Request<'_>) -> Fetched<Response> {
         let _unsent = (request.accept, request.login, request.form);
-        Err("this program was built without the feature `download`".to_owned())
+        Err("this binary was built without the feature `download`".to_owned())
     }
 }
 

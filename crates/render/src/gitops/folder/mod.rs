@@ -186,7 +186,7 @@ impl Engine {
             inputs.record(tree, folder);
             let name = if folder.is_empty() { "the repository" } else { folder };
             let failure = Failure::in_files(format!("{name} has no kustomization.yaml"));
-            return Err(failure.because("`path` or `source` of the target names what is built"));
+            return Err(failure.because("`path` or `source` of the target names what is rendered"));
         }
         let kustomization = self.kustomization(place, inputs)?;
         Ok(Content::Kustomization(self.rewrite(place, kustomization, inputs)))

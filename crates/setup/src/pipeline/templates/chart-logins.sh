@@ -1,6 +1,6 @@
 logins=$(mktemp -d "${RUNNER_TEMP:-/tmp}/logins.XXXXXX")
 registries=
-# chart_login HOST USER:PASSWORD. A request from a fork has no secrets.
+# chart_login HOST USER:PASSWORD. A pull request from a fork has no secrets.
 chart_login() {
   [ -n "$2" ] || return 0
   printf 'machine %s login %s password %s\n' "${1%:*}" "${2%%:*}" "${2#*:}" >>"$logins/netrc"

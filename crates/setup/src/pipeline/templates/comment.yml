@@ -1,5 +1,5 @@
 # @HEADER@
-# Comments the review on each request. It has no key and no secret, and stops no merge.
+# Comments the review on each pull request. It has no key and no secret, and stops no merge.
 name: countersign
 
 on:

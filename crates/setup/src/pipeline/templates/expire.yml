@@ -28,7 +28,7 @@ jobs:
 #end
 #end
 #if !refs
-      contents: write # pushes to the branches of requests
+      contents: write # pushes to the branches of pull requests
 #if github
 #if !published
       actions: write # starts countersign-merged.yml

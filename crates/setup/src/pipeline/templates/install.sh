@@ -69,14 +69,14 @@ install_from_source() {
 }
 #end
 #if stored
-# The program is stored in this repository, outside its branches.
+# The binary is stored in this repository, outside its branches.
 sha256=@SHA256@
 install_stored() {
   local program
   program=$(command -v countersign || true)
   if [ -z "$program" ] || [ "$(digest "$program")" != $sha256 ]; then
     program=$work/countersign
-    git fetch --quiet --no-tags origin "@PROGRAM_REFS@$sha256" || fail "the program is gone; run 'countersign ci setup' again"
+    git fetch --quiet --no-tags origin "@PROGRAM_REFS@$sha256" || fail "the binary is gone; run 'countersign ci setup' again"
     git cat-file blob FETCH_HEAD:countersign >"$program"
     [ "$(digest "$program")" = $sha256 ] || fail "the stored program is not the pinned one"
   fi

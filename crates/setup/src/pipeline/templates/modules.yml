@@ -1,12 +1,12 @@
 # @HEADER@
-# Plans the root modules and stacks of a request. That runs its code: start it once you have read the commit.
+# Plans the root modules and stacks of a pull request. That runs its code: start it once you have read the commit.
 name: countersign modules
 
 on:
   workflow_dispatch:
     inputs:
       branch:
-        description: Branch of the request
+        description: Branch of the pull request
         required: true
       commit:
         description: Its newest commit, which you have read
@@ -34,7 +34,7 @@ jobs:
 #end
 #if gitea
       @CHECK_OUT_PROJECT@
-      # Each deploy key that writes can write to the ledger. So the plans wait here until the request's code has ended.
+      # Each deploy key that writes can write to the ledger. So the plans wait here until the pull request's code has ended.
       - name: Hold pushes back
         env:
           BRANCH: ${{ inputs.branch }}

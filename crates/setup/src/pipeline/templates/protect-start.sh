@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Sets the secrets and protects the branches. Run it as an administrator of the repository; it can be run again.
-# It first tests what the forge allows, reads each setting back, loosens nothing, and requires the check last.
+# It first tests what the Git host allows, reads each setting back, loosens nothing, and requires the check last.
 set -euo pipefail
 fail() { printf 'Error: %s\n' "$1" >&2; [ $# -lt 2 ] || printf 'Hint: %s\n' "${@:2}" >&2; exit 1; }
 refuse() { fail "$1; nothing was changed" "${@:2}"; }
@@ -23,7 +23,7 @@ tip=$(git rev-parse FETCH_HEAD)
 [ "$(git rev-parse --quiet --verify "$tip:@INSTALL@")" = "$(git hash-object @INSTALL@)" ] ||
   refuse "@BRANCH@ does not have the pipeline yet" "commit it, and push or merge that"
 
-# Until now anybody could push, so the rules so far are the starting point. Once the ledger is protected, this fails.
+# Until now anybody could push, so the configuration so far is the starting point. Once the ledger is protected, this fails.
 record_start() { @COUNTERSIGN@ ledger start >/dev/null 2>&1 || true; }
 # The applier looks for merges after this one.
 mark_start() {

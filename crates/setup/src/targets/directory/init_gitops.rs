@@ -252,7 +252,7 @@ impl DiscoveredTarget for Gitops {
             format!("{} ({})", full_name(&one.entry), one.entry.controller.name())
         };
         format!(
-            "{}; applications: {} built, {} to download, {} unknown",
+            "{}; applications: {} rendered, {} to download, {} unknown",
             shorten(self.survey.entry_points.iter().map(line).collect()).join(", "),
             self.count(|one| one.built),
             self.count(|one| one.remote),

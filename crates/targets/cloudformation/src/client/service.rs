@@ -52,7 +52,7 @@ impl AwsClient {
             RequestRuntime::start().map_err(|error| ConnectError::Runtime(error.to_string()))?;
         let asked = access.clone();
         let clients = worker.run(async move { asked.clients().await });
-        let broken = || Err(ConnectError::Runtime("a fault of this program".to_owned()));
+        let broken = || Err(ConnectError::Runtime("a bug in Countersign".to_owned()));
         let clients = clients.unwrap_or_else(broken)?;
         let (region, endpoint) = (access.region.clone(), access.endpoint.clone());
         Ok(Self { inner: Arc::new(AwsClientInner { clients, region, endpoint, worker }) })
@@ -76,7 +76,7 @@ impl AwsClient {
         request: impl Future<Output = Result<T, AwsError>> + Send + 'static,
     ) -> Result<T, AwsError> {
         let broken = || {
-            let (code, message) = (String::new(), "a fault of this program".to_owned());
+            let (code, message) = (String::new(), "a bug in Countersign".to_owned());
             Err(AwsError { call, why: AwsErrorKind::NoResponse, code, message })
         };
         self.inner.worker.run(request).unwrap_or_else(broken)

@@ -41,5 +41,5 @@ impl Execute for RenderedDirectory<'_> {
 }
 
 fn not_as_planned(file: &FileChange) -> String {
-    format!("{} is not built as planned", file.path)
+    format!("{} is not rendered as planned", file.path)
 }

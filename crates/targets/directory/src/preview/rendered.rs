@@ -38,10 +38,10 @@ pub struct RenderedDirectory<'a> {
 #[derive(Debug, Error)]
 pub enum RenderedDirectoryError {
     /// An operation tries to change a rendered object directly.
-    #[error("its manifests are built by {}, so no operation can change them", .0.name())]
+    #[error("its manifests are rendered by {}, so no operation can change them", .0.name())]
     Operation(Renderer),
     /// The sources do not contain the planned edits.
-    #[error("{0} is not built as planned: the edits are not in this checkout")]
+    #[error("{0} is not rendered as planned: the edits are not in this checkout")]
     NotMerged(String),
 }
 
@@ -52,7 +52,7 @@ impl TargetError for RenderedDirectoryError {
 
     fn hint(&self) -> &'static str {
         match self {
-            Self::Operation(_) => "edit what they are built from, then run `countersign plan`",
+            Self::Operation(_) => "edit what they are rendered from, then run `countersign plan`",
             Self::NotMerged(_) => {
                 "merge the pull request first, and apply from the branch that has it"
             }

@@ -51,9 +51,7 @@ pub enum WriteError {
     #[error("it was deleted, and not created again: {0}")]
     DeletedNotRecreated(String),
     /// An internal error.
-    #[error(
-        "it was broken off by a fault of this program, and whether it was written is not known"
-    )]
+    #[error("it was broken off by a bug in Countersign, and whether it was written is not known")]
     Internal,
 }
 
@@ -110,6 +108,6 @@ pub enum ClusterError {
     #[error("{0}")]
     Plan(String),
     /// A task on the connection's thread panicked. No input should cause this.
-    #[error("it was broken off by a fault of this program")]
+    #[error("it was broken off by a bug in Countersign")]
     Internal,
 }

@@ -151,7 +151,7 @@ fn send(
     loop {
         match in_flight.next(TICK) {
             Some((_, Response::Write(sent))) => return Ok(sent.answer.err()),
-            Some(_) => return Err("it was broken off by a fault of this program".to_owned()),
+            Some(_) => return Err("it was broken off by a bug in Countersign".to_owned()),
             None => {}
         }
     }

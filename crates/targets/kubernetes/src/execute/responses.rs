@@ -52,7 +52,7 @@ impl WaveWriter<'_, '_, '_> {
             }
             (TaskState::Sent, _) => self.fail(at, WriteError::Internal),
             _ => {
-                let why = "it was broken off by a fault of this program".to_owned();
+                let why = "it was broken off by a bug in Countersign".to_owned();
                 self.fail(at, WriteError::PreflightFailed(why));
             }
         }

@@ -67,7 +67,7 @@ pub enum ObserveError {
     #[error("{} operations cannot be carried out", .0.len())]
     Several(Vec<ObserveError>),
     /// A task on the connection's thread panicked. No input should cause this.
-    #[error("observing the cluster was broken off by a fault of this program")]
+    #[error("observing the cluster was broken off by a bug in Countersign")]
     Internal,
 }
 

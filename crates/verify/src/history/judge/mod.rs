@@ -279,7 +279,7 @@ impl<'w> Judge<'w> {
         self.documents.use_up(committed.iter().flat_map(Document::approval_ids).cloned());
         self.documents.follow(brought);
         if has_unsigned_rule {
-            self.report.stop(&last.id, "its rules are not signed".to_owned());
+            self.report.stop(&last.id, "its configuration is not signed".to_owned());
             return Ok(());
         }
         match self.project.follow(self.repository, &differences)? {

@@ -103,7 +103,7 @@ jobs:
           @APPLY_EXPORTS@
           @COUNTERSIGN@ ci merged ${COMMIT:+--retry "$COMMIT"}
 #if charts
-      # Requests start from these. This job restores none, because unpacking a cache can overwrite any file.
+      # Pull requests start from these. This job restores none, because unpacking a cache can overwrite any file.
       @SAVE_DOWNLOADS@
 #end
 #if follow-up

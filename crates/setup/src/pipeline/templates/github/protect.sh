@@ -22,7 +22,7 @@ for feature in rulesets environments; do
   api $feature --silent 2>"$work/why" ||
     refuse "$repository has no $feature ($(cat "$work/why"))" \
       "a private repository needs a paid plan for a required check: upgrade, or make it public" \
-      "until then the check still comments on each request, and stops no merge"
+      "until then the check still comments on each pull request, and stops no merge"
 done
 [ "$(if_there api actions/permissions --jq .enabled)" != false ] ||
   refuse "Actions are turned off in $repository" "turn them on under Settings, Actions"
@@ -66,7 +66,7 @@ if [ -n "$app" ]; then
   writer="{\"actor_type\": \"Integration\", \"actor_id\": $app, \"bypass_mode\": \"always\"}"
 else
   [ "$(if_there gh api "orgs/${repository%/*}" --jq .deploy_keys_enabled_for_repositories)" != false ] || no_deploy_keys
-  # A bypass covers every deploy key, so requests get none.
+  # A bypass covers every deploy key, so pull requests get none.
   writer='{"actor_type": "DeployKey", "actor_id": null, "bypass_mode": "always"}'
   # Not everybody may read the organization's setting, so adding the key is the last test.
   ssh-keygen -q -t ed25519 -N "" -C countersign -f "$work/key"
@@ -127,7 +127,7 @@ for name in COUNTERSIGN_APPLIER_KEY COUNTERSIGN_LEDGER_KEY COUNTERSIGN_LEDGER_AP
   api "environments/countersign/secrets/$name" --method DELETE --silent
 done
 #end
-# Requests of Dependabot have secrets of their own.
+# Pull requests of Dependabot have secrets of their own.
 for place in actions dependabot; do
   [ ! -f "$keys/ci-planner" ] || secret COUNTERSIGN_PLANNER_KEY "$keys/ci-planner" $place
 #if masking

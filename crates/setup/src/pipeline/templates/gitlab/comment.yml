@@ -34,4 +34,4 @@ countersign:
   artifacts:
     when: always
     paths: [countersign.md]
-    expose_as: what the request changes
+    expose_as: what the merge request changes

@@ -31,7 +31,7 @@ countersign:
   stage: @STAGE@
   rules:
 #if alone
-    # A request to another branch cannot be merged without a pipeline, and keeps a passed one if its
+    # A merge request to another branch cannot be merged without a pipeline, and keeps a passed one if its
     # target becomes @BRANCH@. So it is checked against @BRANCH@ too.
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
 #end
@@ -64,7 +64,7 @@ countersign:
   artifacts:
     when: always
     paths: [countersign.md]
-    expose_as: what the request changes
+    expose_as: what the merge request changes
 
 #if !published
 # It also applies earlier merges whose pipelines were cancelled or skipped.
@@ -181,7 +181,7 @@ countersign drift:
 #end
 #if modules
 
-# Plans the root modules of a request in a sandbox. That runs its code: once you have read the commit, run a
+# Plans the root modules of a merge request in a sandbox. That runs its code: once you have read the commit, run a
 # pipeline of @BRANCH@ with the variables BRANCH and COMMIT.
 countersign modules:
   extends: .countersign
