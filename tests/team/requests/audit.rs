@@ -184,7 +184,7 @@ fn a_first_parent_from_before_the_project_brings_no_first_rules() {
         "enrol mallory; save; git reset -q $(git commit-tree -m Merge -p old -p main 'main^{tree}')
         git push -q origin main",
     );
-    office.says("cs audit", 11, "without their quorum");
+    office.says("cs audit", 11, "without its quorum");
     office.ok("cs audit --rules-since main");
     let script = "branch two; bump manifests 2; cs plan; approve mallory; land";
     office.says(script, 11, "the configuration on this branch is not approved");

@@ -137,6 +137,7 @@ a_stale_module_gets_a_follow_up_that_people_sign() {
   lacks "Applied plans"
   branch main
   exits 0 countersign audit --since "$start"
+  lacks "by alice"
   says follow-up
 }
 

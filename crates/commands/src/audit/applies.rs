@@ -111,8 +111,11 @@ impl Auditor<'_> {
         // The plan of a standing approval has no signatures, and counts only with its merge.
         let stored = self.stored.get(&plan).map(|one| (one.name.to_string(), one.file_bytes()));
         let mut elsewhere = stored.filter(|(_, files)| files.len() > 1);
+        let mut follow_up = None;
         if folders.is_empty() && elsewhere.is_none() {
-            elsewhere = FollowUps::recorded(self.tree)?.find(plan);
+            let recorded = FollowUps::recorded(self.tree)?;
+            elsewhere = recorded.find(plan);
+            follow_up = all_rules.first().and_then(|rules| recorded.find_verified(plan, rules));
         }
         if let Some((name, files)) = elsewhere {
             folders.push((name, None, PlanFiles::from_files(files, None)));
@@ -150,6 +153,11 @@ impl Auditor<'_> {
                 .and_then(|rules| rules.root.principal(&proposal.planner))
                 .map(|one| one.person().to_string())
                 .unwrap_or_default();
+            // A job plans a follow-up for the authors of the merges that it carries.
+            if let Some(follow_up) = follow_up {
+                let authors = follow_up.entry.authors.iter().map(ToString::to_string);
+                row.requester = Vec::from_iter(authors).join(", ");
+            }
             return Ok((Some(row.with_plan(&examined)), run));
         }
         if run.is_empty() && !first.in_ledger {

@@ -60,8 +60,10 @@ pub(super) fn line(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Opt
     }
     let mut text = format!("Plan: {}.", counts.join(", "));
     if plans.iter().all(|plan| plan.page.verdict.is_some_and(|verdict| verdict.passes())) {
-        let has_gaps =
-            context.gap_summary.is_some() || plans.iter().any(|plan| plan.first_unread.is_some());
+        let has_gaps = context.gap_summary.is_some()
+            || plans.iter().any(|plan| {
+                plan.first_unread.is_some() || plan.page.plan.effect.planned_after().is_some()
+            });
         text.push_str(if has_gaps {
             " Policies pass on what was read."
         } else {

@@ -11,7 +11,7 @@ use countersign_manifest::object::is_cluster_scoped;
 
 use super::graph::{Graph, Node, Side};
 use super::required_lists::Lists;
-use super::{Coverage, Follow, edge_types, gather};
+use super::{Coverage, RuleFacts, edge_types, with_dependents};
 use crate::objects::assessment::ChangeView;
 use crate::objects::class;
 use crate::objects::observed::{RelatedObjects, ResourceList};
@@ -66,7 +66,8 @@ impl Question {
 pub fn open_questions(cases: &[ChangeView<'_>], known: &RelatedObjects) -> BTreeSet<Question> {
     let mut graph = Graph::with_tracking(cases, known, Coverage::Tree);
     graph.questions = Some(RefCell::default());
-    let facts = gather(&graph, cases, Follow::Disruptive);
+    let facts =
+        with_dependents(&graph, cases, RuleFacts::collect(&graph, cases), Class::Disruptive);
     // An outage also reaches users whose references are only guessed.
     if class::classify(cases, &facts).iter().any(|assessment| assessment.class >= Class::Outage) {
         return BTreeSet::from([Question::Everything]);
