@@ -84,14 +84,14 @@ pub trait MergeApplier {
 
 /// An apply that was refused, or has stopped.
 struct Failure {
-    error: WorkflowError,
+    error: Box<WorkflowError>,
     /// Whether only another plan can do the rest.
     is_stale: bool,
 }
 
 impl From<WorkflowError> for Failure {
     fn from(error: WorkflowError) -> Self {
-        Self { is_stale: error.code() == Code::PlanStale, error }
+        Self { is_stale: error.code() == Code::PlanStale, error: Box::new(error) }
     }
 }
 
@@ -225,17 +225,18 @@ impl ReadyPlan {
         }
         let done = self.rules.apply(&self.request, job, &mut applier.session())?;
         let shown = applier.show_result(&self.request, &done);
-        shown.map_err(|error| Failure { error, is_stale: done.applied.is_stale })
+        shown.map_err(|error| Failure { error: Box::new(error), is_stale: done.applied.is_stale })
     }
 
     /// Gives a failure its way on. For a stale plan that is a follow-up, if the job can offer one.
     fn explain(
         &self,
-        Failure { mut error, is_stale }: Failure,
+        Failure { error, is_stale }: Failure,
         has_new_inputs: bool,
         job: &MergeJob<'_>,
         session: &mut Session<'_>,
     ) -> Setback {
+        let mut error = *error;
         if let Some(remainder) = self.remainder.as_ref().filter(|_| is_stale) {
             match job.offer_follow_up(remainder, session) {
                 Ok(Some(offer)) => return self.wait_for_follow_up(error, offer),
