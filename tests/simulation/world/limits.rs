@@ -82,7 +82,7 @@ const MISSES: &[Limit] = &[
     Limit {
         judges: &[Judge::Verifier],
         page: "verifier.md",
-        quotation: "A rejection stops a merge under standing terms only if that merge is recorded",
+        quotation: "A rejection stops a merge under an auto-approval rule only if that merge is recorded",
         applies: |world, index| {
             let request = world.landings[index].change.request;
             is_unrecorded(world, index)
