@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use countersign_commands::ledger::emergencies;
 use countersign_commands::ledger::selection::LedgerSelection;
 use countersign_commands::log::{LoggedReceipt, log};
-use countersign_commands::status::emergencies;
 use countersign_core::document::exit_code::Code;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::log::{ChainLink, Entry};

@@ -8,7 +8,7 @@ use clap::Args;
 use countersign_commands::rules::protected_rules;
 use countersign_commands::session::masker;
 use countersign_commands::standing::manage::{self, Ending};
-use countersign_commands::status::applied::MAX_EXAMINED;
+use countersign_commands::status::MAX_EXAMINED;
 use countersign_commands::status::overview::overview;
 use countersign_commands::{PlanState, PlanStatus, outstanding};
 use countersign_core::document::exit_code::Code;

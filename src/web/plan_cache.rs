@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use countersign_commands::plan_files::applied::list_plans;
 use countersign_commands::review::view::{PageData, rule_texts};
 use countersign_commands::session::keys;
-use countersign_commands::status::list_plans;
 use countersign_commands::status::overview::is_same_change;
 use countersign_commands::{Context, PlanState, PlanStatus, Session};
 use countersign_core::document::ids::Label;

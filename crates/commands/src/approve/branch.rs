@@ -15,11 +15,12 @@ use super::{
     drift_error, ensure_approvable, load_for_review,
 };
 use crate::Session;
+use crate::plan_files::applied;
 use crate::plan_files::folder::read_document;
 use crate::plan_files::receipts::was_applied;
 use crate::session::checkout;
 use crate::session::keys::{self, Person};
-use crate::status::{applied, history};
+use crate::status::history;
 
 /// A plan in the batch, with its unsigned approval.
 pub(super) struct PendingApproval<'t> {

@@ -1,6 +1,7 @@
 //! Selects and opens ledgers.
 
 mod create;
+pub mod emergencies;
 #[cfg(feature = "ledger-kubernetes")]
 mod kubernetes;
 #[cfg(feature = "ledger-object-store")]

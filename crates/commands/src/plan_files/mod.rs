@@ -1,5 +1,6 @@
 //! The folders under `plans/`: finds, opens, writes and removes them.
 
+pub mod applied;
 pub(crate) mod changed_files;
 pub mod folder;
 pub(crate) mod index;

@@ -16,9 +16,10 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_project::{config, files};
 use countersign_review::sanitize::sanitize_prose;
 
+use super::applied;
 use super::folder;
+use crate::Session;
 use crate::ledger::selection::LedgerSelection;
-use crate::{Session, status};
 
 /// Deletes the folders of the applied plans that this request may remove, and returns their names.
 /// `planned` are the request's own plans: without news of those, there is no commit to remove others with.
@@ -122,7 +123,7 @@ fn applied_plans(
     session: &mut Session<'_>,
 ) -> Result<BTreeSet<String>, WorkflowError> {
     let mut by_target: BTreeMap<TargetName, Vec<(String, Digest)>> = BTreeMap::new();
-    for path in status::list_plans(session)? {
+    for path in applied::list_plans(session)? {
         let folder = folder::open(&path, trusted.config.limits.max_plan_bytes, session);
         if let (Ok(folder), Some(name)) = (folder, path.file_name().and_then(|name| name.to_str()))
             && let Some(target) = target_of_plan(&folder.bytes)

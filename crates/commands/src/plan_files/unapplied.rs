@@ -11,9 +11,10 @@ use countersign_plan::Plan;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
+use super::applied;
 use super::{folder, receipts};
+use crate::Session;
 use crate::ledger::selection::LedgerSelection;
-use crate::{Session, status};
 
 /// How far the applies of a plan have come.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,7 +35,7 @@ pub(crate) fn plans(
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<Vec<PathBuf>, WorkflowError> {
-    let open = status::applied::split(trusted, session)?.open;
+    let open = applied::split(trusted, session)?.open;
     Ok(open.into_iter().filter_map(|path| examine(path, trusted, session)).collect())
 }
 

@@ -23,10 +23,10 @@ use super::authors::fetch_push_records;
 use super::key_recovery::recovered_root;
 use crate::Session;
 use crate::history::add_late_decisions;
+use crate::ledger::emergencies;
 use crate::ledger::selection::LedgerSelection;
 use crate::outstanding::{OutstandingPlan, State, clear_ref};
 use crate::session::keys;
-use crate::status::emergencies;
 
 /// The records of the open pull requests that merging HEAD into `base` would bring; `None` if the
 /// project keeps records on the branch.

@@ -1,10 +1,8 @@
 //! Determines the state and next step of plans.
 
-pub mod applied;
 pub(super) mod history;
 pub mod overview;
 mod text;
-pub mod emergencies;
 
 use std::path::{Path, PathBuf};
 
@@ -13,10 +11,8 @@ use countersign_change::request::protected_plans;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_gate::{OfflineChecks, Refusal, Submission};
-use countersign_ledger::{ApplyAttempt, AttemptState};
+use countersign_ledger::ApplyAttempt;
 use countersign_manifest::document::receipt::{Outcome, Receipt};
-use countersign_project::attestations::read_change;
-use countersign_project::files;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::IgnoredApproval;
@@ -25,6 +21,7 @@ use serde::Serialize;
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::outstanding::{BEGUN_IN_PIPELINE, ProtectedBranch};
+use crate::plan_files::applied::{self, attempt_outcome};
 use crate::plan_files::receipts::{self, Receipts};
 use crate::plan_files::restore::open_even_if_recorded;
 use crate::plan_files::{changed_files, folder};
@@ -32,6 +29,9 @@ use crate::rules::rule_history::rules_before;
 
 /// The message for a project without plans.
 pub const NO_PLAN: &str = "No plan yet: edit a file of a target, then run `countersign plan`.\n";
+
+/// Up to this many applied plans, `status` examines and shows each of them.
+pub const MAX_EXAMINED: usize = 10;
 
 /// The state of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
@@ -159,7 +159,7 @@ pub fn status(
         }
     };
     open.extend(not_ready);
-    if plans.is_empty() && applied.len() <= applied::MAX_EXAMINED {
+    if plans.is_empty() && applied.len() <= MAX_EXAMINED {
         open.extend(applied.drain(..).map(|(typed, _)| typed));
     }
     if plans.is_empty() {
@@ -234,27 +234,6 @@ fn mark_if_superseded(
         status.next = refusal.hints().join("; ");
         status.refusals.insert(0, refusal);
     }
-}
-
-/// Folders beneath `plans/` that hold a plan, or a change that signs paths outside its plans.
-pub fn list_plans(session: &Session<'_>) -> Result<Vec<PathBuf>, WorkflowError> {
-    let project = session.project()?;
-    let root = files::open_folder(&project)?;
-    let mut found = Vec::new();
-    let entries = match root.folder("plans") {
-        Ok(folder) => folder.entries()?,
-        Err(error) if error.is_absent() => Vec::new(),
-        Err(error) => return Err(error.into()),
-    };
-    for entry in entries.iter().filter(|entry| entry.folder) {
-        let path = project.join("plans").join(&entry.name);
-        let change = || read_change(&root.folder(&format!("plans/{}", entry.name)).ok()?);
-        if path.join("plan.json").exists() || change().is_some_and(|one| one.has_other_paths()) {
-            let typed = path.strip_prefix(&session.directory).map_or(path.clone(), PathBuf::from);
-            found.push(typed);
-        }
-    }
-    Ok(found)
 }
 
 fn plan_status(
@@ -338,16 +317,6 @@ fn plan_status(
         drift_check_error: unread,
         ..broken
     })
-}
-
-/// How an apply ended, if it did.
-fn attempt_outcome(round: &ApplyAttempt) -> Option<Outcome> {
-    match &round.state {
-        AttemptState::Finished { outcome, .. } => Some(*outcome),
-        // It stopped before its first write, so nothing changed.
-        AttemptState::Stopped { outcome: Outcome::FailedClean, .. } => Some(Outcome::FailedClean),
-        AttemptState::Begun | AttemptState::Stopped { .. } | AttemptState::Resumed => None,
-    }
 }
 
 /// `begun`: the ledger has an apply of the plan; `ended`: how the last one ended.

@@ -5,19 +5,16 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use countersign_core::document::ids::Digest;
-use countersign_ledger::ApplyAttempt;
+use countersign_ledger::{ApplyAttempt, AttemptState};
 use countersign_manifest::document::receipt::Outcome;
-use countersign_project::config;
+use countersign_project::attestations::read_change;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_project::{config, files};
 
-use super::{attempt_outcome, list_plans};
+use super::{folder, receipts};
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
-use crate::plan_files::{folder, receipts};
-
-/// Up to this many applied plans, `status` examines and shows each of them.
-pub const MAX_EXAMINED: usize = 10;
 
 /// The plans of the project, by their folders.
 #[derive(Default)]
@@ -67,6 +64,37 @@ pub(crate) fn split(trusted: &Trusted, session: &mut Session<'_>) -> Result<Plan
         }
     }
     Ok(found)
+}
+
+/// Folders beneath `plans/` that hold a plan, or a change that signs paths outside its plans.
+pub fn list_plans(session: &Session<'_>) -> Result<Vec<PathBuf>, WorkflowError> {
+    let project = session.project()?;
+    let root = files::open_folder(&project)?;
+    let mut found = Vec::new();
+    let entries = match root.folder("plans") {
+        Ok(folder) => folder.entries()?,
+        Err(error) if error.is_absent() => Vec::new(),
+        Err(error) => return Err(error.into()),
+    };
+    for entry in entries.iter().filter(|entry| entry.folder) {
+        let path = project.join("plans").join(&entry.name);
+        let change = || read_change(&root.folder(&format!("plans/{}", entry.name)).ok()?);
+        if path.join("plan.json").exists() || change().is_some_and(|one| one.has_other_paths()) {
+            let typed = path.strip_prefix(&session.directory).map_or(path.clone(), PathBuf::from);
+            found.push(typed);
+        }
+    }
+    Ok(found)
+}
+
+/// How an apply ended, if it did.
+pub(crate) fn attempt_outcome(round: &ApplyAttempt) -> Option<Outcome> {
+    match &round.state {
+        AttemptState::Finished { outcome, .. } => Some(*outcome),
+        // It stopped before its first write, so nothing changed.
+        AttemptState::Stopped { outcome: Outcome::FailedClean, .. } => Some(Outcome::FailedClean),
+        AttemptState::Begun | AttemptState::Stopped { .. } | AttemptState::Resumed => None,
+    }
 }
 
 fn read_attempts(
