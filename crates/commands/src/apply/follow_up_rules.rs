@@ -70,14 +70,7 @@ impl FollowUpRules {
     ) -> T {
         match self {
             Self::OfMerge => work(session),
-            Self::Newer { folder, .. } => {
-                let mut own = session.with_rules(folder.path());
-                let result = work(&mut own);
-                if own.apply_started() {
-                    session.mark_apply_started();
-                }
-                result
-            }
+            Self::Newer { folder, .. } => work(&mut session.with_rules(folder.path())),
         }
     }
 

@@ -83,13 +83,7 @@ impl RunnerCheckout {
             return work(session);
         }
         let rules = checkout::extract_rules(&self.tree, &self.tip, session)?;
-        let mut own = session.with_rules(rules.path());
-        let result = work(&mut own);
-        // An interrupt must not be reported as harmless once approvals may be spent.
-        if own.apply_started() {
-            session.mark_apply_started();
-        }
-        result
+        work(&mut session.with_rules(rules.path()))
     }
 
     /// How a plan comes before the gate. The people who edited its files cannot approve it, as in the

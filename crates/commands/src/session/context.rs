@@ -68,7 +68,8 @@ pub struct ContextCache {
     pub(crate) fetched_request: Option<NumberedRequest>,
     /// The target whose ledger was opened last.
     target: Option<TargetKey>,
-    apply_started: bool,
+    /// Shared with the copies that have other rules, since they work for the same command.
+    apply_started: Arc<AtomicBool>,
 }
 
 /// An open ledger and its cache key.
@@ -143,7 +144,9 @@ impl Context {
     /// Returns a copy that uses `folder` as the trusted side.
     #[must_use]
     pub fn with_trusted_folder(&self, folder: &Path) -> Self {
-        Self { trusted: Some(folder.to_owned()), ..self.with_empty_cache() }
+        let apply_started = self.with_cache(|known| Arc::clone(&known.apply_started));
+        let cache = Mutex::new(ContextCache { apply_started, ..ContextCache::default() });
+        Self { trusted: Some(folder.to_owned()), cache, ..self.with_empty_cache() }
     }
 
     /// Returns a copy for one call of an agent, whose edits of root modules run only if that is
@@ -163,12 +166,12 @@ impl Context {
     /// Records that approvals may now be spent and the target changed. Later failures are reported
     /// as they are, never as a plain interrupt.
     pub(crate) fn mark_apply_started(&self) {
-        self.with_cache(|known| known.apply_started = true);
+        self.with_cache(|known| known.apply_started.store(true, Ordering::SeqCst));
     }
 
     /// Whether approvals may have been spent and the target changed.
     pub fn apply_started(&self) -> bool {
-        self.with_cache(|known| known.apply_started)
+        self.with_cache(|known| known.apply_started.load(Ordering::SeqCst))
     }
 
     /// Looks up an open ledger. Each is opened once per command, however many plans there are.
@@ -329,4 +332,18 @@ pub fn state_error(code: Code, error: &StateError) -> WorkflowError {
     WorkflowError::from_error(code, error).hint(
         "the state directory must be yours alone and outside every checkout; COUNTERSIGN_STATE names another",
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_apply_under_other_rules_has_started_for_the_whole_command() {
+        let command = Context::from_process();
+        command.with_empty_cache().mark_apply_started();
+        assert!(!command.apply_started());
+        command.with_trusted_folder(Path::new("newer")).mark_apply_started();
+        assert!(command.apply_started());
+    }
 }
