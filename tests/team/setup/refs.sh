@@ -525,6 +525,15 @@ an_encrypted_manifest_is_signed_by_its_digest() {
   branch main
   exits 0 countersign audit
 
+  as carol && branch sample
+  printf '%s\n' 'Fill this in:' '```yaml' 'apiVersion: v1' 'kind: Secret' 'stringData:' '  mode: not-for-plans' '```' >manifests/README.md
+  push
+  exits 11 check sample carol
+  exits 1 grep not-for-plans "$ROOT/comment.md"
+  exits 1 remote grep not-for-plans "refs/countersign-requests/$(number sample)"
+  sign sample
+  land sample
+
   as carol && branch wide && iconv -t UTF-16 manifests/a.yaml >manifests/wide.yaml && push
   exits 1 check wide carol
   says "not UTF-8"

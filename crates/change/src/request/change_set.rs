@@ -44,8 +44,8 @@ pub struct ChangeSet {
     pub differences: Vec<Difference>,
     /// Files of targets that are not built, sorted by path.
     pub files: Vec<ChangedFile>,
-    /// The paths of such files that are encrypted. They are among the `sources` instead.
-    pub(super) encrypted: BTreeSet<String>,
+    /// The paths of such files whose text no plan can hold. They are among the `sources` instead.
+    pub(super) signed_as_sources: BTreeSet<String>,
     /// What changes in each target that has been built.
     pub built: BTreeMap<TargetName, BuiltChange>,
     /// Whether an application that cannot be built is bound to the files that it only may read. Only a
@@ -132,8 +132,8 @@ impl ChangeSet {
         let config = &rules.config;
         let changed_rules = tree.changed_rules(&differences, after, config)?;
         let mut files = plain_files::read(tree, &differences, config)?;
-        let encrypted = files
-            .extract_if(.., |file| file.is_signed_as_ciphertext(config))
+        let signed_as_sources = files
+            .extract_if(.., |file| file.is_signed_as_source(config))
             .map(|file| format!("{}{}", tree.prefix(), file.path))
             .collect();
         let mut changes = Self {
@@ -142,7 +142,7 @@ impl ChangeSet {
             records: RecordSet::committed(tree, after),
             prefix: tree.prefix().to_owned(),
             files,
-            encrypted,
+            signed_as_sources,
             differences,
             built: BTreeMap::new(),
             binds_guesses: true,

@@ -76,7 +76,7 @@ impl ChangeSet {
         // The effect of a root module shows only when it is run.
         let of_modules = self.modules.iter().flat_map(|module| &module.text.paths);
         states.extend(of_modules.map(|path| (path, ReadState::PartlyRead)));
-        states.extend(self.encrypted.iter().map(|path| (path, ReadState::NotUnderstood)));
+        states.extend(self.signed_as_sources.iter().map(|path| (path, ReadState::NotUnderstood)));
         states
     }
 

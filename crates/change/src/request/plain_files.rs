@@ -47,19 +47,29 @@ impl ChangedFile {
         }
     }
 
-    /// Whether people sign it by its digests, because Git has only the ciphertext. No other binary file
-    /// is signed so: `kubectl` reads UTF-16, which would take objects past the policies.
-    pub(super) fn is_signed_as_ciphertext(&self, config: &Config) -> bool {
-        let sides = Vec::from_iter(self.before.iter().chain(&self.after));
+    /// Whether people sign its diff or its digests, because no plan can hold its text.
+    pub(super) fn is_signed_as_source(&self, config: &Config) -> bool {
         let is_directory = |owner: &Owner<'_>| {
             config
                 .target(owner.environment, owner.name)
                 .is_ok_and(|target| target.as_directory().is_some())
         };
         config.signs_changes()
-            && !sides.is_empty()
-            && sides.iter().all(|bytes| bytes.starts_with(GIT_CRYPT_HEADER))
+            && (self.is_ciphertext() || self.is_prose_with_secret())
             && owners(config, &self.path).iter().all(is_directory)
+    }
+
+    /// No other binary file is signed by its digests: `kubectl` reads UTF-16, which would take objects
+    /// past the policies.
+    fn is_ciphertext(&self) -> bool {
+        let sides = Vec::from_iter(self.before.iter().chain(&self.after));
+        !sides.is_empty() && sides.iter().all(|bytes| bytes.starts_with(GIT_CRYPT_HEADER))
+    }
+
+    /// Such as a README with the sample of a Secret. Only YAML can get placeholders.
+    fn is_prose_with_secret(&self) -> bool {
+        [".md", ".rst", ".adoc", ".txt"].iter().any(|extension| self.path.ends_with(extension))
+            && matches!(self.masked(), Err(RequestError::Secrets { .. }))
     }
 
     /// Whether `exempt-class-none` lets it pass without a plan.

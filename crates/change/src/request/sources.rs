@@ -145,7 +145,7 @@ impl ChangeSet {
             self.new_entry_points.iter().flat_map(|new| &new.built.sources).cloned().collect();
         let is_read = |path: &str| {
             of_new_entry_points.contains(path)
-                || self.encrypted.contains(path)
+                || self.signed_as_sources.contains(path)
                 || readers.get(path).is_some_and(|targets| !targets.is_empty())
         };
         let verifier = rules.for_verifier(&self.prefix);
@@ -187,7 +187,7 @@ impl ChangeSet {
                 }
                 environments.extend(by_paths);
             }
-            if self.encrypted.contains(&path) {
+            if self.signed_as_sources.contains(&path) {
                 // No plan of those directories has its text.
                 environments.append(&mut folders);
             }
