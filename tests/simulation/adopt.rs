@@ -7,6 +7,7 @@ use crate::account::Signer;
 use crate::computer::Computer;
 use crate::settings::{Environment, Setting, Workload};
 use crate::story::{Person, Setup, Variant};
+use crate::support::cluster::cluster;
 use crate::support::programs::installed;
 use crate::target::Target;
 
@@ -86,15 +87,18 @@ fn enrol_people(alice: &Computer, setup: &Setup) {
 fn connect_cluster(alice: &Computer, target: &Target) {
     for environment in Environment::ALL {
         let overlay = format!("overlays/{}", environment.name());
-        let apply = format!("apply --validate=false --kustomize {overlay}");
-        alice.run_program(&installed("env/bin/kubectl"), &apply).unwrap();
+        let rendered =
+            alice.run_program(&installed("env/bin/kustomize"), &format!("build {overlay}"));
+        // kubectl itself would take a fifth of the story's time.
+        for object in serde_saphyr::from_multiple(&rendered.unwrap()).unwrap() {
+            cluster().admin().apply_as_kubectl(&object);
+        }
         edit_config(
             alice,
             &format!("kind = \"directory\"\npath = \"{overlay}\""),
             &format!("{}\nsource = \"{overlay}\"", target.identity(environment)),
         );
     }
-    target.take_writes();
 }
 
 fn edit_config(alice: &Computer, from: &str, to: &str) {
