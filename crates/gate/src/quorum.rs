@@ -8,7 +8,7 @@ use countersign_core::document::source_edit::SourceContent;
 use countersign_core::document::statement::{Approval, ApprovalId, Decision, Purpose};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{QuorumError, QuorumInputs, QuorumStatus, RoleRequirement};
-use countersign_manifest::document::effect::{Class, Flag, SourceScope};
+use countersign_manifest::document::effect::{Class, SourceScope};
 use countersign_manifest::document::planner::PlannerPredicate;
 use countersign_plan::Plan;
 use countersign_plan::in_change::digest_of_other_paths;
@@ -166,9 +166,7 @@ pub(super) fn recorded_quorum_class(plan: &Plan) -> Class {
     let mut sources = plan.document().proposal.sources.iter();
     let is_in_change = sources.any(|edit| matches!(edit.content, SourceContent::InChange(_)));
     match effect.target.source_scope() {
-        _ if effect.has_flag(Flag::EffectUnknown) || effect.planned_after().is_some() => {
-            Class::DataLoss
-        }
+        _ if effect.is_unknown() => Class::DataLoss,
         Some(SourceScope::Rules | SourceScope::Unbuilt) => Class::DataLoss,
         // That no object is known to change does not make an edit as harmless as a comment.
         Some(SourceScope::Edits) => recorded.max(Class::Mutating),

@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 
+use countersign_change::request::{FileObstacle, ObstacleCause};
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::instant::Instant;
@@ -61,18 +62,30 @@ pub enum NeedsSignature {
     /// Nobody can tell what the new values of a secret do.
     #[error("{0} changes, and its values are hidden from the check")]
     Secret(String),
-    /// No rule knows what a change does, or a file cannot be read.
+    /// No rule knows what a change does.
     #[error("the effect of {0} is not fully known")]
     Unknown(String),
-    /// The build is the same without the edit of a file.
-    #[error("the edit of {0} changes no object")]
-    NoEffect(String),
+    /// A file that is no manifest may use or change a changed object.
+    #[error("{0} may refer to a changed object, and cannot be read as a manifest")]
+    Unread(String),
+    /// Rendering has shown it.
+    #[error("{0}")]
+    File(FileObstacle),
+    /// Its hooks are code.
+    #[error("an upgrade of a Helm release runs hooks, and always needs people")]
+    Release,
     /// The deployer may not read the new file.
     #[error("{0} moves to another file")]
     Moved(String),
     /// Trying each file by itself would take too long.
     #[error("more than {0} files are edited")]
     TooManyFiles(usize),
+}
+
+impl NeedsSignature {
+    pub(crate) fn of_file(path: &str, cause: ObstacleCause) -> Self {
+        Self::File(FileObstacle { path: path.to_owned(), cause })
+    }
 }
 
 fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), NeedsSignature> {
@@ -89,7 +102,7 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
         return Err(NeedsSignature::TooLarge);
     }
     if let Some(file) = effect.unread.first() {
-        return Err(NeedsSignature::Unknown(file.path.clone()));
+        return Err(NeedsSignature::Unread(file.path.clone()));
     }
     // A comment can be code, and an object that only moves may end in a file that is not deployed.
     if effect.changes.is_empty() {
@@ -113,6 +126,9 @@ pub fn obstacle_to_sign_from(plan: &Plan, config: &Config) -> Option<NeedsSignat
         return Some(obstacle);
     }
     let target = config.target(&proposal.environment, &proposal.target).ok()?;
+    if target.is_release() {
+        return Some(NeedsSignature::Release);
+    }
     if target.render_settings().is_some() {
         return None;
     }

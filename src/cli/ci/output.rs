@@ -173,7 +173,7 @@ fn render_verdict(
         text.push_str(&format!("**{}**{}\n\n", sentence(&verdict), call.unwrap_or_default()));
     }
     text.push_str(&decision_list(&checked.briefing.decisions, masker));
-    let exemptions = list(&checked.found.not_standing, masker);
+    let exemptions = list(&checked.found.not_standing.reasons, masker);
     if exemptions.is_empty() || !demand.is_some_and(Demand::names_change) {
         text.push_str(&exemptions);
     } else {

@@ -90,6 +90,12 @@ fn an_auto_approved_edit_does_not_stand_in_for_half_of_a_change() {
         git rm -qr plans/one-apps; git checkout -q main -- staging; bump staging 2");
     let (code, said) = office.run("verify");
     assert!(code != 0 && said.contains("signs another diff"), "{said}");
+
+    let said = office.says("land", 13, "countersign plan --base");
+    assert!(
+        !said.contains("Applied plans/one-") && !said.contains("Recorded plans/one-"),
+        "{said}"
+    );
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn a_routine_edit_carries_no_other_file_along() {
             "comment",
             "echo '# a marker' >> base/api.yaml",
             "the edit of base/api.yaml changes no object",
-            "each edited file must change an object",
+            "because the edit of `base/api.yaml` changes no object",
         ),
         (
             "move",
@@ -50,10 +50,26 @@ fn a_routine_edit_carries_no_other_file_along() {
     ] {
         team.says(&format!("branch {name}; {NEW_TAG}; {edit}; check"), 11, reason);
         team.says("grep because ../comment", 0, verdict);
+        team.says("cs status --requests", 0, reason);
     }
     // A new file and its entry have no effect without each other.
     team.ok("branch new; sed s/'name: a'/'name: c'/ manifests/a.yaml > staging/c.yaml
         sed -i 's|../base|&, c.yaml|' staging/kustomization.yaml; check");
+}
+
+#[test]
+fn the_verdict_names_the_cause_although_a_harmless_part_needs_more_people() {
+    let team = with_sign_from("prod staging");
+    rewrite_rules(&team, "ssh-keygen -qt ed25519 -N '' -f ../dave; cs trust add dave --key ../dave.pub --role approver
+        cs trust quorum prod --require approver=2");
+    let secret_of_staging = "echo 'secretGenerator: [{name: token}]' >> staging/kustomization.yaml";
+    team.says(
+        &format!("sed -i s/w1/w2/ overlay/kustomization.yaml; {secret_of_staging}; check"),
+        11,
+        "",
+    );
+    let verdict = team.says("grep because ../comment", 0, "Needs 2 signatures");
+    assert!(verdict.contains("in staging, Secret"), "{verdict}");
 }
 
 #[test]

@@ -82,7 +82,7 @@ merge_both() {
   "$@"
   exits 0 modules both
   exits 11 check both carol
-  exits 0 approve bob both 1
+  exits 0 approve bob both 1 --acknowledge effect-unknown
   squash_of "${SQUASH_AUTHOR:-carol}" both
   MERGE=$(tip main)
 }
@@ -91,7 +91,7 @@ a_stale_module_gets_a_follow_up_that_people_sign() {
   team_with_modules
   start=$(tip main)
   merge_both true
-  says "is planned after network/main"
+  says "is planned after network/main" "because target main of app can be planned only after network/main"
   lacks "~ terraform_data.web"
   grep -F "is planned after" "$ROOT/comment.md"
 
@@ -195,6 +195,13 @@ a_follow_up_counts_only_if_it_is_what_the_applier_has_left() {
   land without-bob
   exits 13 job "$MERGE"
   says "has been revoked or removed"
+  same "$(follow_up_files)" ""
+
+  # Nor once that approval has expired, and a follow-up has outlived it.
+  remote update-ref refs/countersign-requests/1 "$planned"
+  countersign() { with_clock $((30 * 86400)) "$@"; }
+  exits 12 job "$MERGE"
+  says "countersign plan --env app --target main"
   same "$(follow_up_files)" ""
 }
 
@@ -374,7 +381,9 @@ the_authors_of_all_that_a_follow_up_carries_cannot_sign_it() {
 
   edit_both
   exits 0 modules both
-  exits 0 approve bob both 2
+  exits 1 approve bob both 2
+  says "--acknowledge effect-unknown"
+  exits 0 approve bob both 2 --acknowledge effect-unknown
   squash_of carol both
   exits 13 job "$(tip main)"
   exits 0 follow_up

@@ -97,8 +97,11 @@ team() {
 
 digests() { countersign -q status --requests -o json | jq -r --arg branch "$1" '[.[] | select(.branch == $branch).digest] | join(",")'; }
 
-# in_the_past ARGUMENT...: Countersign, with its clock set back by a little over a minute.
-in_the_past() { ARGUMENTS=$(printf '%s\n' "$@") "$TEST_PROGRAM" --exact team::setup::child_runs_in_the_past --ignored >/dev/null; }
+# with_clock SECONDS ARGUMENT...: Countersign, with its clock that far ahead.
+with_clock() {
+  SECONDS_AHEAD=$1 ARGUMENTS=$(printf '%s\n' "${@:2}") "$TEST_PROGRAM" --exact team::setup::child_runs_with_another_clock --ignored >/dev/null
+}
+in_the_past() { with_clock -61 "$@"; }
 
 # at_a_terminal ARGUMENT...: Countersign, with a person who knows the passphrase and says yes.
 at_a_terminal() { "$PYTHON" "$TESTS/terminal.py" "open sesame" countersign "$@"; }

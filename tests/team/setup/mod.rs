@@ -55,13 +55,13 @@ fn trial_of_merges_that_go_wrong_on_gitea() {
 }
 
 #[test]
-#[ignore = "`in_the_past` of functions.sh starts it"]
-fn child_runs_in_the_past() {
+#[ignore = "`with_clock` of functions.sh starts it"]
+fn child_runs_with_another_clock() {
     let invocation = Invocation {
         directory: std::env::current_dir().unwrap(),
         environment: std::env::vars_os().collect(),
         arguments: std::env::var("ARGUMENTS").unwrap().lines().map(Into::into).collect(),
-        seconds_ahead: -61,
+        seconds_ahead: std::env::var("SECONDS_AHEAD").unwrap().parse().unwrap(),
     };
     let streams =
         Streams { stdin: &mut io::empty(), stdout: &mut io::stderr(), stderr: &mut io::stderr() };

@@ -17,6 +17,9 @@ while True:
         break
     sys.stdout.buffer.write(shown)
     unanswered += shown
+    if unknown := re.search(rb"effect on target (\S+) is unknown.*type the name of the target:", b" ".join(unanswered.split())):
+        os.write(screen, unknown[1] + b"\n")
+        unanswered = b""
     for question, answer in [(rb"Enter passphrase[^\n]*: ", passphrase), (rb"\[y/N\] ", "y"), (rb"\(yes/no[^\n]*\? ", "yes")]:
         if re.search(question, unanswered):
             os.write(screen, f"{answer}\n".encode())

@@ -97,6 +97,8 @@ impl MergeJob<'_> {
             || (has_only_outdated_trust(passed)
                 && awaiting.any(|file| file.plan.as_deref() == Some(name)));
         let has_unplanned = coverage.uncovered.iter().any(|file| !file.planned);
+        let mut misfits = coverage.uncovered.iter().filter(|file| !file.planned);
+        let misfit = misfits.find(|file| file.plan.as_deref() == Some(name));
         let of_follow_up = signed.follow_up().and_then(|_| self.outcome_of(checks.plan(), session));
         if passed.is_applied() || of_follow_up == Some(Outcome::Applied) {
             let line = format!("{shown} is done: it was applied already.");
@@ -127,6 +129,13 @@ impl MergeJob<'_> {
             unmerged_files_error(checks, config, session).filter(|_| !self.commit && !is_text)
         {
             merge.refusal.get_or_insert(error);
+        } else if let Some(file) = misfit {
+            // Its signers have approved it only together with that edit.
+            let message = format!("{shown} was signed for another change than the merged one");
+            let error = WorkflowError::new(Code::PlanStale, message)
+                .because(format!("{}: {}", file.path, file.because))
+                .hint(self.revert_or_keep_hint());
+            merge.refuse(name, document, error, Retry::IsUseless);
         } else if !is_text || is_covering || !found.changes.plans.contains(name) {
             self.enqueue_unless_superseded(signed, is_covering, found, branch, merge, session)?;
         }

@@ -149,14 +149,11 @@ impl MergeJob<'_> {
             copies: checkout::temp_folder("base", session)?,
         };
         let (changes, coverage) = (&checked.found.changes, checked.found.judgement.coverage());
-        if !checked.found.not_standing.is_empty() {
+        if !checked.found.not_standing.reasons.is_empty() {
             merge.add_hint("this merge does not pass without signatures: revert it, and bring the change again with approvals");
         }
-        if coverage.uncovered.iter().any(|file| !file.planned && file.plan.is_none()) {
-            merge.add_hint(format!(
-                "revert what no plan covers, or keep it: on a new branch, run `countersign plan --base {}`, and merge that plan with its approvals",
-                self.base
-            ));
+        if coverage.uncovered.iter().any(|file| !file.planned) {
+            merge.add_hint(self.revert_or_keep_hint());
         }
         let mut approved_again = Vec::new();
         // The authors of an earlier merge may be in records that were not fetched for this one.
@@ -287,6 +284,13 @@ impl MergeJob<'_> {
             }
         }
         Ok(revised)
+    }
+
+    pub(super) fn revert_or_keep_hint(&self) -> String {
+        format!(
+            "revert what no plan covers, or keep it: on a new branch, run `countersign plan --base {}`, and merge that plan with its approvals",
+            self.base
+        )
     }
 
     pub(super) fn head(&self) -> Result<ObjectId, RequestError> {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use countersign_change::request::LapsedRejection;
 use countersign_core::document::denial::Denial;
 use countersign_core::document::exit_code::Code;
-use countersign_manifest::document::effect::{Class, Flag};
+use countersign_manifest::document::effect::Class;
 use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Page, Untrusted};
@@ -135,7 +135,7 @@ fn dangers(plan: &Plan) -> impl Iterator<Item = Acknowledgement> {
     let classes = [Class::DataLoss, Class::Outage].into_iter();
     let present =
         classes.filter(|class| effect.changes.iter().any(|change| change.class == *class));
-    let unknown = effect.has_flag(Flag::EffectUnknown).then_some(Acknowledgement::EffectUnknown);
+    let unknown = effect.is_unknown().then_some(Acknowledgement::EffectUnknown);
     present.map(Acknowledgement::Class).chain(unknown)
 }
 

@@ -3,7 +3,7 @@
 use countersign_core::document::denial::{AcceptableRule, Denial};
 use countersign_core::document::exit_code::Code;
 use countersign_gate::OfflineChecks;
-use countersign_manifest::document::effect::{Class, Flag};
+use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_plan::Plan;
 use countersign_project::workflow_error::WorkflowError;
@@ -121,7 +121,7 @@ fn denial(denials: &[Denial]) -> Option<Danger> {
 
 fn unknown_effect(plans: &[&Plan]) -> Option<Danger> {
     let mut documents = plans.iter().map(|plan| plan.document());
-    let unknown = documents.find(|plan| plan.effect.has_flag(Flag::EffectUnknown))?;
+    let unknown = documents.find(|plan| plan.effect.is_unknown())?;
     let target = &unknown.proposal.target;
     Some(Danger {
         sentence: format!("The effect on target {target} is unknown."),

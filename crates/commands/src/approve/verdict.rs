@@ -9,8 +9,9 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::{MissingApprovals, QuorumStatus};
 use countersign_gate::standing::{NotInForce, Standing, StandingError};
 use countersign_gate::{NeedsSignature, OfflineChecks, Refusal, obstacle_to_sign_from};
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file::is_unknown_effect;
-use countersign_manifest::document::effect::{Class, Flag};
+use countersign_manifest::document::effect::Class;
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
 use countersign_project::config::is_production;
@@ -56,9 +57,9 @@ struct Reason {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ReasonKind {
-    /// Only the builds of the check tell.
+    /// The plan shows no cause. Another plan may have one, or only the check knows it.
     NotShownHarmless,
-    IdleFile,
+    NotedByCheck,
     NoExemption,
     WasRejected,
     UnexplainedFile,
@@ -101,10 +102,16 @@ impl RequestVerdict {
         let decisive = parts.iter().max_by_key(|part| {
             (part.quorum.required.iter().map(|role| role.count).sum::<u32>(), &part.reason)
         })?;
+        let mut reason = decisive.reason.clone();
+        // A harmless part is signed because of another, even one that has its signatures by now.
+        if reason.kind == ReasonKind::NotShownHarmless {
+            let others = facts.plans.iter().filter_map(|checks| reason_of(checks, facts));
+            reason = others.fold(reason, Reason::max);
+        }
         Some(Self::NeedsSignatures(Demand {
             missing,
             has_approvals: parts.iter().any(|part| !part.quorum.counted.is_empty()),
-            reason: decisive.reason.clone(),
+            reason,
             accepts_denials: facts.plans.iter().any(|plan| !plan.acceptable_denials().is_empty()),
         }))
     }
@@ -170,13 +177,17 @@ fn waiting_plan(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Option<Wait
     if !checks.refusals().iter().all(can_be_signed) {
         return None;
     }
+    Some(WaitingPart { quorum: quorum.clone(), reason: reason_of(checks, facts)? })
+}
+
+fn reason_of(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Option<Reason> {
     let environments = checks.plan().environments().into_iter();
     let reasons = environments.map(|environment| {
         let (kind, text) = danger(checks, environment, facts)
             .unwrap_or_else(|| lack_of_exemption(checks.plan(), environment, facts));
         Reason { kind, is_in_production: is_production(environment), text }
     });
-    Some(WaitingPart { quorum: quorum.clone(), reason: reasons.max()? })
+    reasons.max()
 }
 
 fn waiting_rule(rule: &Standing, facts: &RequestFacts<'_>) -> Option<WaitingPart> {
@@ -209,8 +220,8 @@ fn danger(
         let text = "it changes who approves, or what is checked".to_owned();
         return Some((ReasonKind::Configuration, text));
     }
-    if effect.has_flag(Flag::EffectUnknown) {
-        return Some((ReasonKind::UnknownEffect, unbuilt_part(plan, environment)));
+    if effect.is_unknown() {
+        return Some((ReasonKind::UnknownEffect, unknown_part(plan, environment)));
     }
     // No target shows the objects of other files, so the environment that signs them may not have them.
     let place = if effect.target.is_edits() { String::new() } else { format!(" in {environment}") };
@@ -244,19 +255,25 @@ fn danger(
     Some((ReasonKind::Policy, text))
 }
 
-/// Names the application that cannot be built, or else its target.
-fn unbuilt_part(plan: &Plan, environment: &Label) -> String {
+/// Names the application that cannot be rendered, or else its target.
+fn unknown_part(plan: &Plan, environment: &Label) -> String {
     let document = plan.document();
-    for gap in document.effect.changes.iter().filter(|change| is_unknown_effect(&change.id)) {
-        for (record, when) in [(&gap.after, "with"), (&gap.before, "without")] {
-            if let Some(reason) = record.get("reason").and_then(|reason| reason.as_str()) {
+    let target = &document.proposal.target;
+    if let Some(earlier) = document.effect.planned_after() {
+        return format!(
+            "target {target} of {environment} can be planned only after {earlier} is applied"
+        );
+    }
+    for change in document.effect.changes.iter().filter(|change| is_unknown_effect(&change.id)) {
+        for (record, when) in [(&change.after, "with"), (&change.before, "without")] {
+            let BuildGap { application, reason, .. } = BuildGap::of_side(record);
+            if !application.is_empty() {
                 return format!(
-                    "a part of {environment} cannot be rendered {when} this change ({reason})"
+                    "a part of {environment} cannot be rendered {when} this change ({application}: {reason})"
                 );
             }
         }
     }
-    let target = &document.proposal.target;
     format!(
         "what it changes in target {target} of {environment} could not all be rendered or planned"
     )
@@ -278,29 +295,36 @@ fn lack_of_exemption(
         let text = "it was rejected with a key that no longer counts";
         return (ReasonKind::WasRejected, text.to_owned());
     }
-    let sources = &plan.document().proposal.sources;
-    if has_sign_from && sources.len() > 1 && !plan.document().effect.target.is_edits() {
-        let mut paths = Vec::from_iter(sources.iter().map(|edit| edit.path.as_str()));
+    let mut paths = edited_paths(plan);
+    // The note is not signed, so it may only point at a file that is.
+    if let Some(noted) = facts.obstacle.as_ref().filter(|noted| paths.contains(&noted.path)) {
+        return (ReasonKind::NotedByCheck, noted.to_string());
+    }
+    if has_sign_from && !paths.is_empty() {
         if paths.len() > MAX_NAMED_FILES {
             paths.truncate(MAX_NAMED_FILES);
-            paths.push("another file");
+            paths.push("other files".to_owned());
         }
-        let text = format!(
-            "each edited file must change an object, and that was not shown for {}",
-            paths.join(" or ")
-        );
-        return (ReasonKind::IdleFile, text);
+        let text =
+            format!("the check has not let its edit of {} pass unsigned", paths.join(" and "));
+        return (ReasonKind::NotShownHarmless, text);
     }
-    if has_sign_from {
-        let text = "the check has not found each of its edits to be harmless";
-        return (ReasonKind::NotShownHarmless, text.to_owned());
-    }
-    let text = if has_rules {
+    let text = if has_sign_from {
+        format!("it brings plan {}, and a plan is always signed", plan.document().proposal.name)
+    } else if has_rules {
         format!("no auto-approval rule covers its change of {environment}")
     } else {
         format!("it changes {environment}, where every change is signed")
     };
     (ReasonKind::NoExemption, text)
+}
+
+fn edited_paths(plan: &Plan) -> Vec<String> {
+    let document = plan.document();
+    if document.proposal.sources.is_empty() {
+        return Vec::from_iter(document.effect.text_paths(""));
+    }
+    document.proposal.sources.iter().map(|edit| edit.path.clone()).collect()
 }
 
 /// What keeps a plan from passing under the `sign-from` of its environment, as far as the plans show that.

@@ -4,7 +4,9 @@ use countersign_change::request::{RemoteBranches, RequestError, TargetName, Work
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
 use countersign_gate::Author;
-use countersign_gate::request::{CheckInputs, ExaminedPlan, Objection, RecordPlace, Stage};
+use countersign_gate::request::{
+    CheckInputs, ExaminedPlan, NotStanding, Objection, RecordPlace, Stage,
+};
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
@@ -84,12 +86,17 @@ impl RequestJob<'_> {
             let inputs = self.inputs(RecordPlace::COMMITTED);
             queue::ensure_passes_alone(ahead.unwrap_or("HEAD^"), inputs, session)?;
         }
-        let facts = self.facts(&checked, session.now());
+        let facts = self.facts(&checked, &store, session.now());
         checked.briefing = Briefing::new(&facts, &store.earlier_decisions(self));
         Ok(checked)
     }
 
-    fn facts<'f>(&'f self, checked: &'f PullRequestCheck, now: Instant) -> RequestFacts<'f> {
+    fn facts<'f>(
+        &'f self,
+        checked: &'f PullRequestCheck,
+        store: &RecordStore,
+        now: Instant,
+    ) -> RequestFacts<'f> {
         let found = &checked.found;
         let open = found.plans.iter().filter(|plan| !plan.is_applied() && !is_stale(plan, checked));
         let mut rejections = Vec::new();
@@ -102,6 +109,7 @@ impl RequestJob<'_> {
             rejections,
             lapsed_rejections: &found.lapsed_rejections,
             must_be_split: matches!(found.judgement.mergeable(), Err(Objection::RulesAndTargets)),
+            obstacle: store.obstacle(self.tree),
             trusted: self.trusted,
             now,
         }
@@ -130,7 +138,7 @@ impl RequestJob<'_> {
     ) -> Result<PullRequestCheck, WorkflowError> {
         let config = &self.trusted.config;
         let mut covered = Vec::new();
-        let mut reasons = Vec::new();
+        let mut reasons = NotStanding::default();
         // What passes without signatures gets no plan. Errors show in the last check.
         if (!self.trusted.standing.is_empty() || config.passes_unsigned_changes())
             && !store.has_lapsed_rejection(self)?
@@ -154,13 +162,14 @@ impl RequestJob<'_> {
             in_ref: &in_ref,
         };
         let mut outcome = plan::plan_pull_request(options, self.author, session)?;
-        self.pushed = store.push_plans(self, &outcome, &in_ref, session)?;
+        self.pushed =
+            store.push_plans(self, &outcome, &in_ref, reasons.obstacle.clone(), session)?;
         if let Some(error) = outcome.error.take() {
             return Err(error);
         }
 
         let mut checked = store.check(self, &outcome, session)?;
-        if checked.found.not_standing.is_empty() && checked.verdict().is_err() {
+        if checked.found.not_standing.reasons.is_empty() && checked.verdict().is_err() {
             checked.found.not_standing = reasons;
         }
         Ok(checked)

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    ChangeSet, Destination, Identity, RecordSet, RecordedMerges, Records, RemoteBranches,
-    RequestError, RequestId, RequestRef, RequestSummary, WorkTree, fetch_beside, merge_result,
-    publish, split_plan_path, with_their_changes,
+    ChangeSet, Destination, FileObstacle, Identity, RecordSet, RecordedMerges, Records,
+    RemoteBranches, RequestError, RequestId, RequestRef, RequestSummary, WorkTree, fetch_beside,
+    merge_result, publish, split_plan_path, with_their_changes,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::RecordPlace;
@@ -87,6 +87,12 @@ impl RecordStore {
         }
     }
 
+    /// It is read back from the ref, so that the comment says what an approver will be told.
+    pub(super) fn obstacle(&self, tree: &WorkTree) -> Option<FileObstacle> {
+        let Self::Ref(beside) = self else { return None };
+        beside.summary(tree)?.obstacle
+    }
+
     /// What new plans are named after. The records branch keeps them all, so there they get the number.
     pub(super) fn name_for_plans(&self, branch: String) -> String {
         let Self::Ref(beside) = self else { return branch };
@@ -117,6 +123,7 @@ impl RecordStore {
         job: &RequestJob<'_>,
         outcome: &PullRequestOutcome,
         unpacked: &Records,
+        obstacle: Option<FileObstacle>,
         session: &mut Session<'_>,
     ) -> Result<Option<String>, WorkflowError> {
         match (self, &outcome.changes) {
@@ -125,7 +132,8 @@ impl RecordStore {
                 // What no longer fits is gone from the work tree.
                 let mut names = outcome.names.clone();
                 names.extend(unpacked.plan_names().into_iter().map(str::to_owned));
-                push_to_ref(beside, &with_their_changes(job.tree, &names)?, changes, job, session)?;
+                let names = with_their_changes(job.tree, &names)?;
+                push_to_ref(beside, &names, changes, obstacle, job, session)?;
             }
             (Self::Ref(_), None) | (Self::ReadOnly(_), _) => {}
         }
@@ -142,7 +150,7 @@ impl RecordStore {
         let Self::Ref(beside) = self else {
             return ensure_no_rejection_dropped(job).map(|()| passed);
         };
-        push_to_ref(beside, &BTreeSet::new(), &passed.found.changes, job, session)?;
+        push_to_ref(beside, &BTreeSet::new(), &passed.found.changes, None, job, session)?;
         if beside.records.rejections(job.tree, job.trusted)?.is_empty() {
             return Ok(passed);
         }
@@ -213,6 +221,7 @@ fn push_to_ref(
     beside: &mut RequestRef,
     names: &BTreeSet<String>,
     changes: &ChangeSet,
+    obstacle: Option<FileObstacle>,
     job: &RequestJob<'_>,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
@@ -220,7 +229,8 @@ fn push_to_ref(
         session.note("The branch has moved on or is gone, so its plans are left as they are.");
         return Ok(());
     }
-    let summary = RequestSummary::new(&job.required_branch()?, &job.head_commit()?, changes);
+    let mut summary = RequestSummary::new(&job.required_branch()?, &job.head_commit()?, changes);
+    summary.obstacle = obstacle;
     let before = beside.records.clone();
     beside.push_plans(job.tree, names, &summary)?;
     if beside.records.documents() != before.documents() {

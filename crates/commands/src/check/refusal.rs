@@ -163,7 +163,7 @@ impl PullRequestCheck {
         let mut error =
             WorkflowError::new(code, format!("{files} not covered by an approved plan"))
                 .because_all(causes)
-                .because_all(&self.found.not_standing);
+                .because_all(&self.found.not_standing.reasons);
         if unplanned.is_some() {
             error = error.hint(PLAN_THE_BRANCH);
         }

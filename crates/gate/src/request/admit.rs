@@ -252,10 +252,10 @@ fn cover_by_standing(
     plans: &mut Vec<ExaminedPlan>,
     AdmissionInputs { tree, before, trusted, .. }: AdmissionInputs<'_>,
     surroundings: &mut dyn Surroundings,
-) -> Result<Vec<String>, WorkflowError> {
+) -> Result<standing::NotStanding, WorkflowError> {
     let folders = stop::changed_standing(changes, tree, &surroundings.scratch()?)?;
     if let Some(rejection) = stop::added_rejections(changes, &folders, &trusted.root).pop_first() {
-        return Ok(vec![format!("{} rejected it", rejection.1.principal)]);
+        return Ok(vec![format!("{} rejected it", rejection.1.principal)].into());
     }
     let inputs = CheckInputs {
         tree,

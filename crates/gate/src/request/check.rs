@@ -15,6 +15,7 @@ use super::cover::is_made_of_edits;
 use super::examine::{ExaminedPlan, examine_in_request};
 use super::judge::{Findings, Judgement, Occasion, judge};
 use super::pull_request::Request;
+use super::standing::NotStanding;
 use super::surroundings::Surroundings;
 use super::{standing, stop};
 use crate::policy::check::check_changed_policies;
@@ -90,7 +91,7 @@ pub struct RequestCheck {
     /// Its rejections that no longer count.
     pub lapsed_rejections: Vec<LapsedRejection>,
     /// Why the standing approvals do not cover its edits.
-    pub not_standing: Vec<String>,
+    pub not_standing: NotStanding,
     /// The standing approvals that it proposes or renews.
     pub proposed_standing: Vec<Standing>,
     /// The standing approvals that it keeps, and that its rules would put out of force.
@@ -152,12 +153,12 @@ pub fn check(
     rejections.extend(stop::added_rejections(&changes, &folders, &trusted.root));
     // Before the merge, a rejected request keeps its cover, so that withdrawing the rejection is enough.
     let not_standing = if stage == Stage::Merged && !rejections.is_empty() {
-        Vec::new()
+        NotStanding::default()
     } else if !lapsed_rejections.is_empty() {
         let may_pass_unsigned =
             !trusted.standing.is_empty() || trusted.config.passes_unsigned_changes();
         let reason = "a pull request that was rejected needs signatures, even if that rejection no longer counts";
-        Vec::from_iter(may_pass_unsigned.then(|| reason.to_owned()))
+        Vec::from_iter(may_pass_unsigned.then(|| reason.to_owned())).into()
     } else {
         standing::cover(&changes, &mut plans, inputs, standing::Ledgers::Asked, surroundings)?
     };

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::{ChangeSet, SourceChange, changes_nothing};
+use countersign_change::request::{ChangeSet, ObstacleCause, SourceChange, changes_nothing};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::object::display_id;
 use countersign_plan::check::directory::edited_objects;
@@ -51,7 +51,7 @@ pub(super) fn find_idle_source(
     }
     for source in sources {
         if !has_effect(&source.path, changes, inputs, surroundings)? {
-            return Ok(Some(NeedsSignature::NoEffect(source.path.clone())));
+            return Ok(Some(NeedsSignature::of_file(&source.path, ObstacleCause::NoEffect)));
         }
     }
     Ok(None)

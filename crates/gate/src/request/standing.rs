@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{
-    ChangeSet, ProposalMetadata, ReadState, SourceChange, TargetEdits, TargetName, changes_nothing,
-    owners,
+    ChangeSet, FileObstacle, ObstacleCause, ProposalMetadata, ReadState, SourceChange, TargetEdits,
+    TargetName, changes_nothing, owners,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
@@ -38,6 +38,35 @@ pub(super) enum Ledgers {
     Ignored,
 }
 
+/// Why edits pass neither under a standing approval nor under `sign-from`.
+#[derive(Clone, Debug, Default)]
+pub struct NotStanding {
+    /// Untrusted lines, for each target.
+    pub reasons: Vec<String>,
+    /// The first of them that the plans do not show.
+    pub obstacle: Option<FileObstacle>,
+}
+
+impl From<Vec<String>> for NotStanding {
+    fn from(reasons: Vec<String>) -> Self {
+        Self { reasons, obstacle: None }
+    }
+}
+
+impl NotStanding {
+    fn add(&mut self, (environment, target): &TargetName, error: &WorkflowError) {
+        self.reasons.push(format!("{environment}/{target}: {}", error.message()));
+        self.reasons.extend(error.causes().iter().map(|cause| format!("  {cause}")));
+    }
+
+    fn add_need(&mut self, target: &TargetName, need: NeedsSignature) {
+        self.add(target, &Refusal::NotUnsigned(need.to_string()).to_error(""));
+        if let NeedsSignature::File(obstacle) = need {
+            self.obstacle.get_or_insert(obstacle);
+        }
+    }
+}
+
 /// Adds a plan for each target whose unplanned edits have a standing approval. Returns why the others
 /// have none.
 pub(super) fn cover(
@@ -46,13 +75,14 @@ pub(super) fn cover(
     inputs: CheckInputs<'_>,
     ledgers: Ledgers,
     surroundings: &mut dyn Surroundings,
-) -> Result<Vec<String>, WorkflowError> {
+) -> Result<NotStanding, WorkflowError> {
     let trusted = inputs.trusted;
     let open = |folder| Standing::open(folder, trusted, surroundings.now()).ok();
     let all: Vec<Standing> = trusted.standing.iter().filter_map(open).collect();
     let merge = PushRange { base: changes.before.to_string(), commit: changes.after.to_string() };
     let brought: Vec<_> = plans.iter().filter_map(|one| Some(one.plan()?.document())).collect();
-    let (mut made, mut reasons) = (Vec::new(), Vec::new());
+    let mut made = Vec::new();
+    let mut refused = NotStanding::default();
     for (environment, name, target) in trusted.config.all_targets() {
         let own: Vec<&Standing> =
             all.iter().filter(|standing| standing.terms.environment == *environment).collect();
@@ -64,14 +94,13 @@ pub(super) fn cover(
             continue;
         };
         if let Some(path) = find_command_input(changes, &name, &trusted.config) {
-            let reason = format!("{path} is an input of a command, and always needs people");
-            reasons.push(format!("{environment}/{}: {reason}", name.1));
+            refused.add_need(&name, NeedsSignature::of_file(path, ObstacleCause::CommandInput));
             continue;
         }
         let sources = unplanned_sources(changes, &name, &brought);
         edits.sources = sources.iter().map(|source| source.edit(1)).collect();
         let ledger = match ledgers {
-            Ledgers::Asked => Some(surroundings.ledger(Some(name))?),
+            Ledgers::Asked => Some(surroundings.ledger(Some(name.clone()))?),
             Ledgers::Ignored => None,
         };
         let unplanned = Unplanned {
@@ -86,20 +115,14 @@ pub(super) fn cover(
         };
         match unplanned.check(surroundings) {
             // The request's own plan of that name would be taken for this one.
-            Ok(plan) if changes.plans.contains(plan.name()) => {}
-            Ok(plan) => made.push(plan),
-            Err(error) => {
-                reasons.push(format!(
-                    "{environment}/{}: {}",
-                    unplanned.edits.target,
-                    error.message()
-                ));
-                reasons.extend(error.causes().iter().map(|cause| format!("  {cause}")));
-            }
+            Ok(Ok(plan)) if changes.plans.contains(plan.name()) => {}
+            Ok(Ok(plan)) => made.push(plan),
+            Ok(Err(need)) => refused.add_need(&name, need),
+            Err(error) => refused.add(&name, &error),
         }
     }
     plans.extend(made);
-    Ok(reasons)
+    Ok(refused)
 }
 
 /// A changed file of a target that a command reads, be it the target's own or another's. It may be
@@ -182,7 +205,10 @@ struct Unplanned<'a> {
 }
 
 impl Unplanned<'_> {
-    fn check(&self, surroundings: &mut dyn Surroundings) -> Result<ExaminedPlan, WorkflowError> {
+    fn check(
+        &self,
+        surroundings: &mut dyn Surroundings,
+    ) -> Result<Result<ExaminedPlan, NeedsSignature>, WorkflowError> {
         // Once a merge is applied, a cluster would give another plan: at worst one that takes it back.
         let earlier = if self.inputs.stage == Stage::Merged { self.stored_plan()? } else { None };
         let plan = earlier.map_or_else(|| self.plan(surroundings), Ok)?;
@@ -190,11 +216,12 @@ impl Unplanned<'_> {
         if !self.own.is_empty() {
             let standing = self.check_standing(plan.clone(), surroundings);
             if standing.is_ok() || !self.has_sign_from() {
-                return standing;
+                return standing.map(Ok);
             }
         }
-        let refuse = |reason: NeedsSignature| Refusal::NotUnsigned(reason.to_string()).to_error("");
-        self.ensure_may_be_unsigned().map_err(refuse)?;
+        if let Err(reason) = self.ensure_may_be_unsigned() {
+            return Ok(Err(reason));
+        }
         let examined =
             self.examine(plan, &Submission::Unsigned(self.merge.clone()), surroundings)?;
         // This builds once for each file, so it comes last.
@@ -206,9 +233,9 @@ impl Unplanned<'_> {
                 surroundings,
             )?
         {
-            return Err(refuse(reason));
+            return Ok(Err(reason));
         }
-        Ok(examined)
+        Ok(Ok(examined))
     }
 
     fn has_sign_from(&self) -> bool {
@@ -222,7 +249,7 @@ impl Unplanned<'_> {
         for change in self.sources.iter().chain(self.changes.plain_versions_of(&self.edits, config))
         {
             if states.get(&change.path) > Some(&ReadState::Rendered) {
-                return Err(NeedsSignature::Unknown(change.path.clone()));
+                return Err(NeedsSignature::of_file(&change.path, ObstacleCause::NotRendered));
             }
             let source = self.changes.sources.get(&change.path);
             let mut environments = source.iter().flat_map(|source| &source.environments);
@@ -336,8 +363,7 @@ impl Unplanned<'_> {
 
     fn plan(&self, surroundings: &mut dyn Surroundings) -> Result<Plan, WorkflowError> {
         if self.target.is_release() {
-            let reason = "an upgrade of a Helm release runs hooks, and always needs people";
-            return Err(not_standing(vec![reason.to_owned()]));
+            return Err(not_standing(vec![NeedsSignature::Release.to_string()]));
         }
         if self.target.as_directory().is_none() && !self.has_sign_from() {
             self.ensure_edits_covered(surroundings)?;

@@ -320,6 +320,11 @@ impl Effect {
     pub fn has_flag(&self, flag: Flag) -> bool {
         self.changes.iter().any(|change| change.flags.contains(&flag))
     }
+
+    /// Whether people sign code or files of which a part could not be planned or rendered.
+    pub fn is_unknown(&self) -> bool {
+        self.has_flag(Flag::EffectUnknown) || self.planned_after().is_some()
+    }
 }
 
 mod optional_propagation {

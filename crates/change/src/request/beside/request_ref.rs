@@ -1,6 +1,7 @@
 //! Reads and writes the ref of one pull request.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_project::files;
@@ -14,7 +15,7 @@ use super::{
 };
 use crate::request::{ChangeSet, RequestError, RequestId, WorkTree};
 
-/// What the check last saw of a pull request. Nobody signs it, so it only helps to find records.
+/// What the check last saw of a pull request. Nobody signs it, so it decides nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestSummary {
     /// The short name of its branch.
@@ -23,6 +24,43 @@ pub struct RequestSummary {
     pub head: String,
     /// Its diffs. A pull request that passes without plans has them nowhere else.
     pub sources: Vec<SourceEdit>,
+    /// For the verdict, since an approver renders nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<FileObstacle>,
+}
+
+/// An edited file that keeps a pull request from passing unsigned, for a cause that no plan shows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileObstacle {
+    /// From the repository root.
+    pub path: String,
+    /// What the check has found.
+    pub cause: ObstacleCause,
+}
+
+/// Why a [`FileObstacle`] needs people.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ObstacleCause {
+    /// The objects are the same without its edit.
+    NoEffect,
+    /// Something may read it that was not rendered.
+    NotRendered,
+    /// It may be code that the command of a target runs.
+    CommandInput,
+}
+
+impl fmt::Display for FileObstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let path = &self.path;
+        match self.cause {
+            ObstacleCause::NoEffect => write!(f, "the edit of {path} changes no object"),
+            ObstacleCause::NotRendered => write!(f, "the effect of {path} is not fully known"),
+            ObstacleCause::CommandInput => {
+                write!(f, "{path} is an input of a command, and always needs people")
+            }
+        }
+    }
 }
 
 impl RequestSummary {
@@ -30,7 +68,7 @@ impl RequestSummary {
     pub fn new(branch: &str, head: &ObjectId, changes: &ChangeSet) -> Self {
         let paths = changes.versions.keys().filter(|path| !is_record(&changes.prefix, path));
         let sources = paths.filter_map(|path| changes.edit_of(path)).collect();
-        Self { branch: branch.to_owned(), head: head.to_string(), sources }
+        Self { branch: branch.to_owned(), head: head.to_string(), sources, obstacle: None }
     }
 }
 

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use countersign_change::request::{
-    ChangeSet, Destination, Identity, LapsedRejection, RemoteBranches, RequestError, RequestId,
-    WorkTree, push_commit,
+    ChangeSet, Destination, FileObstacle, Identity, LapsedRejection, RemoteBranches, RequestError,
+    RequestId, WorkTree, push_commit,
 };
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::statement::Approval;
@@ -57,6 +57,8 @@ pub(crate) struct RequestPlans {
     pub(crate) lapsed_rejections: Vec<LapsedRejection>,
     /// Whether it is open, and changes both the configuration and a target.
     pub(crate) must_be_split: bool,
+    /// What the check has noted in its ref. Anybody could have written it.
+    pub(crate) obstacle: Option<FileObstacle>,
     pub(crate) files: Scratch,
 }
 
@@ -187,6 +189,7 @@ impl Origin {
             });
         Ok(RequestPlans {
             must_be_split: stage == Stage::Open && !changes.rules.is_empty() && changes_target,
+            obstacle: request.beside.as_ref().and_then(|beside| beside.summary(tree)?.obstacle),
             plans,
             unplanned,
             standing,
