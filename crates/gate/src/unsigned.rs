@@ -68,7 +68,7 @@ pub enum NeedsSignature {
     /// A file that is no manifest may use or change a changed object.
     #[error("{0} may refer to a changed object, and cannot be read as a manifest")]
     Unread(String),
-    /// Rendering has shown it.
+    /// The cause is one edited file.
     #[error("{0}")]
     File(FileObstacle),
     /// Its hooks are code.
@@ -122,12 +122,14 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
 pub fn obstacle_to_sign_from(plan: &Plan, config: &Config) -> Option<NeedsSignature> {
     let proposal = &plan.document().proposal;
     let sign_from = config.sign_from(&proposal.environment)?;
-    if let Err(obstacle) = ensure_below(plan, sign_from, config) {
-        return Some(obstacle);
-    }
-    let target = config.target(&proposal.environment, &proposal.target).ok()?;
+    let Ok(target) = config.target(&proposal.environment, &proposal.target) else {
+        return Some(NeedsSignature::OtherTarget);
+    };
     if target.is_release() {
         return Some(NeedsSignature::Release);
+    }
+    if let Err(obstacle) = ensure_below(plan, sign_from, config) {
+        return Some(obstacle);
     }
     if target.render_settings().is_some() {
         return None;

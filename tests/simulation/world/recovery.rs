@@ -27,7 +27,10 @@ static COMMAND: LazyLock<Regex> = LazyLock::new(|| {
 
 /// The advice to run the job of another merge again. The name of a plan has that of its branch.
 static OTHER_JOB: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r"work-(\d+)\S* is (merged, and not applied: see|begun, and not finished)").unwrap()
+    Regex::new(
+        r"work-(\d+)\S* is (merged, and not applied: (see|it waits)|begun, and not finished)",
+    )
+    .unwrap()
 });
 
 /// The advice for a committed plan that is not applied.

@@ -71,6 +71,6 @@ fn too_many_dependents_are_reduced_first() {
     team.says(
         "branch three; rm manifests/a.yaml; cs plan; approve bob; land",
         0,
-        "Applied plans/three",
+        "Recorded plans/three",
     );
 }

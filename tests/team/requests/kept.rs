@@ -22,7 +22,7 @@ fn keep(team: &Team, file: &str) {
     team.says("cs approve --request keep --key ../carol --digest $(sha256sum plans/keep*/plan.json | cut -c 1-64)", 1, "would not count");
     team.says("approve carol; check", 11, "0 of 1 required");
     team.ok("cs approve --request keep --key ../bob --digest $(sha256sum plans/keep*/plan.json | cut -c 1-64); git pull -q origin keep");
-    team.says("check; land", 0, "Applied plans/keep");
+    team.says("check; land", 0, "Recorded plans/keep");
     team.says("cs drift", 0, "no drift");
     // The push stays in the audit as what it was.
     let audit = team.says("cs audit", 11, "uncovered");
@@ -58,5 +58,5 @@ fn the_pusher_does_not_count_after_the_plan_is_merged() {
     team.ok(&format!("branch again; {sign} ../carol"));
     team.says("land", 0, "not applied");
     team.ok(&format!("branch right; {sign} ../bob"));
-    team.says("land", 0, "Applied plans/keep");
+    team.says("land", 0, "Recorded plans/keep");
 }

@@ -22,8 +22,8 @@ fn two_people_replace_the_key_of_the_third_and_it_signs_afterwards() {
     let office = office();
     office.ok(r#"cs trust add carol --key ../new.pub --role approver; cs trust revoke "$(fingerprint carol)""#);
     office.says("cs plan; approve alice; check", 11, "1 of 2 required approvals (alice)");
-    office.says("approve bob; check; land", 0, "Applied plans/one-rules");
-    office.says("branch two; bump manifests 2; cs plan; approve new; check; land", 0, "Applied");
+    office.says("approve bob; check; land", 0, "Recorded plans/one-rules");
+    office.says("branch two; bump manifests 2; cs plan; approve new; check; land", 0, "Recorded");
     assert_eq!(office.kinds(""), "rule-change approved");
 }
 
@@ -36,7 +36,7 @@ fn the_only_signature_of_a_replacement_is_asked_of_the_third_person() {
     office.ok(r#"cs trust add carol --key ../new.pub --role approver; cs trust revoke "$(fingerprint carol)""#);
     office.says("cs plan", 0, "Missing: 1 approver (bob).");
     office.says("approve alice", 1, "eligible approvers: bob Caused by");
-    office.says("approve bob; check; land", 0, "Applied plans/one-rules");
+    office.says("approve bob; check; land", 0, "Recorded plans/one-rules");
 }
 
 /// Carol's pull request revokes the key of bob, and alice has yet to sign.
@@ -62,7 +62,7 @@ fn a_key_cannot_reject_its_own_revocation_before_any_judge() {
     team.ok(&format!("{SIGN}sign alice --acknowledge rejection; check"));
 
     // No check sees this one.
-    team.says(&format!("{THIEF_REJECTS} again; land"), 0, "Applied");
+    team.says(&format!("{THIEF_REJECTS} again; land"), 0, "Recorded");
     team.ok("git clean -qfd; cs audit");
     assert!(team.verify("start", None).passed);
 }
@@ -114,7 +114,7 @@ fn the_founder_hands_the_machines_over_and_leaves() {
     office.says(
         &format!("{pipeline}; approve carol; approve bob; check --requested-by carol; land"),
         0,
-        "Applied",
+        "Recorded",
     );
 }
 
@@ -134,7 +134,7 @@ fn team_with_a_long_set_up() -> Team {
 fn the_rules_of_the_first_push_are_the_starting_point() {
     let team = team_with_a_long_set_up();
     team.ok("git push -q origin main; cs ledger create");
-    team.says(&format!("branch one; {EDIT}; land"), 0, "Applied plans/one");
+    team.says(&format!("branch one; {EDIT}; land"), 0, "Recorded plans/one");
     team.says("cs audit", 0, "");
 }
 
@@ -146,7 +146,7 @@ fn a_ledger_from_before_the_first_push_is_given_its_starting_point() {
         cs ledger create --trusted .; git push -q origin main",
     );
     team.says("cs -q doctor", 1, "countersign ledger start");
-    team.says(&format!("cs ledger start; branch one; {EDIT}; land"), 0, "Applied plans/one");
+    team.says(&format!("cs ledger start; branch one; {EDIT}; land"), 0, "Recorded plans/one");
 }
 
 #[test]

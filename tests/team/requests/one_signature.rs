@@ -92,10 +92,16 @@ fn an_auto_approved_edit_does_not_stand_in_for_half_of_a_change() {
     assert!(code != 0 && said.contains("signs another diff"), "{said}");
 
     let said = office.says("land", 13, "countersign plan --base");
-    assert!(
-        !said.contains("Applied plans/one-") && !said.contains("Recorded plans/one-"),
-        "{said}"
-    );
+    assert!(!said.contains("Recorded plans/one-"), "{said}");
+}
+
+#[test]
+fn no_plan_of_a_change_gets_a_receipt_if_another_was_merged_differently() {
+    let office = Office::new("", &[], "");
+    office.ok("sed -i s/slow/fast/ {manifests,staging}/web.yaml; planned; approve bob
+        sed -i s/fast/other/ manifests/web.yaml");
+    let said = office.says("land", 13, "on a new branch, run `countersign plan --base");
+    assert!(!said.contains("Receipt") && !said.contains("pull request's branch"), "{said}");
 }
 
 #[test]

@@ -243,7 +243,7 @@ fn a_later_edit_in_another_request_with_the_same_commits_does_not_count() {
         git reset -q --hard $first; send; NUMBER=8; : >../before; waits updater opened; sign bob; run bob
         land",
         0,
-        "Applied plans/one",
+        "Recorded plans/one",
     );
 }
 

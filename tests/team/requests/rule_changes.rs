@@ -31,10 +31,10 @@ fn the_highest_previous_quorum_approves_what_the_review_says() {
     team.says(
         "rm plans/*/approvals/carol*; approve bob; check; land",
         0,
-        "Applied plans/one-rules",
+        "Recorded plans/one-rules",
     );
     // The history still has the plan.
-    team.says("branch two; git rm -qr plans; sed -i 's/one/two/' manifests/a.yaml; cs plan; approve alice; land", 0, "Applied plans/two");
+    team.says("branch two; git rm -qr plans; sed -i 's/one/two/' manifests/a.yaml; cs plan; approve alice; land", 0, "Recorded plans/two");
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn nothing_is_applied_under_rules_that_bypassed_the_check() {
     team.ok(&format!("branch late; cs plan --target rules --base {}; approve bob", start.trim()));
     team.says("cs ci merged --base main^", 11, "without the previous quorum");
     team.ok("approve alice; check; land");
-    team.says(&format!("branch three; {EDIT}; land"), 0, "Applied plans/three");
+    team.says(&format!("branch three; {EDIT}; land"), 0, "Recorded plans/three");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn an_old_approval_cannot_bring_replaced_rules_back() {
         11,
         "without the previous quorum",
     );
-    team.says("cs ci merged --base HEAD^ --rules-since HEAD^", 0, "Applied plans/two");
+    team.says("cs ci merged --base HEAD^ --rules-since HEAD^", 0, "Recorded plans/two");
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn an_expired_root_and_a_policy_that_denies_everything_can_be_replaced() {
     team.ok(
         "branch one; cs trust renew; rm policies/freeze.rego; cs plan; approve bob; check; land",
     );
-    team.says(&format!("branch two; {EDIT}; land"), 0, "Applied plans/two");
+    team.says(&format!("branch two; {EDIT}; land"), 0, "Recorded plans/two");
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn broken_policies_stop_neither_their_repair_nor_the_removal_of_a_person() {
     let team = Team::new("", &[("policies/broken.rego", "package broken {")]);
     team.ok("cs trust remove carol; cs plan; approve bob; check; land");
     team.ok("branch two; git rm -q policies/broken.rego; cs plan; approve bob; check; land");
-    team.says(&format!("branch three; {EDIT}; land"), 0, "Applied plans/three");
+    team.says(&format!("branch three; {EDIT}; land"), 0, "Recorded plans/three");
 }
 
 #[test]
@@ -171,5 +171,5 @@ fn a_project_without_the_key_gets_a_notice() {
 fn one_plan_covers_the_commits_of_a_rebase_merge() {
     let team = Team::new("", &[]);
     team.ok("echo '# more' >> countersign.toml; save; cs trust renew --days 9; save; cs plan --base main; approve bob; git branch -f main");
-    team.says(&format!("branch two; {EDIT}; land"), 0, "Applied plans/two");
+    team.says(&format!("branch two; {EDIT}; land"), 0, "Recorded plans/two");
 }

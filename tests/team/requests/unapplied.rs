@@ -15,7 +15,7 @@ fn a_merged_plan_is_named_until_a_second_person_approves_it() {
     assert_eq!(team.json("cs status")[0]["mergedUnapplied"], true);
     team.says("branch other; land", 0, named);
     team.says(&sign("carol"), 0, named);
-    team.says(&sign("bob"), 0, "Applied plans/one");
+    team.says(&sign("bob"), 0, "Recorded plans/one");
     let again = team.says("git clean -qfd; cs ci merged --base HEAD^", 0, "plans/one is done");
     assert!(!again.contains(named), "{again}");
 }

@@ -107,7 +107,7 @@ fn an_emergency_says_so_first_and_can_land_again_with_the_usual_quorum() {
     office.ok("cs approve --request again --key ../bob --digest $(digest plans/one-manifests/plan.json); git pull -q origin again; verify");
     // A job that can plan replaces it.
     office.says("git reset -q --hard HEAD^; check", 11, "plan again-manifests is not approved");
-    office.says("approve bob; check; land", 0, "Applied plans/again-manifests");
+    office.says("approve bob; check; land", 0, "Recorded plans/again-manifests");
 }
 
 #[test]

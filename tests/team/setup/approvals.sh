@@ -111,7 +111,7 @@ the_owner_of_the_planner_approves_only_what_the_forge_says_others_wrote() {
   COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 11 countersign apply plans/one --trusted .
   merge one
   exits 0 merged
-  says "Applied plans/one"
+  says "Recorded plans/one"
 
   # A job that is not told the author.
   change carol two b 2

@@ -99,6 +99,8 @@ a_stale_module_gets_a_follow_up_that_people_sign() {
   exits 13 merged
   says "countersign plan --env app --target main"
   lacks "its job again"
+  (as bob && branch main && countersign status --requests && exits 0 countersign status)
+  says "needs a new plan" "countersign plan --env app --target main"
   exits 0 follow_up
   says "No follow-up waits"
 
@@ -425,7 +427,7 @@ a_signature_after_the_merge_retries_the_newest_job_of_gitlab() {
   says "is running again"
   grep -x "POST /jobs/7/retry" "$ROOT/writes"
   exits 0 newest_job
-  says "Merge $MERGE" "Applied plans/pr-1-one"
+  says "Merge $MERGE" "Recorded plans/pr-1-one"
   same "$(retry_refs)" ""
 }
 

@@ -103,7 +103,7 @@ a_team_works_on_a_real_gitea() {
   dispatch shop-applier watch.yml
   exits 0 gitea work watch
   exits 0 gitea work merged
-  says "Applied plans/pr-2-one"
+  says "Recorded plans/pr-2-one"
   same "$(marked)" "$(tip main)"
   dispatch shop-applier watch.yml
   exits 0 gitea work watch
@@ -269,7 +269,7 @@ the_workflows_of_github_run() {
   merge one
   exits 1 github_push
   exits 0 github_push COUNTERSIGN_APPLIER_KEY="$ROOT/ci-applier"
-  says "Applied plans/pr-1-one"
+  says "Recorded plans/pr-1-one"
   exits 0 workflow countersign-expire schedule '{}' "$(tip main)"
   exits 0 workflow countersign-drift schedule '{}' "$(tip main)"
   same "$(marked) $(grep -c dispatches "$ROOT/writes")" "$(tip main) 0"
@@ -287,7 +287,7 @@ the_workflows_of_github_run() {
   exits 0 workflow countersign-expire schedule '{}' "$(tip main)"
   same "$(grep -c countersign-merged.yml/dispatches "$ROOT/writes")" 2
   exits 0 by_hand ""
-  says "Applied plans/pr-2-two"
+  says "Recorded plans/pr-2-two"
   exits 1 by_hand "$(tip two)"
   says "no merge into the protected branch"
   as alice
@@ -329,7 +329,7 @@ github_applies_waiting_merges_one_by_one() {
   says "earlier merges wait for the next job"
   same "$(marked)" "$start"
   exits 0 by_hand ""
-  same "$(grep -o 'Applied plans/to-.' "$ROOT/said" | cut -d / -f 2 | xargs)" "to-2 to-3 to-4"
+  same "$(grep -o 'Recorded plans/to-.' "$ROOT/said" | cut -d / -f 2 | xargs)" "to-2 to-3 to-4"
   same "$(marked)" "$(tip main)"
   exits 0 by_hand "$(tip to-3)"
   says "applied already"
@@ -481,7 +481,7 @@ the_jobs_of_gitlab_run() {
 
   merge one
   exits 0 gitlab_main "countersign merged" apply
-  says "Applied plans/pr-1-one" password=token-of-level-40
+  says "Recorded plans/pr-1-one" password=token-of-level-40
   CI_PIPELINE_SOURCE=web exits 0 gitlab_main "countersign merged" apply
   says "applied already"
   exits 0 gitlab_main "countersign expire" request
@@ -515,7 +515,7 @@ gitlab_applies_merges_whose_jobs_never_ran() {
   done
   exits 11 gitlab_main "countersign merged" apply
   says "this is about the merge $(tip direct)"
-  same "$(grep -o 'Applied plans/pr-.' "$ROOT/said" | cut -d / -f 2 | xargs)" "pr-1 pr-2 pr-3"
+  same "$(grep -o 'Recorded plans/pr-.' "$ROOT/said" | cut -d / -f 2 | xargs)" "pr-1 pr-2 pr-3"
   same "$(mark) $(tip countersign-merged)" "$(tip main) "
   exits 0 gitlab_main "countersign merged" apply
   same "$(grep -c '^Merge ' "$ROOT/said")" 1

@@ -187,7 +187,7 @@ END
   ! merged >"$ROOT/said" 2>&1 || fail "the rule has let the job pass"
   says "not an address of ours" user.email
   GIT_COMMITTER_EMAIL=job@example.com exits 0 merged
-  says Applied
+  says "Recorded plans"
 }
 
 the_sandbox_is_installed_where_it_can_be_and_stops_no_job() {

@@ -186,10 +186,10 @@ github_applies_from_the_published_repository() {
   same "$(secrets shop)" ""
   same "$(secrets shop-published)" "COUNTERSIGN_APPLIER_KEY COUNTERSIGN_LEDGER_KEY COUNTERSIGN_MASKING_KEY COUNTERSIGN_PLANNER_KEY"
   exits 0 github_job
-  lacks Applied
+  lacks Receipt:
   REPOSITORY_VARIABLES=$(gh api repos/team/shop-published/actions/variables --jq '.variables | map("\(.name)=\(.value)") | join(" ")') \
     JOB_CONTEXT="{\"GITHUB_REPOSITORY\": \"team/shop-published\", \"GITHUB_SERVER_URL\": \"file://$ROOT\"}" exits 0 github_job
-  says "Applied plans/pr-1-one"
+  says "Recorded plans/pr-1-one"
   lacks stolen
 
   gh secret set COUNTERSIGN_APPLIER_KEY --repo "$GH_HOST/team/shop" --env countersign --body other
@@ -227,7 +227,7 @@ gitlab_applies_from_the_published_repository() {
   same "$(gitlab /variables | jq -c 'map(select(.environment_scope == "countersign/apply"))')" "[]"
   grep -qF 'CI_PROJECT_PATH != "team/shop-published"' .gitlab/countersign.yml
   exits 0 gitlab_job
-  says "Applied plans/pr-1-one"
+  says "Recorded plans/pr-1-one"
   lacks stolen
 }
 

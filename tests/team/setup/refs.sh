@@ -44,7 +44,7 @@ an_approval_outlasts_a_rebase_and_its_ref() {
   squash one
   signed=$(remote rev-parse refs/countersign-requests/1)
   exits 0 merged
-  says "Applied plans/pr-1-one"
+  says "Recorded plans/pr-1-one"
   same "$(open_refs)$(remote ls-tree main plans)" ""
   recorded=$(tip countersign-records)
   exits 0 merged
@@ -93,11 +93,11 @@ a_rejection_holds_until_its_signer_withdraws_it() {
 
   squash one
   exits 12 merged
-  lacks Applied
+  lacks Receipt:
   exits 0 approve alice one 1
   says "run the job"
   exits 0 merged
-  says "Applied plans/pr-1-one"
+  says "Recorded plans/pr-1-one"
 }
 
 two_people_who_sign_at_once_both_count() {
@@ -201,7 +201,7 @@ a_merge_fetches_older_refs_only_if_no_new_one_has_it() {
   # apply_and_count BRANCH: how many plans its job has applied, and how many refs of others it has fetched.
   apply_and_count() (
     squash "$1" && runner
-    COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier countersign ci merged --base HEAD^ | grep -c "^Applied plans/pr-$(number "$1")-$1"
+    COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier countersign ci merged --base HEAD^ | grep -c "^Recorded plans/pr-$(number "$1")-$1"
     git for-each-ref refs/countersign-requests | wc -l
   )
   same "$(apply_and_count new | xargs)" "1 49"
@@ -349,7 +349,7 @@ a_project_switches_with_pull_requests_open() {
   same "$(tip waiting)" "$pushed"
   exits 0 check waiting carol
   land waiting
-  says "Applied plans/waiting"
+  says "Recorded plans/waiting"
 
   as carol && git pull -q origin edited && edit c 3 && push
   exits 13 check edited carol
@@ -373,7 +373,7 @@ a_ref_cannot_hide_what_the_branch_has() {
   push
   squash one
   exits 11 merged
-  lacks Applied
+  lacks Receipt:
 }
 
 # into_ref NUMBER COMMAND...: somebody with push access edits the records of a pull request.
@@ -397,11 +397,11 @@ a_ref_adds_no_plan_to_a_merge_and_its_damage_can_be_mended() {
   into_ref 1 rm plans/pr-1-one/plan.json
   squash one
   exits 11 merged
-  lacks Applied
+  lacks Receipt:
   remote update-ref refs/countersign-requests/1 "$whole"
   exits 0 merged
-  says "Applied plans/pr-1-one"
-  lacks "Applied plans/keep"
+  says "Recorded plans/pr-1-one"
+  lacks "Recorded plans/keep"
 }
 
 web() {
@@ -527,6 +527,7 @@ an_encrypted_manifest_is_signed_by_its_digest() {
 
   as carol && branch sample
   printf '%s\n' 'Fill this in:' '```yaml' 'apiVersion: v1' 'kind: Secret' 'stringData:' '  mode: not-for-plans' '```' >manifests/README.md
+  printf '%s\n' 'Or this:' '```yaml' 'secretGenerator:' '- literals: [mode=not-for-plans]' '```' >manifests/kustomize.md
   push
   exits 11 check sample carol
   exits 1 grep not-for-plans "$ROOT/comment.md"
@@ -580,7 +581,7 @@ a_job_without_the_api_takes_a_rebased_pull_request_whole() {
   runner
   echo '{"repository": {"full_name": "team/shop", "default_branch": "main"}}' >../event.json
   GITHUB_EVENT_PATH=../event.json COUNTERSIGN_APPLIER_KEY=$ROOT/ci-applier exits 0 countersign ci merged
-  says "Applied plans/one"
+  says "Recorded plans/one"
 }
 
 a_reused_work_tree_makes_no_open_pull_request_merged() {

@@ -14,6 +14,7 @@ use super::error::RequestError;
 use super::is_plan_record;
 use super::owner::{Owner, owners};
 use super::rules::is_only_rule;
+use super::source_secrets::is_secret_as_a_whole;
 
 const GIT_CRYPT_HEADER: &[u8] = b"\0GITCRYPT\0";
 
@@ -47,7 +48,7 @@ impl ChangedFile {
         }
     }
 
-    /// Whether people sign its diff or its digests, because no plan can hold its text.
+    /// Whether people sign it by its digests, because no plan can hold its text.
     pub(super) fn is_signed_as_source(&self, config: &Config) -> bool {
         let is_directory = |owner: &Owner<'_>| {
             config
@@ -66,9 +67,12 @@ impl ChangedFile {
         !sides.is_empty() && sides.iter().all(|bytes| bytes.starts_with(GIT_CRYPT_HEADER))
     }
 
-    /// Such as a README with the sample of a Secret. Only YAML can get placeholders.
+    /// Such as a README with the sample of a Secret. Only YAML can get placeholders, so it is signed by
+    /// its digests.
     fn is_prose_with_secret(&self) -> bool {
+        let mut texts = self.before.iter().chain(&self.after).flat_map(|side| str::from_utf8(side));
         [".md", ".rst", ".adoc", ".txt"].iter().any(|extension| self.path.ends_with(extension))
+            && texts.any(is_secret_as_a_whole)
             && matches!(self.masked(), Err(RequestError::Secrets { .. }))
     }
 

@@ -104,6 +104,14 @@ pub(super) fn is_secret_as_a_whole(source: &str) -> bool {
     source.contains("ENC[AES256_GCM,")
         || (source.contains("Secret") && secret_values::mask_edit(None, Some(source)).is_err())
         || is_secret_template_with_literal(source)
+        || has_unreadable_generator(source)
+}
+
+/// The literals of a generator can be masked only in a text that parses.
+fn has_unreadable_generator(source: &str) -> bool {
+    source.contains("secretGenerator")
+        && source.contains("literals")
+        && read::documents(source, &Limits::default()).is_err()
 }
 
 /// Whether a template of a Secret has a value that is written out. A template is no YAML, so its

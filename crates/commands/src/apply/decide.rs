@@ -5,7 +5,7 @@ use std::path::Path;
 use countersign_change::request::protected_config;
 use countersign_core::document::exit_code::Code;
 use countersign_directory::preview::drifted_files;
-use countersign_gate::request::{ExaminedPlan, RequestCheck};
+use countersign_gate::request::{ExaminedPlan, RequestCheck, UncoveredFile};
 use countersign_gate::{OfflineChecks, Refusal, Submission, freeze};
 use countersign_manifest::document::effect::{FileChange, SourceScope};
 use countersign_manifest::document::plan::PlanDocument;
@@ -70,6 +70,22 @@ impl SignedPlan<'_> {
             .then(|| format!("plans/{name} is stale"))
     }
 
+    /// A file that was merged otherwise than this plan says, or another part of the same signed change.
+    fn find_misfit<'f>(&self, found: &'f RequestCheck) -> Option<&'f UncoveredFile> {
+        let mut names = vec![self.examined.name()];
+        if let Some(change) = self.merged.change() {
+            names.push(change.content().name.as_str());
+            for other in &found.plans {
+                let listed_in = other.checks().and_then(OfflineChecks::change);
+                if listed_in.is_some_and(|listing| listing.digest() == change.digest()) {
+                    names.push(other.name());
+                }
+            }
+        }
+        let mut misfits = found.judgement.coverage().uncovered.iter().filter(|file| !file.planned);
+        misfits.find(|file| file.plan.as_deref().is_some_and(|plan| names.contains(&plan)))
+    }
+
     /// Whether it has a follow-up, signed or not.
     pub(super) fn is_followed(&self) -> bool {
         self.successors.current.is_some() || self.successors.has_open
@@ -97,8 +113,6 @@ impl MergeJob<'_> {
             || (has_only_outdated_trust(passed)
                 && awaiting.any(|file| file.plan.as_deref() == Some(name)));
         let has_unplanned = coverage.uncovered.iter().any(|file| !file.planned);
-        let mut misfits = coverage.uncovered.iter().filter(|file| !file.planned);
-        let misfit = misfits.find(|file| file.plan.as_deref() == Some(name));
         let of_follow_up = signed.follow_up().and_then(|_| self.outcome_of(checks.plan(), session));
         if passed.is_applied() || of_follow_up == Some(Outcome::Applied) {
             let line = format!("{shown} is done: it was applied already.");
@@ -129,7 +143,7 @@ impl MergeJob<'_> {
             unmerged_files_error(checks, config, session).filter(|_| !self.commit && !is_text)
         {
             merge.refusal.get_or_insert(error);
-        } else if let Some(file) = misfit {
+        } else if let Some(file) = signed.find_misfit(found) {
             // Its signers have approved it only together with that edit.
             let message = format!("{shown} was signed for another change than the merged one");
             let error = WorkflowError::new(Code::PlanStale, message)

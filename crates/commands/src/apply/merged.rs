@@ -100,6 +100,7 @@ impl CheckedMerge {
     ) {
         let mut outcome =
             TargetOutcome::new(target_name(&plan.proposal), name, TargetState::Failed);
+        outcome.needs_new_plan = error.code() == Code::PlanStale;
         outcome.can_be_retried = retry == Retry::MayHelp;
         self.queue.report(outcome.because_of(&error));
         self.queue.block(plan, retry);
@@ -149,11 +150,13 @@ impl MergeJob<'_> {
             copies: checkout::temp_folder("base", session)?,
         };
         let (changes, coverage) = (&checked.found.changes, checked.found.judgement.coverage());
+        if coverage.uncovered.iter().any(|file| !file.planned) {
+            // The hints of the check are for a pull request that is still open.
+            merge.refusal = merge.refusal.map(WorkflowError::without_hints);
+            merge.add_hint(self.revert_or_keep_hint());
+        }
         if !checked.found.not_standing.reasons.is_empty() {
             merge.add_hint("this merge does not pass without signatures: revert it, and bring the change again with approvals");
-        }
-        if coverage.uncovered.iter().any(|file| !file.planned) {
-            merge.add_hint(self.revert_or_keep_hint());
         }
         let mut approved_again = Vec::new();
         // The authors of an earlier merge may be in records that were not fetched for this one.
@@ -403,6 +406,7 @@ impl MergeJob<'_> {
             let hint = new_plan_hint(plan.document(), &self.own_merge()?);
             merge.new_plan_hints.push(hint.clone());
             outcome.next = vec![hint];
+            outcome.needs_new_plan = true;
         } else if is_refused_only_by(refused, Refusal::awaits_approvals) {
             outcome.state = TargetState::Waiting;
             outcome.next = vec!["an approver approves the pull request again".to_owned()];

@@ -266,8 +266,11 @@ impl ReadyPlan {
         };
         let is_over = is_stale || matches!(error.code(), Code::AppliedNotReady | Code::RolledBack);
         let retry = if is_over { Retry::IsUseless } else { Retry::MayHelp };
-        let outcome =
-            TargetOutcome { can_be_retried: !is_over, ..self.outcome(TargetState::Failed) };
+        let outcome = TargetOutcome {
+            can_be_retried: !is_over,
+            needs_new_plan: is_stale && self.new_plan_hint.is_some(),
+            ..self.outcome(TargetState::Failed)
+        };
         Setback { error, outcome, retry }
     }
 
@@ -303,6 +306,8 @@ impl ReadyPlan {
             error: WorkflowError::new(Code::NotApplyable, message).hint(hint),
             outcome: TargetOutcome {
                 can_be_retried: retry == Retry::MayHelp,
+                needs_new_plan: retry == Retry::IsUseless && self.new_plan_hint.is_some(),
+                waits_for: Some(earlier.to_owned()),
                 ..self.outcome(TargetState::Waiting)
             },
             retry: retry.min(Retry::MayHelp),

@@ -11,7 +11,7 @@ mod unrecorded;
 
 use std::fmt;
 
-use countersign_change::request::Records;
+use countersign_change::request::{Records, RequestRef, TargetName};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::plan::PlanDocument;
@@ -60,6 +60,8 @@ pub enum State {
     Unplanned,
     /// No apply has written anything.
     Unapplied,
+    /// It comes after this target, which its job could not apply.
+    Waiting(TargetName),
     /// An apply has stopped half-way, or is running.
     Begun,
     /// Later merges have changed or reverted all of it, so nothing is left.
@@ -158,9 +160,11 @@ impl ProtectedBranch {
         }
         let waiting = succession.open.filter(|open| open.plan_bytes().is_some());
         let state = match (self.state_of(plan, merge, trusted, session), waiting) {
-            (State::Unapplied | State::NeedsNewPlan(_), Some(_)) => State::NeedsNewPlan(
-                "approve its pull request again, which has a follow-up plan".to_owned(),
-            ),
+            (State::Unapplied | State::Waiting(_) | State::NeedsNewPlan(_), Some(_)) => {
+                State::NeedsNewPlan(
+                    "approve its pull request again, which has a follow-up plan".to_owned(),
+                )
+            }
             // Its lock stays until a job ends it.
             _ if progress == Progress::Begun => State::Begun,
             (state, _) => state,
@@ -182,8 +186,19 @@ impl ProtectedBranch {
             Ok(Supersession::Part { .. }) => {
                 State::NeedsNewPlan(new_plan_hint(plan.document(), merge))
             }
-            Ok(Supersession::None | Supersession::OtherFields) | Err(_) => State::Unapplied,
+            Ok(Supersession::None | Supersession::OtherFields) | Err(_) => {
+                self.noted_state(plan.document(), merge).unwrap_or(State::Unapplied)
+            }
         }
+    }
+
+    /// Only the job of a merge can ask the target. It notes its outcome in the refs.
+    fn noted_state(&self, plan: &PlanDocument, merge: &Merge) -> Option<State> {
+        merge.requests.iter().find_map(|id| {
+            let request = RequestRef::read(&self.tree, id.parse::<u64>().ok()?.into()).ok()?;
+            let outcome = MergeOutcome::read(&request, &self.tree)?;
+            outcome.state_of(plan, merge).filter(|_| outcome.commit == merge.last.as_str())
+        })
     }
 
     /// Refuses a merged plan that would write what later merges have changed or reverted.
@@ -264,6 +279,10 @@ impl fmt::Display for OutstandingPlan {
                 self.name
             ),
             State::Begun => write!(f, "{plan} is begun, and not finished. {BEGUN_IN_PIPELINE}"),
+            State::Waiting((environment, target)) => write!(
+                f,
+                "{plan} is merged, and not applied: it waits for {environment}/{target}, and the job of its merge applies it after that."
+            ),
             State::Superseded => write!(f, "{plan} is superseded by later merges."),
             State::NeedsNewPlan(hint) => {
                 write!(f, "{plan} is merged, and needs a new plan: {hint}.")

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use countersign_change::request::{RequestError, RequestRef, WorkTree};
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use serde::{Deserialize, Serialize};
 
 use super::follow_up_store::{FOLLOW_UPS, FollowUps};
-use super::{Merge, ProtectedBranch, State};
+use super::{Merge, ProtectedBranch, State, new_plan_hint};
 use crate::Session;
 use crate::pull_requests::merged_records::remaining_refs;
 
@@ -57,6 +58,12 @@ pub struct TargetOutcome {
     pub is_made_by_job: bool,
     /// Whether running the job again can help.
     pub can_be_retried: bool,
+    /// Whether only a plan in another pull request can help.
+    #[serde(default)]
+    pub needs_new_plan: bool,
+    /// The target that must be applied first.
+    #[serde(default)]
+    pub waits_for: Option<String>,
 }
 
 impl TargetOutcome {
@@ -70,6 +77,8 @@ impl TargetOutcome {
             signers: Vec::new(),
             is_made_by_job: false,
             can_be_retried: false,
+            needs_new_plan: false,
+            waits_for: None,
         }
     }
 
@@ -102,6 +111,17 @@ impl MergeOutcome {
         let path = format!("{}{OUTCOME_FILE}", tree.prefix());
         let bytes = tree.repository().file(request.commit.as_ref()?, &path, MAX_BYTES).ok()??;
         serde_json::from_slice(&bytes).ok()
+    }
+
+    /// What the job has learned from the target about an unapplied plan. No text of the copy becomes
+    /// advice, since anybody could have written it.
+    pub(super) fn state_of(&self, plan: &PlanDocument, merge: &Merge) -> Option<State> {
+        let row = self.targets.iter().find(|row| row.plan == plan.proposal.name.as_str())?;
+        if row.needs_new_plan {
+            return Some(State::NeedsNewPlan(new_plan_hint(plan, merge)));
+        }
+        let (environment, target) = row.waits_for.as_ref()?.split_once('/')?;
+        Some(State::Waiting((environment.parse().ok()?, target.parse().ok()?)))
     }
 
     /// Brings the copy in a ref up to date. Its texts must be masked.

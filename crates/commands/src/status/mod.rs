@@ -20,7 +20,7 @@ use serde::Serialize;
 
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
-use crate::outstanding::{BEGUN_IN_PIPELINE, ProtectedBranch};
+use crate::outstanding::{BEGUN_IN_PIPELINE, ProtectedBranch, new_plan_hint};
 use crate::plan_files::applied::{self, attempt_outcome};
 use crate::plan_files::receipts::{self, Receipts};
 use crate::plan_files::restore::open_even_if_recorded;
@@ -233,6 +233,13 @@ fn mark_if_superseded(
         status.merged_unapplied = false;
         status.next = refusal.hints().join("; ");
         status.refusals.insert(0, refusal);
+    } else if let Some(examined) = &status.examined
+        && status.state == PlanState::Stale
+        && !examined.plan().document().proposal.sources.is_empty()
+        && let Ok(Some(merge)) = branch.merge_of(examined.plan())
+    {
+        // It was made of edits, so its proposal may not be what the branch has.
+        status.next = new_plan_hint(examined.plan().document(), &merge);
     }
 }
 

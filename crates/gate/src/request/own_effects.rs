@@ -22,7 +22,10 @@ pub(crate) fn ensure_in_plain_files(files: &[FileChange]) -> Result<(), NeedsSig
     let mut seen = BTreeSet::new();
     for file in files {
         let objects = edited_objects(std::slice::from_ref(file), &Clone::clone).unwrap_or_default();
-        if objects.is_empty() || changes_nothing(file) {
+        if changes_nothing(file) {
+            return Err(NeedsSignature::of_file(&file.path, ObstacleCause::NoEffect));
+        }
+        if objects.is_empty() {
             return Err(NeedsSignature::Unknown(file.path.clone()));
         }
         for object in objects {

@@ -32,7 +32,7 @@ pub struct RequestSummary {
 /// An edited file that keeps a pull request from passing unsigned, for a cause that no plan shows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileObstacle {
-    /// From the repository root.
+    /// As its plan names it.
     pub path: String,
     /// What the check has found.
     pub cause: ObstacleCause,
