@@ -307,15 +307,15 @@ fn the_commands_that_ask_a_model_print_what_the_page_shows() {
     walk_through("docs/reference/ask.md", 3, &home, &tools);
 }
 
-/// The commands of README.md are run as they stand there, on a terminal, in a repository with manifests.
+/// The commands are run as they stand in the page, on a terminal, in a repository with manifests.
 #[test]
-fn the_quick_start_of_the_readme_works() {
+fn the_steps_without_a_pipeline_work() {
     let (_folder, home) = scratch();
     let repository = home.join("your-repo");
     std::fs::rename(home.join("shop"), &repository).unwrap();
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md");
-    let readme = std::fs::read_to_string(file).unwrap();
-    let (_, start) = readme.split_once("<!-- quick start -->\n```sh\n").unwrap();
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/plain-manifests.md");
+    let page = std::fs::read_to_string(file).unwrap();
+    let (_, start) = page.split_once("<!-- quick start -->\n```sh\n").unwrap();
     let (block, _) = start.split_once("```").unwrap();
     for line in [
         "init --quiet",

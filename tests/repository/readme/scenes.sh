@@ -162,12 +162,27 @@ approved() {
   (export HOME=$ROOT/$1 && cd "$HOME/shop" && git switch -q main && countersign approve --pr "$2") && merge "$2"
 }
 
+# block PAGE LANGUAGE NUMBER: prints a code block of a page in docs/.
+block() {
+  awk -v start="\`\`\`$2" -v wanted="$3" \
+    '$0 == "```" { inside = 0 } inside { print } $0 == start { inside = (++found == wanted) }' \
+    "$REPOSITORY/docs/$1.md"
+}
+
 # save_blocks GUIDE LANGUAGE FILE...: saves the guide's code blocks, as its reader would.
 save_blocks() {
   local number=0 file
   for file in "${@:3}"; do
-    awk -v start="\`\`\`$2" -v wanted=$((++number)) \
-      '$0 == "```" { inside = 0 } inside { print } $0 == start { inside = (++found == wanted) }' \
-      "$REPOSITORY/docs/guides/$1.md" >"$file"
+    block "guides/$1" "$2" $((++number)) >"$file"
+  done
+}
+
+# run_block PAGE NUMBER: runs an `sh` block, whose output the page leaves out. Each line must succeed.
+run_block() {
+  local lines line
+  mapfile -t lines < <(block "$1" sh "$2")
+  [ ${#lines[@]} -gt 0 ] || return
+  for line in "${lines[@]}"; do
+    eval "$line" || return
   done
 }
