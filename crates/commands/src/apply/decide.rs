@@ -29,6 +29,8 @@ use crate::outstanding::{
 };
 use crate::plan_files::unapplied::{self, Progress};
 
+const SUPERSEDED: &str = "superseded by a later merge";
+
 /// A plan of the merge that has its quorum under the rules of the merge, or had when its first follow-up
 /// was made.
 pub(super) struct SignedPlan<'c> {
@@ -192,13 +194,16 @@ impl MergeJob<'_> {
                 shell_quote(name)
             );
             let bytes = current.plan().bytes();
-            if unapplied::progress(bytes, self.trusted, session) != Progress::Begun {
+            if unapplied::progress(bytes, self.trusted, session) == Progress::Begun {
+                // Its lock would keep the plans of those merges out.
+                request.abandon = true;
+                request.reason = Some(SUPERSEDED.to_owned());
+            } else if signed.examined.made_from().is_some() && !self.has_attempt(plan, session)? {
+                request.passed_over = Some(SUPERSEDED);
+            } else {
                 merge.skip(name, document, TargetState::Superseded, line);
                 return Ok(());
             }
-            // Its lock would keep the plans of those merges out.
-            request.abandon = true;
-            request.reason = Some("superseded by a later merge".to_owned());
             merge.skipped.push(line);
             merge.queue.add(signed.queued(request));
             return Ok(());
@@ -286,6 +291,11 @@ impl MergeJob<'_> {
             ledger.attempts(plan.digest()).ok()?.pop()
         };
         Ok(freeze::refusal(plan, examined.basis(), &newest, now, last_attempt))
+    }
+
+    fn has_attempt(&self, plan: &Plan, session: &mut Session<'_>) -> Result<bool, WorkflowError> {
+        let ledger = LedgerSelection::for_plan(plan.bytes()).open(self.trusted, session)?;
+        Ok(!ledger.attempts(plan.digest())?.is_empty())
     }
 
     /// How the latest apply of a plan has ended, if it has.

@@ -87,6 +87,9 @@ pub struct ApplyRequest {
     /// Whether that check has found a plan of source text, which changes no target.
     #[arg(skip)]
     pub is_source_text: bool,
+    /// Why the plan gets only a receipt, and none of it is written.
+    #[arg(skip)]
+    pub passed_over: Option<&'static str>,
     /// Commit the changed files and the receipt, and push the commit atomically with the ledger
     /// record. Partial changes are never committed
     #[arg(long, conflicts_with = "abandon")]
@@ -321,7 +324,11 @@ fn apply_once(
     }
     session.progress("writing");
     let world = ApplyContext { commit: base.as_ref(), ..world(&*target) };
-    let applied = writer::apply(authorized, world).map_err(|error| apply_error(&error, &shown))?;
+    let applied = match args.passed_over {
+        Some(reason) => writer::pass_over(authorized, reason, world),
+        None => writer::apply(authorized, world),
+    };
+    let applied = applied.map_err(|error| apply_error(&error, &shown))?;
     if let Some(error) = unrecorded.take() {
         session.warn(&format!(
             "warning: the record of what was applied is not updated, so keep {shown}: {}",

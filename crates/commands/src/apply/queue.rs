@@ -190,7 +190,7 @@ pub(super) fn state_when_done(plan: &PlanDocument, commits: bool) -> TargetState
 impl ReadyPlan {
     pub(super) fn new(name: &str, checks: &OfflineChecks, request: ApplyRequest) -> Self {
         let document = checks.plan().document();
-        let result = match request.abandon {
+        let result = match request.abandon || request.passed_over.is_some() {
             true => TargetState::Superseded,
             false => state_when_done(document, request.commit),
         };
@@ -222,6 +222,11 @@ impl ReadyPlan {
     fn apply(&self, job: &MergeJob<'_>, applier: &mut dyn MergeApplier) -> Result<(), Failure> {
         if let Some(stale) = &self.stale {
             return Err(stale.clone().into());
+        }
+        if self.request.passed_over.is_some() {
+            // It corrects nothing, so it must not end another plan's unfinished apply to get the lock.
+            super::apply_once(&self.request, None, &mut applier.session())?;
+            return Ok(());
         }
         let done = self.rules.apply(&self.request, job, &mut applier.session())?;
         let shown = applier.show_result(&self.request, &done);

@@ -105,7 +105,32 @@ pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyR
         recheck: &recheck,
     };
     let report = context.target.execute(parts.plan.fresh(), &run);
+    conclude(parts, report, String::new(), context)
+}
 
+/// Writes nothing, and signs a receipt that says so. The audit needs that for a merge which has passed
+/// without signatures: only the applier can vouch for the plan that was made of it.
+///
+/// # Errors
+/// [`ApplyError`].
+pub fn pass_over(
+    authorized: Authorized,
+    reason: &str,
+    context: ApplyContext<'_>,
+) -> Result<ApplyResult, ApplyError> {
+    let parts = authorized.consume();
+    let changes = &parts.plan.signed().document().effect.changes;
+    let report = Report::new(changes.iter().map(|change| change.id.to_string()));
+    conclude(parts, report, reason.to_owned(), context)
+}
+
+/// Signs and stores the receipt of an attempt.
+fn conclude(
+    parts: AuthorizedParts,
+    report: Report,
+    reason: String,
+    context: ApplyContext<'_>,
+) -> Result<ApplyResult, ApplyError> {
     let AuthorizedParts { plan, mut spent, started_at, applier, policy, trust_version, .. } = parts;
     let said = ReceiptDetails {
         principal: applier,
@@ -115,7 +140,7 @@ pub fn apply(authorized: Authorized, context: ApplyContext<'_>) -> Result<ApplyR
         policy_digest: policy,
         trust_version,
         approvals: spent.approvals().iter().cloned().collect(),
-        reason: String::new(),
+        reason,
         basis: parts.basis,
         accepted: parts.accepted,
     };
