@@ -43,6 +43,8 @@ pub fn find_kept_change(
     }
     let repository = tree.repository();
     let paths = Vec::from_iter(edited_paths(offered.plan, request, &trusted.config));
+    // Without a build, nothing shows that its target reads the files of another environment.
+    let may_be_unasked = builds.is_none() && !offered.plan.document().proposal.sources.is_empty();
     let commits = repository.commits_changing(&request.before, &paths)?;
     for commit in commits.iter().rev().take(MAX_VERSIONS) {
         let Some(before) = repository.resolve_revision(&format!("{commit}^"))? else { continue };
@@ -55,7 +57,7 @@ pub fn find_kept_change(
         let own: Vec<_> =
             uncovered.filter(|one| one.plan.as_deref() == Some(offered.name)).collect();
         // It is offered without approvals, so a plan that fits lacks only those.
-        if own.is_empty() || own.iter().any(|one| !one.planned) {
+        if (own.is_empty() && !may_be_unasked) || own.iter().any(|one| !one.planned) {
             continue;
         }
         let authors = Authors::of_merge(repository, &before, &request.before, trusted)?;
