@@ -64,7 +64,10 @@ impl Computer {
     pub(crate) fn open(root: &Path, user: &str, clock: &Clock) -> Self {
         let home = root.join(user);
         let inherited = std::env::var_os("PATH").unwrap();
-        let path = [root.join("bin")].into_iter().chain(std::env::split_paths(&inherited));
+        // `bin` has those of the installed programs that a story may use.
+        let system =
+            std::env::split_paths(&inherited).filter(|path| !path.ends_with(".cache/env/bin"));
+        let path = [root.join("bin")].into_iter().chain(system);
         let computer = Self {
             environment: git::environment(&home),
             home,

@@ -31,7 +31,12 @@ impl World {
     ) -> Result<(), Stop> {
         // The rules change in pull requests of their own.
         only_if(!self.edits_of(on)?.iter().any(|edit| edit.setting.is_rule()))?;
-        self.open(number, &branch(on), setting)
+        self.open(number, &branch(on), setting)?;
+        // A committed rejection comes along with the commits.
+        if self.setup.commits_records() && self.request(on).was_rejected {
+            self.request(number).was_rejected = true;
+        }
+        Ok(())
     }
 
     pub(super) fn edit(&mut self, number: Number, setting: Setting) -> Result<(), Stop> {

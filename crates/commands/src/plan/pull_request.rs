@@ -6,6 +6,8 @@ use countersign_change::request::{
     ChangeSet, Records, TargetEdits, TargetName, changes_nothing, split_plan_path,
 };
 use countersign_core::collect::CollectMap as _;
+use countersign_core::document::statement::Decision;
+use countersign_core::trust::root::TrustRoot;
 use countersign_gate::observe::Preview;
 use countersign_gate::{Author, ensure_no_drift, observe};
 use countersign_manifest::document::effect::{FileChange, SourceScope};
@@ -13,15 +15,19 @@ use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::built::records::binding_files;
 use countersign_plan::{Plan, live_text, rebase};
+use countersign_project::attestations::Attestations;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Detail;
+use countersign_verify::approval::{ApprovalFile, read_for_audit};
 use countersign_verify::records::PLAN_FILE;
 
 use super::edits::{self, EditsToPlan};
 use super::planner::Part;
 use super::save::Saver;
-use super::{PlanOutcome, PlanRequest, PlanningContext, existing, neighbors, stray_files_message};
+use super::{
+    PlanOutcome, PlanRequest, PlanningContext, existing, neighbors, stray_files_message, write,
+};
 use crate::Session;
 use crate::session::{builds, keys};
 use crate::targets::connect::{self, ConnectOptions};
@@ -173,6 +179,39 @@ impl OpenRequest<'_> {
         Ok(deleted)
     }
 
+    /// Deletes the committed plans of another branch's job whose edits the `current` plans have now, as in
+    /// a stacked pull request. Returns their names. A rejected plan stays, and so fails the check.
+    pub(super) fn delete_inherited(
+        &self,
+        current: &[String],
+        written: &PlanOutcome,
+    ) -> Result<Vec<String>, WorkflowError> {
+        let PlanningContext { root, trusted, planner, .. } = self.context;
+        let (kept, others): (Vec<_>, Vec<_>) =
+            self.valid.iter().partition(|(name, _)| current.contains(name));
+        let mut successors = Vec::from_iter(kept.iter().map(|(_, plan)| plan));
+        successors.extend(written.plans.iter().map(|created| &created.plan));
+
+        let mut deleted = Vec::new();
+        for (name, plan) in others {
+            let old = &plan.document().proposal;
+            let is_replaced = successors
+                .iter()
+                .map(|plan| &plan.document().proposal)
+                .any(|new| (&new.environment, &new.target) == (&old.environment, &old.target));
+            if is_replaced
+                && old.planner == planner.principal
+                && let Ok(folder) = root.folder(&format!("plans/{name}"))
+                && let Ok(signed) = Attestations::read_with_change(&folder)
+                && signed.approvals.iter().all(|file| is_approval(file, &trusted.root))
+                && write::delete_unless_applied(root, name)?
+            {
+                deleted.push(name.clone());
+            }
+        }
+        Ok(deleted)
+    }
+
     /// The name of a plan that does the same as a new one.
     pub(super) fn equivalent_of(&self, plan: &Plan) -> Option<String> {
         let new = &plan.document().proposal;
@@ -254,4 +293,8 @@ impl OpenRequest<'_> {
                 .ok()?;
         Some(whole)
     }
+}
+
+fn is_approval(file: &ApprovalFile, root: &TrustRoot) -> bool {
+    read_for_audit(file, root).is_ok_and(|signed| signed.predicate.decision == Decision::Approve)
 }

@@ -58,7 +58,11 @@ impl<'s> Saver<'s> {
         let mut names = self.names();
         let mut withdrawn = context.delete_superseded(found, &names, session)?;
         if let Some(request) = request {
-            withdrawn.extend(request.delete_left_over(&names)?);
+            withdrawn.extend(if context.trusted.config.keeps_records_in_refs() {
+                request.delete_left_over(&names)?
+            } else {
+                request.delete_inherited(&names, self.done)?
+            });
         }
         let change = context.update_change(found, &names, &of_change, self.done, session)?;
         names.extend(change.name);
