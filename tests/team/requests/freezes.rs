@@ -62,6 +62,18 @@ fn a_standing_approval_waits_too_and_needs_nobody_afterwards() {
 }
 
 #[test]
+fn what_a_rule_covers_can_pass_as_an_emergency() {
+    let setup = r#"printf '[requests]\nrecords = "ref"\n' >> countersign.toml
+        cs trust emergency staging --role on-call"#;
+    let office = Office::new("", &[], &format!("{}; {setup}", freeze("staging")));
+    office.says("bump staging 2; check", 19, "staging is frozen until");
+    assert!(!office.read("../comment").contains("no auto-approval rule covers"));
+    office.ok("git clean -qfd; digests=$(grep -oE '[0-9a-f]{64}' ../comment | paste -sd,)
+        cs approve --pr one --emergency --reason down --key ../carol --digest $digests");
+    office.says("check", 0, "EMERGENCY");
+}
+
+#[test]
 fn an_emergency_passes_also_beside_the_whole_quorum() {
     let office = Office::new("", &[], &freeze("prod"));
     office.says("bump manifests 2; cs plan; approve bob; verify", 19, "frozen");

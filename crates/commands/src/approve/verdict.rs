@@ -177,7 +177,14 @@ fn waiting_plan(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Option<Wait
     if !checks.refusals().iter().all(can_be_signed) {
         return None;
     }
-    Some(WaitingPart { quorum: quorum.clone(), reason: reason_of(checks, facts)? })
+    let reason = reason_of(checks, facts)?;
+    // It may have this plan only for an emergency, and need nobody after the freeze.
+    let may_be_exempt = reason.kind == ReasonKind::NotShownHarmless
+        || (reason.kind == ReasonKind::NoExemption && !facts.trusted.standing.is_empty());
+    if may_be_exempt && checks.refusals().iter().any(Refusal::is_freeze) {
+        return None;
+    }
+    Some(WaitingPart { quorum: quorum.clone(), reason })
 }
 
 fn reason_of(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Option<Reason> {

@@ -149,6 +149,12 @@ impl RequestJob<'_> {
                 return store.pass_without_plans(self, unplanned, session);
             }
             covered = covered_targets(&unplanned);
+            if config.keeps_records_in_refs() {
+                // An emergency needs a plan to sign. After the freeze, the job takes it out of the ref again.
+                let frozen = unplanned.found.plans.iter().filter(|plan| !plan.passes());
+                let frozen = Vec::from_iter(frozen.filter_map(target_of));
+                covered.retain(|name| !frozen.contains(name));
+            }
             reasons = unplanned.found.not_standing;
         }
 

@@ -58,13 +58,19 @@ impl PullRequestCheck {
         let proposal = plan.plan().map(|plan| &plan.document().proposal);
         let is_of_edits = proposal.is_some_and(|proposal| proposal.edit().is_some());
         let saved = proposal.filter(|proposal| proposal.is_saved_plan());
-        let explain = |objection| match objection {
+        let explain = |objection| {
+            match objection {
             PlanObjection::Refused(refusal @ Refusal::BelowQuorum(quorum))
                 if is_out_of_reach(quorum) =>
             {
                 let error = WorkflowError::from_error(refusal.code(), refusal);
                 error.because(format!("too few approvers are left, because {AUTHORS_DO_NOT_COUNT}")).hint(
                     "let one person open a new pull request with all of the edits as their own, so that the others count again; or add another approver with `countersign trust add`",
+                )
+            }
+            PlanObjection::Refused(refusal) if refusal.is_freeze() && plan.made_from().is_some() => {
+                refusal.to_error(&shown).without_hints().hint(
+                    "try again after the freeze. If it cannot wait, commit a plan of it (`countersign plan --base BRANCH`), and approve that with `--emergency`",
                 )
             }
             PlanObjection::Refused(refusal) if let Some(number) = self.number_with_ref => {
@@ -89,6 +95,7 @@ impl PullRequestCheck {
             }
             PlanObjection::Refused(refusal) => refusal.to_error(&shown),
             PlanObjection::Doubt(doubt) => explain_doubt(doubt),
+        }
         };
         plan.objections().into_iter().map(explain).collect()
     }
