@@ -86,7 +86,7 @@ fn report_outcome(
                 count(Fate::AlreadyWritten),
                 applied.item_noun,
             );
-            let was_done = written > 0 && count(Fate::Written) == 0 && applied.pushed.is_none();
+            let was_done = count(Fate::Written) == 0 && applied.pushed.is_none();
             let verb = if was_done { "Recorded" } else { "Applied" };
             session.print_line(&format!("{verb} {plan}: {counts}."));
             for item in &receipt.items {
