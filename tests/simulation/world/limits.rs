@@ -4,7 +4,7 @@
 
 use super::judges::Judge;
 use super::{Landing, World};
-use crate::account::{Basis, HOUR};
+use crate::account::{Basis, Finding, HOUR, meet_quorum};
 use crate::settings::Edit;
 use crate::story::{Method, Variant};
 
@@ -104,6 +104,23 @@ const MISSES: &[Limit] = &[
             };
             is_unrecorded(world, index + 1)
                 && world.landings[index].change.edits().iter().all(is_overwritten)
+        },
+    },
+    Limit {
+        judges: &[Judge::Verifier, Judge::Audit],
+        page: "verifier.md",
+        quotation: "The same holds for a push that is approved later",
+        applies: |world, index| {
+            let Some(next) = world.landings.get(index + 1) else { return false };
+            let Some(number) = next.change.request else { return false };
+            let request = &world.requests[&number];
+            let is_approved = |pushed: &Finding| {
+                let signers = request.signers.iter().copied();
+                meet_quorum(signers, pushed.environment, &next.change.before)
+            };
+            is_unrecorded(world, index + 1)
+                && request.catch_up_review.is_some()
+                && world.landings[index].findings.iter().all(is_approved)
         },
     },
 ];

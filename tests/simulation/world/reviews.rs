@@ -172,7 +172,8 @@ impl World {
         };
         let places = [branch(number), format!("refs/countersign-requests/{number}")];
         let before = places.each_ref().map(|place| self.host.find(place));
-        laptop.countersign(&format!("{command} --pr {number} --key {}", key_file(&laptop, signer)));
+        let said = laptop
+            .countersign(&format!("{command} --pr {number} --key {}", key_file(&laptop, signer)));
         let after = places.each_ref().map(|place| self.host.find(place));
         self.request(number).needs_check = true;
         if after == before {
@@ -189,11 +190,13 @@ impl World {
             request.pusher = Some(person);
         }
         let time = self.clock.elapsed();
+        // Without a plan, `approve` only withdraws a rejection.
+        let has_signed = decision != Decision::Approval || said.text().contains("/approvals/");
         self.account.add(Signature {
             request: number,
             signer,
             decision,
-            edits: check.change.edits(),
+            edits: if has_signed { check.change.edits() } else { Vec::new() },
             time,
         });
         self.count_late_signatures(number);
