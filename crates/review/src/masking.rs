@@ -49,8 +49,11 @@ impl PageMasker {
     }
 
     pub(super) fn change(&self, change: &Change) -> Change {
-        let [before, after] =
-            [&change.before, &change.after].map(|side| self.data.mask_value(side).into());
+        let [before, after] = [&change.before, &change.after].map(|side| {
+            // A review keeps the result, and most objects have no secret.
+            let masked = self.data.mask_value(side);
+            if masked == **side { side.clone() } else { masked.into() }
+        });
         Change { before, after, ..change.clone() }
     }
 

@@ -18,6 +18,7 @@ mod object_patch;
 mod pack;
 mod schema;
 pub(crate) mod unpack;
+mod unpacked;
 
 use countersign_core::document::canonical::{self, CanonicalError};
 use countersign_manifest::document::plan::{PACKED_RULES, PlanDocument};
@@ -63,7 +64,7 @@ pub(super) fn to_bytes(
     live_verdict: Option<&LiveVerdict>,
 ) -> Result<Vec<u8>, CanonicalError> {
     if document.rules < PACKED_RULES {
-        match canonical::to_bytes(document) {
+        match unpacked::to_bytes(document) {
             Err(CanonicalError::Integer { .. }) => document.rules = PACKED_RULES,
             written => return written,
         }
