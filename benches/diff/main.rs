@@ -18,12 +18,43 @@ const APPLICATIONS: usize = 100;
 /// Each of them has a base and two overlays.
 const SERVICES: usize = 20;
 const COMMITS: usize = 200;
+const DEPLOYMENTS: usize = 5000;
 const RUNS: usize = 3;
 
 fn main() {
     among_flux_applications();
     remote_charts::among_releases();
     among_overlays();
+    between_files();
+}
+
+fn between_files() {
+    let repository = Repository::new();
+    for (file, tag) in [("old.yaml", 1), ("new.yaml", 2)] {
+        let mut text = String::new();
+        for name in (0..DEPLOYMENTS).map(|number| format!("app-{number}")) {
+            text.push_str(&format!(
+                "---\napiVersion: apps/v1\nkind: Deployment
+metadata: {{name: {name}, namespace: shop, labels: {{app: {name}}}}}
+spec:
+  replicas: 2
+  selector: {{matchLabels: {{app: {name}}}}}
+  template:
+    metadata: {{labels: {{app: {name}}}}}
+    spec:
+      containers:
+      - name: app
+        image: registry.example/{name}:1.{tag}
+        ports: [{{containerPort: 8080}}]
+        env: [{{name: MODE, value: live}}]
+        resources: {{requests: {{cpu: 100m, memory: 64Mi}}}}\n"
+            ));
+        }
+        repository.write(file, &text);
+    }
+    println!("Two files with {DEPLOYMENTS} changed Deployments:");
+    let expected = format!("{DEPLOYMENTS} to change");
+    report("diff", repository.diff(&["old.yaml", "new.yaml"], &expected, RUNS));
 }
 
 fn among_flux_applications() {
@@ -158,6 +189,9 @@ spec:
 
 fn report(name: &str, used: Used) {
     let (wall, cpu) = (used.wall.as_secs_f64(), used.cpu.as_secs_f64());
-    let megabytes = (used.peak + used.child_peak) >> 20;
-    println!("{name:<20}{wall:>8.2} s{cpu:>8.2} s of processor time{megabytes:>6} MB");
+    let megabytes = used.peak >> 20;
+    let of_child = used.child_peak >> 20;
+    println!(
+        "{name:<20}{wall:>8.2} s{cpu:>8.2} s of processor time{megabytes:>6} MB, and {of_child} MB in a child process"
+    );
 }

@@ -25,13 +25,15 @@ spec: {selector: {app: {{ .Release.Name }}}, ports: [{port: 80}]}
 const CHARTS: usize = 25;
 
 pub(crate) fn among_releases() {
-    let few = measure(50);
-    let many = measure(500);
+    let few = measure(50, 10);
+    let many = measure(500, 100);
     println!("500 releases / 50 releases: {:.1}", many / few);
+    // The worst case: every release is a neighbor of the edited one.
+    measure(50, 1);
 }
 
 /// Returns the seconds of processor time that `diff` takes.
-fn measure(releases: usize) -> f64 {
+fn measure(releases: usize, namespaces: usize) -> f64 {
     let repository = Repository::new();
     for chart in 0..CHARTS {
         publish(&repository, chart, "1.0.0");
@@ -48,17 +50,17 @@ metadata: {{name: charts, namespace: shop}}\nspec: {{interval: 1h, url: '{}'}}\n
         ),
     );
     for number in 0..releases {
-        write_release(&repository, number, "1.0.0");
+        write_release(&repository, number, namespaces, "1.0.0");
     }
     repository.commit();
     // Only a project may allow a server without TLS.
     repository.shell("ssh-keygen -q -t ed25519 -N '' -f ../carol");
     repository.stage().run(&["init", "--gitops", "--person", "carol", "--key", "../carol.pub"]);
     repository.commit();
-    write_release(&repository, 17, "1.0.1");
+    write_release(&repository, 17, namespaces, "1.0.1");
     repository.commit();
 
-    println!("One chart update among {releases} releases:");
+    println!("One chart update among {releases} releases in {namespaces} namespaces:");
     let ours = repository.diff(&["HEAD", "--download"], "web: 1.0.0 -> 1.0.1", RUNS);
     report("diff", ours);
     let both_sides = "for chart in ../site/chart-17-*; do helm template app-17 $chart; done";
@@ -75,16 +77,17 @@ fn publish(repository: &Repository, chart: usize, version: &str) {
     ));
 }
 
-fn write_release(repository: &Repository, number: usize, version: &str) {
+fn write_release(repository: &Repository, number: usize, namespaces: usize, version: &str) {
     let chart = number % CHARTS;
+    let team = number % namespaces;
     repository.write(
         &format!("cluster/app-{number}.yaml"),
         &format!(
             "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease
-metadata: {{name: app-{number}, namespace: shop}}
+metadata: {{name: app-{number}, namespace: team-{team}}}
 spec:
   interval: 1h
-  chart: {{spec: {{chart: chart-{chart}, version: {version}, sourceRef: {{kind: HelmRepository, name: charts}}}}}}\n"
+  chart: {{spec: {{chart: chart-{chart}, version: {version}, sourceRef: {{kind: HelmRepository, name: charts, namespace: shop}}}}}}\n"
         ),
     );
 }
