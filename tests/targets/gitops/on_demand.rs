@@ -203,21 +203,27 @@ impl Cluster {
     }
 }
 
+/// The review of the work tree, which must equal that of a full build.
+fn review_both_ways(team: &Team) -> String {
+    // With this setting, everything is rendered.
+    team.ok("test -d ../full || { git worktree add -q --detach ../full main
+        printf '[requests]\\nexempt-class-none = true\\n' >> ../full/countersign.toml; }");
+    let on_demand = team.json("export PATH=$PWD/../bin:$PATH; cs diff");
+    let full = team.json("export COUNTERSIGN_STATE=$PWD/../state; cs diff --trusted ../full");
+    assert_eq!(on_demand, full, "{}", team.ok("git diff"));
+    on_demand.to_string()
+}
+
 #[test]
 fn the_review_of_an_edit_equals_that_of_a_full_build() {
     let team = Cluster::generate(&mut Random(seed()), None).into_team();
     team.ok(LOG_HELM);
-    // With this setting, everything is rendered.
-    team.ok("git worktree add -q --detach ../full main
-        printf '[requests]\\nexempt-class-none = true\\n' >> ../full/countersign.toml");
     for (number, edit) in EDITS.iter().enumerate() {
         for (path, text) in Cluster::generate(&mut Random(seed()), Some(edit)).files {
             team.write(&path, &text);
         }
-        let on_demand = team.json("export PATH=$PWD/../bin:$PATH; cs diff");
-        let full = team.json("export COUNTERSIGN_STATE=$PWD/../state; cs diff --trusted ../full");
-        assert_eq!(on_demand, full, "{edit:?}");
-        assert!(on_demand.to_string().contains(edit.shows), "{edit:?}: {on_demand}");
+        let review = review_both_ways(&team);
+        assert!(review.contains(edit.shows), "{edit:?}: {review}");
         if number < ROUTINE_EDITS {
             assert!(!team.read("../runs").contains("bystander"), "{edit:?}");
         }
@@ -245,4 +251,38 @@ fn the_diff_of_a_file_hides_the_secret_of_a_release_that_does_not_change() {
     team.says("echo '# Reviewed.' >> cluster/all.yaml; check", 11, "");
     let records = team.ok("cat plans/*/*.json");
     assert!(records.contains("word:") && !records.contains("calm-heron"), "{records}");
+}
+
+#[test]
+fn values_that_an_unchanged_release_shares_get_the_warnings_of_a_full_build() {
+    let mut cluster = Cluster::default();
+    cluster.add_chart("web", WEB, json!({"values": {"flavour": "mild"}}));
+    let release = stream(&std::mem::take(&mut cluster.applications));
+    cluster.add_overlay("releases", &release, json!({}));
+    let template = SPARE.replace("shop", "yard").replace("calm", "{{ .Values.flavour }} ");
+    cluster.add_chart("spare", &template, json!({"values": {"flavour": "sharp"}}));
+    let team = cluster.into_team();
+    team.ok("sed -i s/mild/sharp/ apps/releases/all.yaml");
+    assert!(!review_both_ways(&team).contains("changes nothing"));
+    team.ok("sed -i s/sharp/sweet/ apps/releases/all.yaml");
+    assert!(review_both_ways(&team).contains("changes nothing"));
+}
+
+#[test]
+fn a_dependent_is_found_although_its_chart_cuts_or_hashes_a_name() {
+    let service = r#"apiVersion: v1
+kind: Service
+metadata: {name: front-ca97, namespace: shop}
+spec: {selector: {app: {{ trunc 10 "storefronts" }} }, ports: [{port: 80}]}"#;
+    let ingress = r#"apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: door, namespace: shop}
+spec: {defaultBackend: {service: {name: front-{{ sha256sum "a" | trunc 4 }}, port: {number: 80} } } }"#;
+    let mut cluster = Cluster::default();
+    cluster.add_overlay("web", WEB, json!({}));
+    cluster.add_chart("front", service, json!({}));
+    cluster.add_chart("door", ingress, json!({}));
+    let team = cluster.into_team();
+    team.ok("sed -i s/web:1.0/web:1.1/ apps/web/all.yaml");
+    assert!(review_both_ways(&team).contains("Ingress/shop/door"));
 }

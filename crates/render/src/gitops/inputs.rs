@@ -48,6 +48,8 @@ pub(super) struct Inputs {
     pub(super) is_partial: bool,
     /// The digests of the builds that an outline had no need for. Their objects are missing.
     pub(super) skipped: Vec<String>,
+    /// The ids of the values files of those builds, except empty ones.
+    pub(super) skipped_values: BTreeSet<String>,
     /// The words in the sources of those builds.
     pub(super) vocabularies: Vec<Arc<Vocabulary>>,
     /// The objects of other applications that decide what it builds.
@@ -91,6 +93,7 @@ impl Inputs {
             refused_values,
             is_partial,
             skipped,
+            skipped_values,
             vocabularies,
             needs,
             missing_values,
@@ -121,6 +124,7 @@ impl Inputs {
         self.refused_values.extend(refused_values);
         self.is_partial |= is_partial;
         self.skipped.extend(skipped);
+        self.skipped_values.extend(skipped_values);
         self.vocabularies.extend(vocabularies);
         self.needs.extend(needs);
         self.missing_values.extend(missing_values);

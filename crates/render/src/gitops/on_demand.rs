@@ -48,6 +48,7 @@ impl Engine {
                     demand.insert(new.application.id());
                 }
             }
+            demand_sharers_of_values(&pairs, &mut demand);
             for side in [&old, &new] {
                 side.demand_readers(paths, &mut demand);
                 side.demand_providers(&mut demand);
@@ -148,6 +149,20 @@ fn pair_up<'d>(old: &'d Deployment, new: &'d Deployment) -> Option<Vec<(&'d Node
         pairs.push((node, successor));
     }
     (pairs.len() == new.nodes.len() && old.cluster_names == new.cluster_names).then_some(pairs)
+}
+
+/// A key that an edited release ignores gets no warning if another chart reads it from the same file.
+fn demand_sharers_of_values(pairs: &[(&Node, &Node)], demand: &mut Demand) {
+    let mut files = BTreeSet::new();
+    for (old, new) in pairs {
+        for (name, release) in &new.inputs.releases {
+            if !old.inputs.releases.get(name).is_some_and(|earlier| earlier.is_same(release)) {
+                files.extend(release.values_files().map(|file| file.id().to_owned()));
+            }
+        }
+    }
+    let sharers = pairs.iter().filter(|(_, new)| !new.inputs.skipped_values.is_disjoint(&files));
+    demand.extend(sharers.map(|(_, new)| new.application.id()));
 }
 
 impl Node {

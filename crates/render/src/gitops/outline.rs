@@ -273,6 +273,11 @@ impl Context<'_> {
             }
             let digest = digest(&(chart.digest(), release));
             if outline.skips(application, digest, files, &settings, inputs) {
+                for file in &release.values {
+                    if engine.bytes(file)? != b"{}" {
+                        inputs.skipped_values.insert(file.id().to_owned());
+                    }
+                }
                 return engine.nothing();
             }
         }

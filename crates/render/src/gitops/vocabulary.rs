@@ -82,12 +82,6 @@ impl Vocabulary {
             groups.is_empty() || groups.iter().any(|group| group.ends_with(['{', '$']));
         self.groups.extend(groups);
     }
-
-    fn has(&self, word: &str) -> bool {
-        // A loop of a template counts by itself.
-        self.words.contains(word)
-            || (word.starts_with(|c: char| c.is_ascii_digit()) && self.words.contains("range"))
-    }
 }
 
 fn is_match(pattern: Option<&Regex>, text: &[u8]) -> bool {
@@ -124,7 +118,20 @@ fn may_print(sources: &[Arc<Vocabulary>], text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     // A placeholder comes from this program, and not from the sources.
     let names = text.split(' ').filter(|name| !name.contains(UNKNOWN));
-    names.flat_map(words_in).all(|word| sources.iter().any(|source| source.has(word)))
+    names.flat_map(words_in).all(|word| may_print_word(sources, word))
+}
+
+/// A template also makes words of its own: it counts in a loop, hashes a text, or cuts a name short.
+fn may_print_word(sources: &[Arc<Vocabulary>], word: &str) -> bool {
+    let has = |word: &str| sources.iter().any(|source| source.words.contains(word));
+    let begins_another = |source: &Arc<Vocabulary>| {
+        source.words.range(word.to_owned()..).next().is_some_and(|next| next.starts_with(word))
+    };
+    has(word)
+        || (word.bytes().all(|byte| byte.is_ascii_digit()) && (has("range") || has("adler")))
+        || (word.bytes().all(|byte| byte.is_ascii_hexdigit()) && has("sha") && has("sum"))
+        || (["trunc", "substr", "trimsuffix"].into_iter().any(has)
+            && sources.iter().any(begins_another))
 }
 
 impl Engine {

@@ -79,7 +79,7 @@ impl ChartRelease {
     }
 
     /// The files in which the user sets values, in the order in which they are merged.
-    fn values_files(&self) -> impl Iterator<Item = &Blob> {
+    pub(super) fn values_files(&self) -> impl Iterator<Item = &Blob> {
         let defaults = self.chart.files.get("values.yaml").filter(|_| self.chart.is_local);
         defaults.into_iter().chain(&self.release.values)
     }
