@@ -2,6 +2,7 @@
 
 mod access;
 mod alarms;
+mod cloud_alarms;
 mod content;
 mod differences;
 mod evidence;

@@ -213,3 +213,42 @@ pub(crate) fn shown(plan: &Plan, logical: &str) -> String {
     let flags = flags.as_array().unwrap().iter().map(|flag| flag.as_str().unwrap());
     [class.as_str()].into_iter().chain(flags).collect::<Vec<_>>().join(" ")
 }
+
+/// For some modules of `fixtures/risk`, the same change in a stack: type, property, old and new value.
+pub(crate) fn in_stacks() -> Value {
+    let expiry = |prefix: &str, days: u32| json!({"Rules": [{"Status": "Enabled", "Prefix": prefix, "ExpirationInDays": days}]});
+    let ingress = |range: &str, text: &str| json!([{"IpProtocol": "tcp", "FromPort": 1, "ToPort": 1, "CidrIp": range, "Description": text}]);
+    let allow = |action: &str| json!({"Statement": [{"Effect": "Allow", "Action": action, "Resource": "*"}]});
+    let trust = |who: Value| json!({"Statement": [{"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": who}]});
+    let recovery = |on: bool| json!({"PointInTimeRecoveryEnabled": on});
+    let (bucket, database, group) = ("S3::Bucket", "RDS::DBInstance", "EC2::SecurityGroup");
+    json!({
+        "tf-bucket-expiry-longer": [bucket, "LifecycleConfiguration", expiry("", 3), expiry("", 9)],
+        "tf-bucket-expiry-widened":
+            [bucket, "LifecycleConfiguration", expiry("tmp/", 3), expiry("", 3)],
+        "tf-bucket-versioning-off":
+            [bucket, "VersioningConfiguration", {"Status": "Enabled"}, {"Status": "Suspended"}],
+        "tf-capacity-maximum-up": ["AutoScaling::AutoScalingGroup", "MaxSize", "2", "6"],
+        "tf-capacity-zero": ["AutoScaling::AutoScalingGroup", "MaxSize", "2", "0"],
+        "tf-database-backups-longer": [database, "BackupRetentionPeriod", 7, 14],
+        "tf-database-backups-off": [database, "BackupRetentionPeriod", 7, 0],
+        "tf-database-major-upgrade": [database, "EngineVersion", "15.7", "16.3"],
+        "tf-database-protection-off": [database, "DeletionProtection", true, false],
+        "tf-dns-delegation-changed": ["Route53::RecordSet", "ResourceRecords", ["a"], ["b"]],
+        "tf-dns-ttl": ["Route53::RecordSet", "TTL", "300", "60"],
+        "tf-group-opened":
+            [group, "SecurityGroupIngress", ingress("10.0.0.0/16", ""), ingress("0.0.0.0/0", "")],
+        "tf-group-rule-description":
+            [group, "SecurityGroupIngress", ingress("0.0.0.0/0", "a"), ingress("0.0.0.0/0", "b")],
+        "tf-instance-user-data": ["EC2::Instance", "UserData", "echo one", "echo two"],
+        "tf-key-disabled": ["KMS::Key", "Enabled", true, false],
+        "tf-key-rotation-on": ["KMS::Key", "EnableKeyRotation", false, true],
+        "tf-log-retention-longer": ["Logs::LogGroup", "RetentionInDays", 365, 731],
+        "tf-policy-wildcard": ["IAM::Policy", "PolicyDocument", allow("s3:GetObject"), allow("*")],
+        "tf-role-trusts-anyone": ["IAM::Role", "AssumeRolePolicyDocument",
+            trust(json!({"Service": "ec2.amazonaws.com"})), trust(json!({"AWS": "*"}))],
+        "tf-service-count-zero": ["ECS::Service", "DesiredCount", 3, 0],
+        "tf-table-recovery-off":
+            ["DynamoDB::Table", "PointInTimeRecoverySpecification", recovery(true), recovery(false)],
+    })
+}
