@@ -65,6 +65,25 @@ fn helm_tells_which_values_a_chart_ignores() {
 }
 
 #[test]
+fn ignored_values_share_a_warning_and_none_is_left_out_silently() {
+    // The template has `service.type`, but not among the values.
+    let template = "{{ $port := .Values.service.port }}{{ $type := (dict).service.type }}\n";
+    let defaults = "service: {port: 80}\n";
+    let template = format!("{{{{ if false }}}}{template}{{{{ .Values.proxy.port }}}}{{{{ end }}}}");
+    let team =
+        with_release(&[("chart/templates/b.yaml", &template), ("chart/values.yaml", defaults)]);
+    let add = |lines: &str| format!("printf {lines} >> clusters/prod/vault.yaml");
+    let blocks = add("'    service: {type: a}\\n    proxy: {a: 1, b: 1}\\n'");
+    assert_one_warning(&team, &blocks, "unused_value", "values proxy, service.type changes");
+
+    // Without random values, each question takes fewer runs of Helm.
+    let many =
+        add("'    key%s: 1\\n' $(seq 11 36)") + "; sed -i /rand/d chart/templates/vault.yaml";
+    let found = warnings(&team, &many, "unused_value").concat();
+    assert!(found.contains("key34 changes") && found.contains("2, such as key35"), "{found}");
+}
+
+#[test]
 fn a_release_that_helm_refused_before_is_reported_when_it_is_edited() {
     let schema = r#"{"additionalProperties": false, "properties": {"days": {}}}"#;
     let other = config_map("a");

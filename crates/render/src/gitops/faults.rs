@@ -111,18 +111,12 @@ impl Engine {
             }
             // A release that does not render is reported as that.
             let ignored = self.ignored_values(old, new, shared).unwrap_or_default();
-            for key in ignored.no_longer_read {
-                let message = format!(
-                    "the new chart no longer reads the value {key}; look for its new name in the chart's values"
-                );
-                found.insert((PlanWarningCause::UnusedValue, message));
-            }
-            for key in ignored.without_effect {
-                let message = format!(
-                    "the value {key} changes nothing that the chart renders; check its spelling and indentation"
-                );
-                found.insert((PlanWarningCause::UnusedValue, message));
-            }
+            found.extend(
+                ignored
+                    .messages()
+                    .into_iter()
+                    .map(|message| (PlanWarningCause::UnusedValue, message)),
+            );
         }
         let warnings = found.into_iter();
         warnings

@@ -18,7 +18,7 @@ use crate::gitops::tree::Blob;
 use crate::gitops::value::{Fields, digest, merge, parse};
 
 /// How many keys of one release Helm is asked about.
-const MAX_QUESTIONS: usize = 8;
+const MAX_QUESTIONS: usize = 24;
 
 /// Matches a top-level key with a YAML anchor in it. Other keys may use its values.
 static ANCHOR: LazyLock<Option<Regex>> =
@@ -28,9 +28,44 @@ static ANCHOR: LazyLock<Option<Regex>> =
 #[derive(Debug, Default)]
 pub(in crate::gitops) struct IgnoredValues {
     /// The old chart used them.
-    pub(in crate::gitops) no_longer_read: BTreeSet<String>,
+    no_longer_read: BTreeSet<String>,
     /// The change adds or edits them.
-    pub(in crate::gitops) without_effect: BTreeSet<String>,
+    without_effect: BTreeSet<String>,
+    /// They are in doubt, but there are too many to ask about.
+    untried: Vec<String>,
+}
+
+impl IgnoredValues {
+    /// One warning for each kind, however many keys it has.
+    pub(in crate::gitops) fn messages(self) -> Vec<String> {
+        let mut messages = Vec::new();
+        if let Some(values) = name_values(self.no_longer_read, "any") {
+            messages.push(format!(
+                "the new chart no longer reads {values}; look for its new name in the chart's values"
+            ));
+        }
+        if let Some(values) = name_values(self.without_effect, "each") {
+            messages.push(format!(
+                "{values} changes nothing that the chart renders; check its spelling and indentation"
+            ));
+        }
+        if let Some(first) = self.untried.first() {
+            let count = self.untried.len();
+            messages.push(format!(
+                "the chart may ignore too many values to try them all; check the remaining {count}, such as {first}"
+            ));
+        }
+        messages
+    }
+}
+
+/// `the value a`, or `each of the values a, b`.
+fn name_values(keys: BTreeSet<String>, quantifier: &str) -> Option<String> {
+    match Vec::from_iter(keys).as_slice() {
+        [] => None,
+        [key] => Some(format!("the value {key}")),
+        keys => Some(format!("{quantifier} of the values {}", keys.join(", "))),
+    }
 }
 
 /// The ids of the values files that several charts get. Each chart reads only a part of such a file.
@@ -107,6 +142,7 @@ impl Search<'_, '_> {
         }
         let naming = self.new.names.naming(path);
         match earlier {
+            None if !value.is_object() && self.new.names.passes_over(path) => Some(Doubt::Added),
             _ if naming == Naming::Path => None,
             None => Some(Doubt::Added),
             Some((old, _)) if naming < old.names.naming(path) => Some(Doubt::Dropped),
@@ -135,26 +171,37 @@ impl Engine {
                 *doubt == Doubt::Dropped || value_at(&values, path).is_none()
             });
         }
+        // The usual edit shows its effect without another run of Helm.
+        if let Some(old) = &old
+            && doubts.iter().any(|(doubt, _)| *doubt == Doubt::Edited)
+            && self.rendered(old.source)? != self.rendered(new.source)?
+        {
+            doubts.retain(|(doubt, _)| *doubt != Doubt::Edited);
+        }
         doubts.sort();
 
         let mut ignored = IgnoredValues::default();
-        for (doubt, path) in doubts.iter().take(MAX_QUESTIONS) {
-            match (doubt, &old) {
-                (Doubt::Dropped, Some(old)) => {
-                    if self.ignores(new.source, path)? && self.differs_without(old.source, path)? {
-                        ignored.no_longer_read.insert(path.join("."));
-                    }
-                }
-                // The usual edit shows its effect without another run of Helm.
-                (Doubt::Edited, Some(old))
-                    if self.rendered(old.source)? != self.rendered(new.source)? => {}
-                _ => {
-                    if self.ignores(new.source, path)? {
-                        ignored.without_effect.insert(path.join("."));
-                    }
-                }
+        // One answer does for a whole block, such as one that is indented wrongly.
+        for block in new_blocks(&doubts, old.as_ref()).iter().take(MAX_QUESTIONS) {
+            if self.ignores(new.source, block)? {
+                ignored.without_effect.insert(block.join("."));
+                doubts.retain(|(_, path)| !path.starts_with(block));
             }
         }
+        for (doubt, path) in doubts.iter().take(MAX_QUESTIONS) {
+            if !self.ignores(new.source, path)? {
+                continue;
+            }
+            if *doubt != Doubt::Dropped {
+                ignored.without_effect.insert(path.join("."));
+            } else if let Some(old) = &old
+                && self.differs_without(old.source, path)?
+            {
+                ignored.no_longer_read.insert(path.join("."));
+            }
+        }
+        ignored.untried =
+            doubts.iter().skip(MAX_QUESTIONS).map(|(_, path)| path.join(".")).collect();
         Ok(ignored)
     }
 
@@ -219,6 +266,20 @@ impl Engine {
             Ok(digest(&objects.to_string().replace(&placeholder(&output.key), "")))
         })
     }
+}
+
+/// The outermost new maps that have several keys in doubt.
+fn new_blocks(doubts: &[(Doubt, Vec<String>)], old: Option<&Side<'_>>) -> Vec<Vec<String>> {
+    let mut counts: BTreeMap<&[String], usize> = BTreeMap::new();
+    for (_, path) in doubts {
+        let mut parents = (1..path.len()).filter_map(|length| path.get(..length));
+        let block =
+            parents.find(|parent| old.is_none_or(|old| value_at(&old.values, parent).is_none()));
+        if let Some(block) = block {
+            *counts.entry(block).or_default() += 1;
+        }
+    }
+    counts.into_iter().filter(|(_, count)| *count > 1).map(|(block, _)| block.to_vec()).collect()
 }
 
 pub(super) fn value_at<'v>(values: &'v Value, path: &[String]) -> Option<&'v Value> {

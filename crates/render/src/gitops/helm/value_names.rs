@@ -33,6 +33,8 @@ pub(super) struct ValueNames {
     fields: BTreeSet<String>,
     /// Every two fields that follow each other, such as `Values` and `image`.
     steps: BTreeSet<(String, String)>,
+    /// The paths below `.Values` that the chart's own templates select.
+    selected: BTreeSet<Vec<String>>,
     /// The fields of each template that may render more in a cluster than it does here.
     conditional: Vec<BTreeSet<String>>,
 }
@@ -71,11 +73,21 @@ impl ValueNames {
         }
     }
 
+    /// Whether the chart's own templates select a key beside this one, but never this one or a map
+    /// that has it. Defaults often keep such a key after its last use.
+    pub(super) fn passes_over(&self, path: &[String]) -> bool {
+        let [top, _, ..] = path else { return false };
+        let Some((_, parent)) = path.split_last() else { return false };
+        let is_for_subchart = top == "global" || self.dependencies.contains(top);
+        !is_for_subchart
+            && self.selected.iter().any(|other| other.starts_with(parent))
+            && !self.selected.iter().any(|other| path.starts_with(other) || other.starts_with(path))
+    }
+
     /// Adds the dotted names in a text, and returns their fields.
     fn add_text(&mut self, text: &str) -> BTreeSet<String> {
         let mut fields = BTreeSet::new();
-        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c));
-        for word in words.filter(|word| word.contains('.')) {
+        for word in dotted_names(text) {
             for (parent, field) in word.split('.').zip(word.split('.').skip(1)) {
                 self.steps.insert((parent.to_owned(), field.to_owned()));
                 fields.insert(field.to_owned());
@@ -104,7 +116,14 @@ impl Engine {
                     names.add_text(dependency.text("condition"));
                 }
             } else if own_path.starts_with("templates/") {
-                let fields = names.add_text(&String::from_utf8_lossy(bytes));
+                let text = String::from_utf8_lossy(bytes);
+                if depth == 0 {
+                    let paths = dotted_names(&text).filter_map(|name| name.split_once(".Values."));
+                    names.selected.extend(
+                        paths.map(|(_, path)| path.split('.').map(str::to_owned).collect()),
+                    );
+                }
+                let fields = names.add_text(&text);
                 if asks_cluster(bytes) {
                     names.conditional.push(fields);
                 }
@@ -112,6 +131,11 @@ impl Engine {
         }
         Ok(names)
     }
+}
+
+fn dotted_names(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c));
+    words.filter(|word| word.contains('.'))
 }
 
 /// How deep the subchart of a file is nested, and the path of the file in it.
