@@ -3,7 +3,9 @@
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Certainty, Class};
-use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
+use countersign_risk::objects::assessment::{
+    Assessment, ChangeView, Reason, UNKNOWN_CONTENTS_RULE,
+};
 use countersign_risk::rules::references::type_name;
 use countersign_risk::rules::{Match, Subject};
 
@@ -49,8 +51,24 @@ fn is_built(kind: &str, path: &Pointer) -> bool {
 fn is_guess(rule: &Match<'_>, kind: &str) -> bool {
     // The project's own rules always count. So does a flag, which is about the setting itself, such
     // as a version that is no longer pinned.
-    let is_of_controller = matches!(rule.rule.split_once('.'), Some(("flux" | "argo", _)));
-    is_of_controller && rule.flags.is_empty() && is_built(kind, &rule.path)
+    is_of_controller(&rule.rule) && rule.flags.is_empty() && is_built(kind, &rule.path)
+}
+
+fn is_of_controller(rule: &str) -> bool {
+    matches!(rule.split_once('.'), Some(("flux" | "argo", _)))
+}
+
+/// For a deleted application whose objects are not all in the plan. Nothing shows that it has volumes.
+/// Nothing rules them out either, so its class stays.
+pub(super) fn admit_unknown_contents(change: &ChangeView<'_>, assessment: &mut Assessment) {
+    for reason in &mut assessment.reasons {
+        let is_built_in = is_of_controller(&reason.rule) && !change.rules.is_own(&reason.rule);
+        if is_built_in && reason.class == Class::DataLoss {
+            reason.rule = UNKNOWN_CONTENTS_RULE.into();
+            reason.says =
+                "all that it deployed is deleted; whether that includes volumes is unknown".into();
+        }
+    }
 }
 
 pub(super) fn drop_guesses(change: &ChangeView<'_>, listed: Listed, assessment: &mut Assessment) {

@@ -45,6 +45,7 @@ pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &
         match Listed::of(change.before) {
             Some(_) if change.after.is_null() => *assessment = removed_application(),
             Some(listed) => guesses::drop_guesses(change, listed, assessment),
+            None if change.after.is_null() => guesses::admit_unknown_contents(change, assessment),
             None => {}
         }
         guesses::lower_unexamined_inputs(change, assessment);

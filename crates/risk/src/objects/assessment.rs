@@ -78,9 +78,15 @@ pub(crate) const PRESUMED_RULE: &str = "custom.presumed";
 /// The rule for the deletion of a kind that no rule knows.
 pub(crate) const UNKNOWN_DELETION_RULE: &str = "unknown.delete";
 
-/// The same for all targets: Kubernetes, root modules and stacks.
-const UNKNOWN_DELETION_RULES: [&str; 3] =
-    [UNKNOWN_DELETION_RULE, "module.unknown", "stack.unknown"];
+/// The rule for the deletion of an application whose objects are not all in the plan.
+pub const UNKNOWN_CONTENTS_RULE: &str = "unknown.contents";
+
+/// The rules for a deletion of which nobody knows what it takes along, for all targets.
+const UNKNOWN_DELETION_RULES: [&str; 4] =
+    [UNKNOWN_DELETION_RULE, UNKNOWN_CONTENTS_RULE, "module.unknown", "stack.unknown"];
+
+/// The rule for a change in which nothing shows harm, and nothing rules it out.
+pub(crate) const UNCONFIRMED_RULE: &str = "plan.unconfirmed";
 
 /// The rule for a masked value that decides something.
 pub const HIDDEN_RULE: &str = "hidden.value";
@@ -152,8 +158,8 @@ impl Assessment {
         self.reasons.iter().any(|reason| rules.contains(&reason.rule.as_str()))
     }
 
-    /// Whether the class is `data-loss` only because no rule knows the type that is deleted. Nothing
-    /// says that it stores data, so a review must not either.
+    /// Whether the class is `data-loss` only because the deleted type or its contents are unknown.
+    /// Nothing says that it stores data, so a review must not either.
     pub fn is_unexamined_deletion(&self) -> bool {
         // These give the cause of a deletion, and only repeat its class.
         let is_cause = |rule: &str| rule.starts_with("gitops.") || rule == "module.renamed";
@@ -172,14 +178,16 @@ impl Assessment {
         self.unexamined && self.reasons.iter().all(|reason| reason.rule != PRESUMED_RULE)
     }
 
-    /// Whether the class is unknown for another reason than a field that is presumed to be harmless.
+    /// Whether the class is unconfirmed, or unknown for another reason than a field that is presumed to
+    /// be harmless.
     pub fn is_in_doubt(&self) -> bool {
         let doubts = self.reasons.iter().filter(|reason| reason.certainty == Certainty::Unknown);
         let mut doubts = doubts.filter(|reason| reason.class == self.class).peekable();
         let is_presumed = doubts.peek().is_some()
             && doubts.all(|reason| reason.rule == PRESUMED_RULE)
             && self.reasons.iter().all(|reason| reason.rule != HIDDEN_RULE);
-        self.certainty == Certainty::Unknown && !is_presumed
+        (self.certainty == Certainty::Unknown && !is_presumed)
+            || self.reasons.iter().any(|reason| reason.rule == UNCONFIRMED_RULE)
     }
 
     /// Whether the flag `host` is only for other code, and the pods are known to gain no access.

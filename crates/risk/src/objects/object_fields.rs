@@ -8,6 +8,7 @@ use countersign_manifest::document::root_module::MODULE_GROUP;
 use countersign_manifest::document::stack::STACK_GROUP;
 use countersign_manifest::image::Image;
 use countersign_manifest::object::is_builtin;
+use countersign_manifest::secret_values;
 use serde_json::{Map, Value};
 
 use crate::rules::{module_types, stack_types};
@@ -156,8 +157,16 @@ pub(crate) fn security_setting<'a>(
     own.or_else(|| at(template, "/spec/securityContext")?.get(member))
 }
 
+/// Whether a file spells out all values of a Secret, in clear text or encrypted by SOPS. A rendered
+/// value does not count, because a chart may have generated it.
+pub(crate) fn has_values_in_file(secret: &Value) -> bool {
+    let entries = members(secret, "/data").chain(members(secret, "/stringData"));
+    let mut values = entries.map(|(_, value)| value).peekable();
+    let is_encrypted = !text(secret, "/sops/mac").is_empty();
+    values.peek().is_some() && (is_encrypted || values.all(secret_values::is_placeholder))
+}
+
 /// Whether any string in a value, at any depth, passes a test.
-// Recursion is bounded by the depth limit that applies when the document is parsed.
 pub(crate) fn has_text(value: &Value, test: &dyn Fn(&str) -> bool) -> bool {
     all_strings(value).any(test)
 }

@@ -60,7 +60,7 @@ impl RuleSet {
     }
 
     /// Whether a rule, named `product.id`, is from a file of the project.
-    pub(crate) fn is_own(&self, rule: &str) -> bool {
+    pub fn is_own(&self, rule: &str) -> bool {
         let id_in = |file: &RuleFile| rule.strip_prefix(file.product.as_str());
         self.own.iter().filter_map(id_in).any(|id| id.starts_with('.'))
     }

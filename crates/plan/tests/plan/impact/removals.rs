@@ -122,3 +122,98 @@ fn a_release_may_drop_a_role_of_its_own() {
     table.says(&dropped, "R~", "Deployment web is updated with it");
     table.end();
 }
+
+#[test]
+fn a_secret_whose_values_are_in_git_is_not_lost() {
+    const SECRET: &str = "/Secret/shop/x";
+    let mut table = Table::default();
+    let reader = deployment("x", json!({"volumes": [{"secret": {"secretName": "x"}}]}));
+    for (content, with_reader, alone) in [
+        (json!({"data": {"a": "ENC[a]"}, "sops": {"mac": "ENC[b]"}}), "M~", "O~"),
+        (json!({"stringData": {"a": "(secret 1)"}}), "M~", "O~"),
+        // A chart or a controller may have generated these.
+        (json!({"data": {"a": ""}}), "D~", "D~"),
+        (json!({"data": {"a": "(secret 1)", "b": ""}}), "D~", "D~"),
+        (json!({}), "D~", "D~"),
+    ] {
+        let case = content.to_string();
+        let deleted =
+            directory([reader.clone(), object("v1", "Secret", "shop", content)]).delete(SECRET);
+        table.row(&case, &deleted, alone, "irreversible");
+        table.row(&case, &deleted.delete(WORKLOAD), with_reader, "irreversible");
+    }
+    table.end();
+}
+
+#[test]
+fn a_secret_that_nothing_names_is_no_outage_but_needs_people() {
+    const WRITER: &str = "external-secrets.io/ExternalSecret/shop/x";
+    let writer = |namespace| {
+        object("external-secrets.io/v1", "ExternalSecret", namespace, json!({"spec": {}}))
+    };
+    let shop = directory([writer("shop"), deployment("web", json!({}))]);
+    let mut table = Table::default();
+    let unread = shop.clone().delete(WRITER);
+    table.says(&unread, "R~", "no object of this directory names the Secret");
+    assert!(unread.run().of(WRITER).is_in_doubt());
+
+    let naming = |name: &str| {
+        object(
+            "v1",
+            "ConfigMap",
+            "blog",
+            json!({"metadata": {"name": "a"}, "data": {"secret": name}}),
+        )
+    };
+    table.row("named elsewhere", &unread.clone().with(naming("x")), "O~", ".");
+    let with_namesake = unread.with(writer("blog"));
+    table.row("a namesake is meant", &with_namesake.clone().with(naming("x")), "R~", ".");
+    table.row("this one is meant", &with_namesake.with(naming("shop/x")), "O~", ".");
+    let labels = json!({"argocd.argoproj.io/secret-type": "repository"});
+    let labelled = shop.live(WRITER, "/spec/target/template/metadata/labels", labels);
+    table.row("found by its label", &labelled.delete(WRITER), "O~", ".");
+    table.row("no witness", &directory([writer("shop")]).delete(WRITER), "O~", ".");
+    table.end();
+}
+
+#[test]
+fn settings_store_nothing() {
+    let mut table = Table::default();
+    for (group, kind) in
+        [("gateway.networking.k8s.io", "BackendTLSPolicy"), ("helm.cattle.io", "HelmChartConfig")]
+    {
+        let settings = directory([custom(&format!("{group}/v1"), kind, json!({}))]);
+        table.row(kind, &settings.delete(&format!("{group}/{kind}/shop/x")), "O~", ".");
+    }
+    table.end();
+}
+
+#[test]
+fn a_role_may_narrow_within_its_chart_or_move_to_a_newer_api() {
+    const ROLE: &str = "rbac.authorization.k8s.io/Role/shop/x";
+    const LABELS: &str = "/metadata/labels";
+    let reads = |group: &str, resource: &str| json!([{"apiGroups": [group], "resources": [resource], "verbs": ["get"]}]);
+    let rbac = |kind, rest| object("rbac.authorization.k8s.io/v1", kind, "shop", rest);
+    let binding = json!({"roleRef": {"kind": "Role", "name": "x"},
+        "subjects": [{"kind": "ServiceAccount", "name": "x"}]});
+    let bound = directory([
+        rbac("Role", json!({"rules": reads("", "endpoints")})),
+        rbac("RoleBinding", binding),
+        object("v1", "ServiceAccount", "shop", json!({})),
+    ]);
+    let chart = json!({"helm.sh/chart": "web-1.0.0"});
+    let for_others = bound.clone().live(ROLE, LABELS, chart.clone());
+    let for_itself = for_others.clone().live("/ServiceAccount/shop/x", LABELS, chart);
+    let mut table = Table::default();
+    for (trial, rules, class) in [
+        (for_itself, json!([]), "R~"),
+        (for_others, json!([]), "O~"),
+        (bound.clone(), reads("discovery.k8s.io", "endpointslices"), "R~"),
+        (bound, reads("", "pods"), "O~"),
+    ] {
+        let narrowed = trial.update(ROLE, "/rules", rules);
+        table.says(&narrowed, class, "can no longer get endpoints");
+        assert!(narrowed.run().of(ROLE).takes_permissions());
+    }
+    table.end();
+}

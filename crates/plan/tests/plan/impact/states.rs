@@ -114,3 +114,48 @@ fn a_check_of_custom_resources_alone_is_no_outage() {
         );
     }
 }
+
+#[test]
+fn an_input_that_another_replaces_is_no_alarm_but_needs_people() {
+    let entries = |key: &str| json!([{"extract": {"key": key}}]);
+    let secret =
+        custom("external-secrets.io/v1", "ExternalSecret", json!({"dataFrom": entries("a")}));
+    let source = json!({"path": "a", "helm": {"valueFiles": ["a.yaml"]}});
+    let spec = json!({"sources": [source], "syncPolicy": {"automated": {"prune": true}}});
+    let application = custom("argoproj.io/v1alpha1", "Application", spec);
+    let mut filtered = source.clone();
+    filtered["directory"] = json!({"include": "b.yaml"});
+    let routing = |hosts: &[&str], gateways: &[&str]| json!({"hosts": hosts, "gateways": gateways});
+    let service =
+        custom("networking.istio.io/v1", "VirtualService", routing(&["a", "mesh"], &["edge"]));
+    let pool = custom("cilium.io/v2", "CiliumLoadBalancerIPPool", json!({"disabled": false}));
+    let selector = |operator: &str| json!({"matchExpressions": [{"key": "a", "operator": operator, "values": ["b"]}]});
+    for (old, pointer, replaced, lost) in [
+        (&pool, "/spec/serviceSelector", selector("NotIn"), selector("In")),
+        (&secret, "/spec/dataFrom", entries("b"), json!([])),
+        (&application, "/spec/sources/0/helm/valueFiles", json!(["b.yaml"]), json!([])),
+        (&application, "/spec/sources", json!([source, filtered]), json!([filtered])),
+        (&service, "/spec", routing(&["a"], &["edge", "mesh"]), routing(&["b"], &["edge", "mesh"])),
+    ] {
+        let name = ResourceRef::from_object(old).unwrap().id().to_string();
+        let outcome = folder([old.clone()]).update(&name, pointer, replaced).run();
+        let judged = outcome.of(&name);
+        assert!(judged.class == Class::Disruptive && judged.flags.is_empty(), "{judged:?}");
+        assert!(judged.is_in_doubt(), "{judged:?}");
+        assert!(is_outage(old, pointer, lost), "{pointer}");
+    }
+}
+
+#[test]
+fn a_missing_backend_counts_only_when_requests_move_to_it() {
+    const INGRESS: &str = "networking.k8s.io/Ingress/shop/x";
+    let path = |path: &str, service: &str| json!({"path": path, "pathType": "Prefix", "backend": {"service": {"name": service, "port": {"number": 80}}}});
+    let rules = json!([{"http": {"paths": [path("/a", "web"), path("/b", "missing")]}}]);
+    let ingress =
+        object("networking.k8s.io/v1", "Ingress", "shop", json!({"spec": {"rules": rules}}));
+    let class = |pointer, value| {
+        Trial::shop().with(ingress.clone()).update(INGRESS, pointer, value).run().of(INGRESS).class
+    };
+    assert_eq!(class("/spec/tls", json!([{"hosts": ["a"]}])), Class::Disruptive);
+    assert_eq!(class("/spec/rules/0/http/paths/0", path("/a", "missing")), Class::Outage);
+}

@@ -74,7 +74,9 @@ fn rule_name(context: &RuleContext<'_>, id: &str) -> String {
 
 /// What the rule says, with the values if it warns and they are single words.
 fn sentence(rule: &'static FieldRule, field: &ChangedField<'_>) -> Cow<'static, str> {
-    let warns = rule.class >= Some(Class::Disruptive) && !rule.catch_all;
+    // The sentence about a switch already says which way it goes.
+    let is_switch = !rule.to.is_empty() && field.after.is_some_and(serde_json::Value::is_boolean);
+    let warns = rule.class >= Some(Class::Disruptive) && !rule.catch_all && !is_switch;
     match cause::change([field.before, field.after]).filter(|_| warns) {
         Some(values) => format!("{} ({values})", rule.says.as_str()).into(),
         None => rule.says.as_str().into(),

@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::change_kind::ChangeKind;
 use super::field_diff::ChangedField;
 use super::net_effect::NetEffect;
-use crate::objects::assessment::{Assessment, ChangeView, Reason};
+use crate::objects::assessment::{Assessment, ChangeView, Reason, UNCONFIRMED_RULE};
 use crate::objects::facts::edge_types;
 use crate::rules::Evaluation;
 use crate::rules::pattern::specificity;
@@ -311,6 +311,16 @@ impl Findings {
                 self.reasons.insert(reason, path);
             }
         }
+    }
+
+    /// Whether a rule has found something.
+    pub(crate) fn has(&self, rule: &str) -> bool {
+        self.reasons.keys().any(|(own, ..)| own == rule)
+    }
+
+    /// Records that an alarm was dropped without proof that the change is harmless, so people must sign.
+    pub(crate) fn leave_to_people(&mut self) {
+        self.add(Class::None, Certainty::Possible, UNCONFIRMED_RULE, "");
     }
 
     /// Takes back the findings of some rules, and the flags that they set.

@@ -7,7 +7,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Flag;
 use serde_json::Value;
 
-use super::rbac_diff::{AddedPermissions, Reach, added_permissions};
+use super::rbac_diff::{AddedPermissions, Reach, added_permissions, moves_to_newer_apis};
 use crate::objects::assessment::{ROLE_NARROWED_RULE, SUBJECT_REMOVED_RULE};
 use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
@@ -15,7 +15,7 @@ use crate::objects::class::net_effect::grants;
 use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::properties::{binding_subjects, bound_role};
-use crate::objects::facts::{Side, edge_types};
+use crate::objects::facts::{Evidence, Side, edge_types};
 use crate::objects::object_fields::{labels, list, members, text};
 use crate::rules::quote;
 
@@ -43,8 +43,11 @@ fn flag_new_permissions(
     rule: &str,
     out: &mut Findings,
 ) {
-    if let Some(permission) = widened.takeover(Reach::of_role(context.kind())) {
-        out.flag(Flag::Escalation, rule, format!("may {permission}, which is enough to take over"));
+    let reach = Reach::of_role(context.kind());
+    if let Some(permission) = widened.takeover(reach) {
+        let place = if reach == Reach::Namespace { " in its namespace" } else { "" };
+        let says = format!("may {permission}, which is enough to take over{place}");
+        out.flag(Flag::Escalation, rule, says);
         out.flags(&[Flag::Privilege]);
     } else if let Some(permission) = widened.first {
         out.flag(Flag::Privilege, rule, format!("allows more, such as to {permission}"));
@@ -99,20 +102,33 @@ fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-/// A role that narrows together with new images for all its holders is a part of their release.
 fn classify_narrowed_role(context: &RuleContext<'_>, lost: &str, out: &mut Findings) {
+    let says = format!("accounts bound to this role can no longer {lost}");
+    match explain_narrowing(context) {
+        Some(cause) => {
+            out.add(DISRUPTIVE, POSSIBLE, ROLE_NARROWED_RULE, format!("{says}; {cause}"))
+        }
+        None => out.add(OUTAGE, POSSIBLE, ROLE_NARROWED_RULE, says),
+    }
+}
+
+/// A sign that the holders of a role do not need what it loses.
+fn explain_narrowing(context: &RuleContext<'_>) -> Option<String> {
+    if context.incoming(edge_types::AGGREGATES).next().is_some() {
+        return None;
+    }
+    // A role that narrows together with new images for all its holders is a part of their release.
     let holders = context.incoming(edge_types::HOLDER).filter(|edge| edge.after);
     let workloads: Option<Vec<_>> =
         holders.map(|edge| context.plan().updated_workload(edge_types::part(&edge.by))).collect();
-    let is_aggregated = context.incoming(edge_types::AGGREGATES).next().is_some();
-    let says = format!("accounts bound to this role can no longer {lost}");
-    match workloads.unwrap_or_default().first() {
-        Some(workload) if !is_aggregated => {
-            let says = format!("{says}; {} is updated with it", quote::object(workload));
-            out.add(DISRUPTIVE, POSSIBLE, ROLE_NARROWED_RULE, says);
-        }
-        Some(_) | None => out.add(OUTAGE, POSSIBLE, ROLE_NARROWED_RULE, says),
+    if let Some(workload) = workloads.unwrap_or_default().first() {
+        return Some(format!("{} is updated with it", quote::object(workload)));
     }
+    if super::evidence::is_shown(context, Evidence::OwnRole) {
+        return Some(super::evidence::describe(Evidence::OwnRole, ""));
+    }
+    moves_to_newer_apis(list(context.before(), "/rules"), list(context.after(), "/rules"))
+        .then(|| "it gets the same for the API that replaces that one".to_owned())
 }
 
 /// Flags selectors that may aggregate more roles into this one. The cluster fills in their rules, so

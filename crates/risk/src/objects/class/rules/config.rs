@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
-use countersign_manifest::document::effect::{Certainty, Class, Edge, Flag};
+use countersign_manifest::document::effect::{Edge, Flag};
 use serde_json::Value;
 
 use crate::objects::class::aliases::{DATA_LOSS, DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{DATA_FIELDS, edge_types, removed_keys};
-use crate::objects::object_fields::{controller, members, text};
+use crate::objects::object_fields::{controller, has_values_in_file, members, text};
 use crate::rules::quote;
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
@@ -42,8 +42,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
                 out.add(OUTAGE, POSSIBLE, "config.needed", says);
             }
             if id.kind == "Secret" {
-                let (class, certainty, says) = classify_secret_deletion(context);
-                out.add(class, certainty, "secret.deleted", says);
+                classify_secret_deletion(context, out);
             }
         }
         ChangeKind::Update => {
@@ -101,9 +100,9 @@ fn check_variables(context: &RuleContext<'_>, out: &mut Findings) {
 }
 
 /// Classifies the deletion of a Secret by its type and owner.
-fn classify_secret_deletion(context: &RuleContext<'_>) -> (Class, Certainty, &'static str) {
+fn classify_secret_deletion(context: &RuleContext<'_>, out: &mut Findings) {
     let before = context.before();
-    match text(before, "/type") {
+    let (class, certainty, says) = match text(before, "/type") {
         "kubernetes.io/service-account-token" => (OUTAGE, POSSIBLE, "its token no longer works"),
         "helm.sh/release.v1" => {
             (DATA_LOSS, POSSIBLE, "Helm can no longer roll back to this revision")
@@ -112,6 +111,12 @@ fn classify_secret_deletion(context: &RuleContext<'_>) -> (Class, Certainty, &'s
             (DISRUPTIVE, POSSIBLE, "is generated anew under another name")
         }
         _ if controller(before).is_some() => (DISRUPTIVE, POSSIBLE, "its controller recreates it"),
+        _ if !context.has_server_preview() && has_values_in_file(before) => {
+            out.withdraw(&["secret.delete"], &[]);
+            let says = "what still reads it fails; its values stay in Git's history";
+            return out.add(OUTAGE, POSSIBLE, "secret.withdrawn", says);
+        }
         _ => (DATA_LOSS, POSSIBLE, "its values are lost, unless they are stored elsewhere"),
-    }
+    };
+    out.add(class, certainty, "secret.deleted", says);
 }

@@ -6,7 +6,7 @@ use crate::objects::assessment::SUBJECT_REMOVED_RULE;
 use crate::objects::class::aliases::{ADDITIVE, DISRUPTIVE, MUTATING, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{Evidence, edge_types};
-use crate::objects::object_fields::{id, text};
+use crate::objects::object_fields::id;
 use crate::rules::quote;
 use crate::rules::references::type_name;
 
@@ -19,19 +19,6 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if is_in_new_namespace(context) {
         lower(context, Evidence::NewNamespace, "", out);
     }
-    let rule = "flux.chart-switched";
-    if keeps_chart_name(context) && !context.case.rules.is_own(rule) {
-        out.lower(&[rule], DISRUPTIVE, "takes a chart of the same name from another place");
-    }
-}
-
-/// A HelmRelease names a chart in Git by its directory, which Helm's convention names after the chart.
-fn keeps_chart_name(context: &RuleContext<'_>) -> bool {
-    let [old, new] =
-        [context.before(), context.after()].map(|side| text(side, "/spec/chart/spec/chart"));
-    let ends_with =
-        |path: &str, name: &str| path.rsplit_once('/').is_some_and(|(_, last)| last == name);
-    ends_with(old, new) || ends_with(new, old)
 }
 
 fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut Findings) {
@@ -39,6 +26,9 @@ fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut
     let mut rules = answered_rules(evidence).to_vec();
     rules.retain(|rule| !context.case.rules.is_own(rule));
     let says = describe(evidence, witness);
+    if evidence == Evidence::Unread {
+        out.leave_to_people();
+    }
     if evidence != Evidence::GuardedGone {
         out.lower(&rules, remaining_class(context, evidence), &says);
     } else if !context.case.rules.has_own_entry(&type_name(&context.case.id)) {
@@ -110,6 +100,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "other-operators.sealed-deleted",
             "priorityclass.delete",
             "runtimeclass.delete",
+            "secret.withdrawn",
             "serviceaccount.delete",
             "storageclass.delete",
         ],
@@ -123,9 +114,14 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "poddisruptionbudget.delete",
             "policy.narrowed",
         ],
-        Evidence::OtherWriter => {
-            &["config.needed", "external-secrets.secret-deleted", "other-operators.sealed-deleted"]
-        }
+        Evidence::OtherWriter | Evidence::Unread => &[
+            "config.needed",
+            "external-secrets.secret-deleted",
+            "other-operators.sealed-deleted",
+            "secret.withdrawn",
+        ],
+        // The rule for roles asks for it, so that its sentence keeps the lost permission.
+        Evidence::OwnRole => &[],
         Evidence::AbsentAccounts => &[SUBJECT_REMOVED_RULE],
         Evidence::DefaultMoves => {
             &["kubernetes.default-class-gained", "kubernetes.default-class-lost"]
@@ -136,7 +132,9 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
 fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
     // What belongs to the whole cluster often has users in other repositories.
     let is_for_cluster = evidence == Evidence::Unnamed && context.case.id.namespace.is_empty();
-    if is_for_cluster || matches!(evidence, Evidence::AbsentAccounts | Evidence::OtherWriter) {
+    if is_for_cluster
+        || matches!(evidence, Evidence::AbsentAccounts | Evidence::OtherWriter | Evidence::Unread)
+    {
         DISRUPTIVE
     } else if context.before().is_null() {
         ADDITIVE
@@ -145,7 +143,7 @@ fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
     }
 }
 
-fn describe(evidence: Evidence, witness: &str) -> String {
+pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
     match evidence {
         Evidence::OnlyNewPods => format!("applies only to new workloads, such as {witness}"),
         Evidence::AlreadyRestricted => {
@@ -153,6 +151,10 @@ fn describe(evidence: Evidence, witness: &str) -> String {
         }
         Evidence::GuardedGone => "what it no longer protects is removed too".to_owned(),
         Evidence::OtherWriter => format!("{witness} takes its place; their keys and values were not compared"),
+        Evidence::Unread => {
+            "no object of this directory names the Secret; readers elsewhere were not examined".to_owned()
+        }
+        Evidence::OwnRole => "only accounts of its own chart hold it".to_owned(),
         Evidence::NewNamespace => "applies only to a new namespace".to_owned(),
         Evidence::SelectsNothing => "selected no workload of this directory".to_owned(),
         Evidence::WithinQuota => {

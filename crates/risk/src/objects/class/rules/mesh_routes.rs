@@ -1,14 +1,16 @@
-//! Rules for the order of the routes of a VirtualService. The first that matches gets a request.
+//! Rules for the gateways and routes of a VirtualService. The first route that matches gets a request.
 //!
 //! Source: Istio documentation, "Virtual Service".
 
+use countersign_manifest::document::effect::Flag;
 use serde_json::Value;
 
-use crate::objects::class::aliases::{OUTAGE, POSSIBLE};
+use crate::objects::class::aliases::{CERTAIN, MUTATING, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{list, members, text};
 use crate::rules::quote;
+use crate::rules::references::type_name;
 
 /// Each route is compared with all before it, so only this many are.
 const MAX_ROUTES: usize = 500;
@@ -19,6 +21,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     {
         return;
     }
+    check_mesh_gateway(context, out);
     let [old, new] = [context.before(), context.after()].map(|side| list(side, "/spec/http"));
     let known = shadowed(old);
     let was_served = |wanted: &&Value| {
@@ -33,6 +36,19 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if takes_all(old) && !takes_all(new) {
         let says = "no route takes the requests that match no other, so they get a 404";
         out.add(OUTAGE, POSSIBLE, "mesh.default-route-lost", says);
+    }
+}
+
+/// The gateway `mesh` stands for the sidecars, so it lets nobody in from outside.
+fn check_mesh_gateway(context: &RuleContext<'_>, out: &mut Findings) {
+    const RULE: &str = "istio.gateway-added";
+    let [old, new] = [context.before(), context.after()].map(|side| list(side, "/spec/gateways"));
+    let adds_only_mesh = new.iter().all(|gateway| gateway == "mesh" || old.contains(gateway));
+    let has_own_rules = context.case.rules.has_own_entry(&type_name(&context.case.id));
+    if out.has(RULE) && adds_only_mesh && !has_own_rules {
+        out.withdraw(&[RULE], &[Flag::Exposure]);
+        out.add(MUTATING, CERTAIN, "mesh.joined", "its routes apply to calls inside the mesh");
+        out.leave_to_people();
     }
 }
 

@@ -32,6 +32,7 @@ mod storage;
 mod networking;
 mod network_policy;
 pub(super) mod rbac_diff;
+mod replaced_inputs;
 mod routing;
 mod workload;
 
@@ -62,6 +63,7 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     argo_project::evaluate(context, out);
     custom::evaluate(context, out);
     neighbors::evaluate(context, out);
-    // This comes last, because it lowers what the other rules only feared.
+    // These come last, because they lower what the other rules only feared.
+    replaced_inputs::evaluate(context, out);
     evidence::evaluate(context, out);
 }

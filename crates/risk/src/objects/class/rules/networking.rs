@@ -93,12 +93,14 @@ fn check_backends(context: &RuleContext<'_>, out: &mut Findings) {
     if !moved {
         return;
     }
-    let wanted: BTreeSet<(ResourceId, &str)> =
-        references::extract(&context.case.id, context.after())
-            .into_iter()
-            .filter(|link| matches!(link.edge_type, edge_types::BACKEND | edge_types::BACKEND_PORT))
-            .map(|link| (id(link.to.0, link.to.1, link.to.2, link.to.3), link.part))
-            .collect();
+    let mut wanted = backends(&context.case.id, context.after());
+    if !super::routing::moves_requests(context) {
+        // A backend that was missing before is not this change's fault.
+        let old = backends(&context.case.id, context.before());
+        wanted.retain(|backend @ (service, _)| {
+            !old.contains(backend) || context.change_for(service).is_some()
+        });
+    }
     let rule = "traffic.backend";
     for (service, port) in &wanted {
         match context.exists_after(edge_types::BACKEND, service) {
@@ -124,6 +126,15 @@ fn check_backends(context: &RuleContext<'_>, out: &mut Findings) {
             Known::Yes => {}
         }
     }
+}
+
+/// The Services of a route, and the ports that it names.
+fn backends<'a>(own: &'a ResourceId, route: &'a Value) -> BTreeSet<(ResourceId, &'a str)> {
+    references::extract(own, route)
+        .into_iter()
+        .filter(|link| matches!(link.edge_type, edge_types::BACKEND | edge_types::BACKEND_PORT))
+        .map(|link| (id(link.to.0, link.to.1, link.to.2, link.to.3), link.part))
+        .collect()
 }
 
 fn has_port(context: &RuleContext<'_>, service: &ResourceId, port: &str) -> bool {

@@ -1,6 +1,6 @@
 //! Compares two sets of RBAC rules: what the second allows and the first does not.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::objects::object_fields::strings;
 use crate::rules::quote;
@@ -9,6 +9,13 @@ use crate::rules::quote;
 const MAX_TUPLES: usize = 20_000;
 
 const DEFINITIONS: (&str, &str) = ("apiextensions.k8s.io", "customresourcedefinitions");
+
+/// Resources by group and name, each with the one that Kubernetes replaces it with.
+const NEWER_APIS: [[(&str, &str); 2]; 3] = [
+    [("", "endpoints"), ("discovery.k8s.io", "endpointslices")],
+    [("", "events"), ("events.k8s.io", "events")],
+    [("extensions", "ingresses"), ("networking.k8s.io", "ingresses")],
+];
 
 /// Summarizes the permissions that one set of rules adds to another, each as `list secrets`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -118,6 +125,21 @@ pub(in crate::objects::class) fn added_permissions(
         }
     }
     found
+}
+
+/// Whether each permission that is lost is gained for the resource that replaces its own.
+pub(super) fn moves_to_newer_apis(before: &[Value], after: &[Value]) -> bool {
+    let mut kept = after.to_vec();
+    for [(old_group, old_resource), (group, resource)] in NEWER_APIS {
+        let mut verbs: Vec<&str> = before.iter().flat_map(|rule| strings(rule, "/verbs")).collect();
+        verbs.retain(|verb| {
+            let [was_allowed, is_allowed] = [before, after]
+                .map(|rules| rules.iter().any(|rule| allows(rule, group, resource, verb, None)));
+            is_allowed && !was_allowed
+        });
+        kept.push(json!({"apiGroups": [old_group], "resources": [old_resource], "verbs": verbs}));
+    }
+    added_permissions(&kept, before).first.is_none()
 }
 
 fn reads_secrets(group: &str, resource: &str, verb: &str) -> bool {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_manifest::document::effect::Flag;
+use countersign_manifest::document::json::walk;
 use serde_json::Value;
 
 use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
@@ -86,6 +87,22 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if filters(context.before()) != filters(context.after()) {
         out.mark_unexamined();
     }
+}
+
+/// Whether requests that a route served may get other destinations, or be split in another way.
+pub(super) fn moves_requests(context: &RuleContext<'_>) -> bool {
+    let routes = context.plan().routes();
+    let [Some(before), Some(after)] = Side::BOTH.map(|side| routes.table(context.case, side))
+    else {
+        return true;
+    };
+    let [old_weights, new_weights] = [context.before(), context.after()]
+        .map(|route| walk(route).filter_map(|part| part.get("weight")));
+    let mut entrances = before.0.keys().chain(after.0.keys());
+    old_weights.ne(new_weights)
+        || entrances.any(|entrance| {
+            before.route(entrance).zip(after.route(entrance)).is_some_and(|(old, new)| old != new)
+        })
 }
 
 /// Where the requests of an entrance go, without the destinations whose weight is 0.

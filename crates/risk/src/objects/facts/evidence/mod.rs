@@ -8,6 +8,7 @@ mod absent_accounts;
 mod admissions;
 mod guards;
 mod listeners;
+mod own_roles;
 mod restrictions;
 mod unnamed;
 
@@ -56,10 +57,14 @@ pub(crate) enum Evidence {
     GuardedGone,
     /// Another object starts to write the Secret that a deleted one was, or wrote.
     OtherWriter,
+    /// No object names a deleted Secret, and no former reader is known.
+    Unread,
+    /// A role is bound only to accounts of the chart that it comes from.
+    OwnRole,
 }
 
 impl Evidence {
-    const NAMES: [(Self, &'static str); 15] = [
+    const NAMES: [(Self, &'static str); 17] = [
         (Self::OnlyNewPods, "only-new-pods"),
         (Self::AlreadyRestricted, "already-restricted"),
         (Self::SelectsNothing, "selects-nothing"),
@@ -75,6 +80,8 @@ impl Evidence {
         (Self::AbsentAccounts, "absent-accounts"),
         (Self::GuardedGone, "guarded-gone"),
         (Self::OtherWriter, "other-writer"),
+        (Self::Unread, "unread"),
+        (Self::OwnRole, "own-role"),
     ];
 
     /// The evidence in an edge of the type [`edge_types::EVIDENCE`].
@@ -106,6 +113,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> 
         edges.extend(guards::of_pods(graph, change));
         if !change.before.is_null() && !change.after.is_null() {
             edges.extend(guards::of_routes(graph, change));
+            edges.extend(own_roles::evidence(graph, change));
             edges.extend(admissions::compare(graph, change));
             edges.extend(listeners::compare(graph, change));
         }

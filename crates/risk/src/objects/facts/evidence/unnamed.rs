@@ -1,13 +1,15 @@
 //! Evidence that a deleted object, which acts only where it is named, is no longer named.
 
 use countersign_manifest::document::effect::Edge;
+use countersign_manifest::document::json::walk;
 use serde_json::Value;
 
-use super::{Evidence, has_unseen_pods};
+use super::{Evidence, has_unseen_pods, written_secrets};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::{references, required_lists};
-use crate::objects::object_fields::{has_text, is_true_at, members};
+use crate::objects::object_fields::{has_text, has_values_in_file, is_true_at, members};
+use crate::rules::pattern::glob;
 use crate::rules::references::type_name;
 
 /// Types that serve only the objects which name them.
@@ -29,20 +31,34 @@ const NAMED_BY_USERS: [&str; 11] = [
 const SECRET_WRITERS: [&str; 2] =
     ["bitnami.com/SealedSecret", "external-secrets.io/ExternalSecret"];
 
-/// Each search reads all objects, so a plan with more deletions gets no evidence.
+/// Labels and annotations that only say where an object comes from.
+const ORIGIN_KEYS: [&str; 7] = [
+    "*.toolkit.fluxcd.io/name*",
+    "app",
+    "app.kubernetes.io/*",
+    "argocd.argoproj.io/sync-*",
+    "countersign*",
+    "helm.sh/*",
+    "sealedsecrets.bitnami.com/*",
+];
+
+/// Each search reads all objects, so more deleted Secrets, or more other deletions, get no evidence.
 const MAX_SEARCHES: usize = 32;
 
 pub(super) fn deletions(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> {
     let deleted = cases.iter().filter(|change| change.after.is_null() && !change.before.is_null());
-    let searched: Vec<_> = deleted.filter(|change| acts_by_name(change)).collect();
-    if searched.len() > MAX_SEARCHES {
-        return Vec::new();
-    }
-    searched.into_iter().filter_map(|change| search(graph, graph.node(&change.id)?)).collect()
+    let (secrets, others): (Vec<_>, Vec<_>) = deleted
+        .filter(|change| acts_by_name(change))
+        .partition(|change| change.resource.is_secret());
+    let searched = [secrets, others].into_iter().filter(|group| group.len() <= MAX_SEARCHES);
+    searched.flatten().filter_map(|change| search(graph, graph.node(&change.id)?)).collect()
 }
 
 /// A default is used without its name, and annotations may give an account rights in a cloud.
 fn acts_by_name(change: &ChangeView<'_>) -> bool {
+    if change.resource.is_secret() {
+        return has_values_in_file(change.before) && !is_advertised(change.before);
+    }
     let name = type_name(&change.id);
     let mut annotations = members(change.before, "/metadata/annotations");
     let has_other_uses = match change.id.kind.as_str() {
@@ -55,6 +71,49 @@ fn acts_by_name(change: &ChangeView<'_>) -> bool {
         && !is_true_at(change.before, "/globalDefault")
 }
 
+/// Whether a controller may find a Secret by its metadata, as Argo CD finds its repositories.
+fn is_advertised(writer: &Value) -> bool {
+    let all_metadata = walk(writer).filter_map(|part| part.get("metadata"));
+    all_metadata
+        .flat_map(|metadata| members(metadata, "/labels").chain(members(metadata, "/annotations")))
+        .any(|(key, _)| !ORIGIN_KEYS.iter().any(|pattern| glob(pattern, key)))
+}
+
+/// The objects that give other namespaces a Secret with the same name as that of `gone`.
+fn namesakes<'g, 'a>(graph: &'g Graph<'a>, gone: &Node<'_>) -> Vec<&'g Node<'a>> {
+    let Some(secret) = written_secrets(graph, gone, Side::Before).pop() else { return Vec::new() };
+    let remaining = graph.nodes.iter().filter(|node| node.after.is_some());
+    remaining
+        .filter(|node| !node.id.namespace.is_empty() && node.id.namespace != secret.namespace)
+        .filter(|node| {
+            written_secrets(graph, node, Side::After).iter().any(|own| own.name == secret.name)
+        })
+        .collect()
+}
+
+/// Whether an object has `NAMESPACE/name`, or the namespace in a field such as `targetNamespace`.
+fn refers_to_namespace(object: &Value, namespace: &str) -> bool {
+    let prefix = format!("{namespace}/");
+    let mut fields = walk(object).flat_map(|part| members(part, ""));
+    has_text(object, &|text| text.contains(&prefix))
+        || fields.any(|(field, value)| {
+            field.to_ascii_lowercase().contains("namespace")
+                && has_text(value, &|text| text == namespace)
+        })
+}
+
+/// For a Secret without a known former reader. Its readers may be in other repositories.
+fn unread_secret(graph: &Graph<'_>, gone: &Node<'_>, namesakes: &[&Node<'_>]) -> Option<Edge> {
+    if written_secrets(graph, gone, Side::Before).is_empty() || is_advertised(gone.before?) {
+        return None;
+    }
+    let namespace = gone.id.namespace.as_str();
+    graph.request(|lists| required_lists::contents(lists, namespace));
+    let neighbor = graph.in_namespace(namespace).find(|node| node.before == node.after);
+    let witness = neighbor.map(|node| node.id).or(namesakes.first().map(|node| node.id))?;
+    Some(Evidence::Unread.edge(gone.id, witness))
+}
+
 fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     let provided = graph.provided(gone, Side::Before);
     let names: Vec<&str> = provided.iter().chain([gone.id]).map(|id| id.name.as_str()).collect();
@@ -62,7 +121,13 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     let is_naming = |object: &Value| {
         has_text(object, &|text| names.iter().any(|name| contains_name(text, name)))
     };
-    let others = || graph.nodes.iter().filter(|node| node.id != gone.id);
+    let namesakes = namesakes(graph, gone);
+    // In a namespace with such a Secret of its own, the bare name means that one.
+    let means_namesake = |node: &Node<'_>| {
+        namesakes.iter().any(|namesake| namesake.id.namespace == node.id.namespace)
+            && !node.after.is_some_and(|object| refers_to_namespace(object, &gone.id.namespace))
+    };
+    let others = || graph.nodes.iter().filter(|node| node.id != gone.id && !means_namesake(node));
     if others().any(|node| node.after.is_some_and(is_naming)) {
         return None;
     }
@@ -92,7 +157,7 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
             deleted
                 .find(|node| node.before.and_then(|user| user.get("spec")).is_some_and(is_naming))?
         }
-        None => return None,
+        None => return unread_secret(graph, gone, &namesakes),
     };
     Some(Evidence::Unnamed.edge(gone.id, witness.id))
 }

@@ -1,0 +1,132 @@
+//! A rule file sees only that a field changes. These rules look at the whole object, where another
+//! value may take the place of a lost one.
+
+use countersign_manifest::document::json::walk_mut;
+use serde_json::Value;
+
+use crate::objects::class::aliases::DISRUPTIVE;
+use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::object_fields::{list, members, strings, text};
+
+/// When the finding of a built-in rule does not hold.
+struct Exception {
+    rule: &'static str,
+    /// Gets the object before and after the change.
+    applies: fn(&Value, &Value) -> bool,
+    says: &'static str,
+}
+
+const EXCEPTIONS: [Exception; 7] = [
+    Exception {
+        rule: "argo.files-excluded",
+        applies: only_adds_sources,
+        says: "also deploys some files of a new source",
+    },
+    Exception {
+        rule: "argo.values-file-removed",
+        applies: moves_values,
+        says: "takes values from another place",
+    },
+    Exception {
+        rule: "cilium.addresses-moved",
+        applies: only_adds_exclusions,
+        says: "selects all Services but those with the listed labels",
+    },
+    Exception {
+        rule: "cilium.addresses-removed",
+        applies: only_adds_exclusions,
+        says: "selects all Services but those with the listed labels",
+    },
+    Exception {
+        rule: "external-secrets.entry-removed",
+        applies: extracts_as_many_entries,
+        says: "reads another entry, whose keys are not known",
+    },
+    Exception {
+        rule: "flux.chart-switched",
+        applies: keeps_chart_name,
+        says: "takes a chart of the same name from another place",
+    },
+    Exception {
+        rule: "istio.hosts-narrowed",
+        applies: moves_mesh_to_gateways,
+        says: "has mesh as a gateway instead of a host",
+    },
+];
+
+pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    for Exception { rule, applies, says } in EXCEPTIONS {
+        if out.has(rule)
+            && !context.case.rules.is_own(rule)
+            && applies(context.before(), context.after())
+        {
+            out.lower(&[rule], DISRUPTIVE, says);
+            out.leave_to_people();
+        }
+    }
+}
+
+/// The sources of an Application, or of the template of an ApplicationSet.
+fn sources(application: &Value) -> impl Iterator<Item = &Value> {
+    let application = application.pointer("/spec/template").unwrap_or(application);
+    let several = list(application, "/spec/sources");
+    // Argo CD ignores `source` beside `sources`.
+    several.iter().chain(application.pointer("/spec/source").filter(|_| several.is_empty()))
+}
+
+fn only_adds_sources(before: &Value, after: &Value) -> bool {
+    fn content(source: &Value) -> impl Iterator<Item = (&str, &Value)> {
+        members(source, "").filter(|(field, _)| *field != "targetRevision")
+    }
+    sources(before).all(|old| sources(after).any(|new| content(old).eq(content(new))))
+}
+
+fn moves_values(before: &Value, after: &Value) -> bool {
+    fn count_places(source: &Value) -> usize {
+        let is_inline =
+            ["/helm/values", "/helm/valuesObject"].iter().any(|at| source.pointer(at).is_some());
+        list(source, "/helm/valueFiles").len() + usize::from(is_inline)
+    }
+    let [old, new] = [before, after].map(|side| sources(side).map(count_places).sum::<usize>());
+    new >= old
+}
+
+/// Cilium's users select all Services by `NotIn`, with a label that none of them has.
+fn only_adds_exclusions(before: &Value, after: &Value) -> bool {
+    let only_excludes = |selector: &Value| {
+        let mut expressions = list(selector, "/matchExpressions").iter();
+        selector.get("matchLabels").is_none()
+            && expressions.all(|expression| text(expression, "/operator") == "NotIn")
+    };
+    let mut rest = after.get("spec").cloned().unwrap_or_default();
+    walk_mut(&mut rest, |part| {
+        if let Some(fields) = part.as_object_mut() {
+            fields.retain(|field, value| {
+                !(matches!(field.as_str(), "selector" | "serviceSelector") && only_excludes(value))
+            });
+        }
+    });
+    before.get("spec") == Some(&rest)
+}
+
+fn extracts_as_many_entries(before: &Value, after: &Value) -> bool {
+    let [old, new] = [before, after].map(|side| {
+        list(side, "/spec/dataFrom").iter().filter(|entry| entry.get("extract").is_some()).count()
+    });
+    new >= old
+}
+
+/// A HelmRelease names a chart in Git by its directory, which Helm's convention names after the chart.
+fn keeps_chart_name(before: &Value, after: &Value) -> bool {
+    let [old, new] = [before, after].map(|side| text(side, "/spec/chart/spec/chart"));
+    let ends_with =
+        |path: &str, name: &str| path.rsplit_once('/').is_some_and(|(_, last)| last == name);
+    ends_with(old, new) || ends_with(new, old)
+}
+
+/// `mesh` stands for all sidecars, but only among the gateways of a VirtualService.
+fn moves_mesh_to_gateways(before: &Value, after: &Value) -> bool {
+    let kept = list(after, "/spec/hosts");
+    list(before, "/spec/hosts").iter().all(|host| host == "mesh" || kept.contains(host))
+        && strings(after, "/spec/gateways").any(|gateway| gateway == "mesh")
+}
