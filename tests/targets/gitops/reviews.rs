@@ -39,7 +39,7 @@ fn a_move_is_denied_and_its_safe_order_is_not() {
     ];
     let team = team("flux", "", &files);
     let moved = review(&team, "git mv db/claim.yaml web/");
-    let sentence = "moves PersistentVolumeClaim shop/data from Kustomization flux-system/db to Kustomization flux-system/web";
+    let sentence = "moves PersistentVolumeClaim data from Kustomization db to Kustomization web";
     assert_summary(&moved, "data-loss", sentence);
     assert_eq!(moved["verdict"]["deny"][0]["rule"], "countersign.destruction.data_loss");
     let guard = "kustomize.toolkit.fluxcd.io/prune: disabled";

@@ -1,5 +1,6 @@
 //! Targets rendered by Kustomize or Helm. Approvals cover the rendered output.
 
+mod alarms;
 mod builds;
 mod after_init;
 mod as_api_server;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::ids::IdParts;
+use countersign_core::document::ids::{IdParts, ResourceId};
+use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::kustomization::split;
 use countersign_project::config::is_production;
@@ -16,7 +17,7 @@ use super::opening::{
 };
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
-use super::rows::Entry;
+use super::rows::{Entry, without_namespace};
 use super::{ChangeContext, ChangeReview};
 use crate::span::{Line, Span, plain};
 use crate::verb::Verb;
@@ -72,9 +73,22 @@ pub(crate) fn headline(
         let messages = context.renderer_messages.iter();
         errors.extend(messages.map(|message| Placed::everywhere(vec![Span::prose(message)])));
         let mut line = places.in_sentence(&broken);
-        line.push(Span::text(": the change breaks the build."));
+        let was_broken = broken.is_subset(&plans_where(plans, repairs_entry_point));
+        line.push(Span::text(if was_broken {
+            ": the build gets further, but still fails."
+        } else {
+            ": the change breaks the build."
+        }));
         line.extend(also_changes(&entries, &broken, places));
         return Headline { alarm: Some("BROKEN".to_owned()), line, errors };
+    }
+
+    // Who signs has to accept all that counts as new, and so gets its alarm.
+    if errors.is_empty()
+        && !context.shows_sources
+        && let Some(line) = repair(plans, &entries, places)
+    {
+        return Headline { line, ..Headline::default() };
     }
 
     let (alarm, opening) = match danger(plans, &entries, errors.len()) {
@@ -102,6 +116,14 @@ pub(crate) fn headline(
         reach.extend(production_namespace(&entries, &line));
     }
     let restarts = restarts(&entries).map(|count| vec![Span::text(count)]);
+
+    if let Some(word) = &alarm
+        && width(&line) + width(&reach) > room
+    {
+        let reached = &plans_of(&entries) | &plans_where(plans, |plan| plan.first_unread.is_some());
+        let line = short_alarm(&opening, &reached, places, MAX_COLUMNS.saturating_sub(word.len()));
+        return Headline { alarm, line, errors };
+    }
 
     // These are added as far as they fit.
     let sentences = if alarm.is_some() {
@@ -134,6 +156,67 @@ pub(crate) fn headline(
     }
     line.extend(gap);
     Headline { alarm, line, errors }
+}
+
+/// Whether the files of the entry point itself were broken before the change, and are not any more.
+fn repairs_entry_point(plan: &PlanChanges<'_>) -> bool {
+    plan.page.plan.effect.changes.iter().any(|change| {
+        let gap = BuildGap::of_side(&change.before);
+        edited_file::is_unknown_effect(&change.id)
+            && change.after.is_null()
+            && gap.application == "the entry point"
+            && matches!(
+                gap.cause,
+                Some(GapCause::MissingFile | GapCause::InvalidYaml | GapCause::RendererFailed)
+            )
+    })
+}
+
+/// The headline if objects only seem to be created, because nothing shows what was deployed before.
+fn repair(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>], places: &Places) -> Option<Line> {
+    let repaired = plans_where(plans, repairs_entry_point);
+    let only_seem_new = entries.iter().all(|entry| {
+        entry.first.description.verb == Verb::Create && entry.plans.is_subset(&repaired)
+    });
+    if entries.is_empty() || !only_seem_new {
+        return None;
+    }
+    let end = Span::text(". Nothing can be compared, so all objects count as new.");
+    Some([vec![Span::text("Repairs the build")], places.in_sentence(&repaired), vec![end]].concat())
+}
+
+/// An alarm that is too long leaves more and more to the lines below: its gaps, the namespace of its
+/// object, its places unless one is production, and at last the name.
+fn short_alarm(opening: &Opening, reached: &PlanSet, places: &Places, room: usize) -> Line {
+    let action = without_groups(opening.brief_action.as_ref().unwrap_or(&opening.action).clone());
+    let sentence = |name: fn(&ResourceId) -> Span, has_places: bool| {
+        let mut line = if has_places { places.in_sentence(&opening.plans) } else { Line::new() };
+        line.push(Span::text(": "));
+        line.extend(
+            action
+                .iter()
+                .map(|span| if let Span::Object(id) = span { name(id) } else { span.clone() }),
+        );
+        line.push(Span::text("."));
+        let others = places.besides(reached, &opening.plans);
+        if has_places && !others.is_empty() {
+            line.extend(
+                [vec![Span::text(" Also changes ")], others, vec![Span::text(".")]].concat(),
+            );
+        }
+        line
+    };
+    let whole = |id: &ResourceId| Span::Object(id.clone());
+    let short = |id: &ResourceId| Span::Object(without_namespace(id));
+    let needs_places = places.reach_production(reached);
+    let candidates = [
+        sentence(whole, true),
+        sentence(short, true),
+        sentence(whole, needs_places),
+        sentence(short, needs_places),
+    ];
+    let fitting = candidates.into_iter().find(|line| width(line) <= room);
+    fitting.unwrap_or_else(|| sentence(|id| Span::name(&id.kind), needs_places))
 }
 
 /// The position of the first entry that differs in more than values which are not compared.

@@ -205,6 +205,8 @@ impl Description {
         if self.risk.class < Class::DataLoss {
             self.risk.class = self.risk.class.min(Class::Mutating);
             self.risk.word = None;
+        } else {
+            self.effects.push(vec![Span::text("may lose data once it is corrected or forced")]);
         }
     }
 

@@ -52,6 +52,14 @@ pub(super) fn danger(
     let position_where =
         |holds: fn(&ObjectChange) -> bool| entries.iter().position(|entry| holds(entry.first));
     let worst = match error_count {
+        // An outage that is certain says more than a deletion about which nothing is known.
+        0 if entries.first()?.first.description.risk.word == Some(labels::UNEXAMINED_DELETION) => {
+            let outage = position_where(|object| {
+                object.description.risk.class == Class::Outage
+                    && object.change.certainty == Certainty::Certain
+            });
+            outage.or(Some(0))
+        }
         0 => Some(0),
         _ => {
             let applying = plans_where(plans, |plan| plan.errors.is_empty());
@@ -335,6 +343,10 @@ fn update(object: &ObjectChange, name: &Line) -> Option<Line> {
                 vec![Span::text(" from "), Span::name(old), Span::text(" to "), Span::name(new)],
             ]
             .concat()
+        }
+        (None, Some(count)) if field.label == "replicas" && is_version_or_size(count) => {
+            [vec![Span::text("scales ")], name.clone(), vec![Span::text(" to "), Span::name(count)]]
+                .concat()
         }
         (None, _) => around("adds ", " to "),
         (_, None) => around("removes ", " from "),

@@ -1,5 +1,6 @@
 //! Tests of `review`.
 
+mod alarms;
 mod everyday;
 mod first_line;
 mod hostile;

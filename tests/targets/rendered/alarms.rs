@@ -1,0 +1,34 @@
+//! What could not be rendered keeps its denial, but the headline claims nothing about it.
+
+use super::diff::{FLUX, with_programs, without_project};
+use crate::team::requests::team::config_map;
+
+#[test]
+fn a_deleted_release_that_was_not_rendered_is_not_said_to_have_data() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease
+metadata: {name: exporter, namespace: shop}
+spec: {chart: {spec: {chart: exporter, sourceRef: {kind: HelmRepository, name: elsewhere}}}}\n";
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", FLUX),
+        ("app/a.yaml", &config_map("a")),
+        ("app/release.yaml", release),
+    ]);
+    let review = team.ok(&with_programs("rm app/release.yaml; cs diff"));
+    assert!(review.contains("UNEXAMINED") && !review.contains("DATA-LOSS"), "{review}");
+    assert!(review.contains("DENIED by policy data_loss"), "{review}");
+}
+
+#[test]
+fn a_repair_of_the_entry_point_is_not_headed_by_what_only_seems_new() {
+    let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: all}
+rules: [{apiGroups: ['*'], resources: ['*'], verbs: ['*']}]\n";
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", FLUX),
+        ("clusters/prod/kustomization.yaml", "resources: [pap.yaml]\n"),
+        ("app/role.yaml", role),
+    ]);
+    let review =
+        team.ok(&with_programs("sed -i s/pap/app/ clusters/prod/kustomization.yaml; cs diff"));
+    assert!(review.contains("Repairs the build") && !review.contains("ESCALATION"), "{review}");
+    assert!(review.contains("DENIED by policy escalation"), "{review}");
+}
