@@ -242,7 +242,7 @@ services(change, side) := [{"unit": "load_balancer", "size": "", "range": [1, 1]
 ]
 
 # Why a change costs something that its plan does not say.
-uncounted contains {"kind": change.resource.kind, "because": "without CPU or memory requests"} if {
+uncounted contains {"kind": change.resource.kind, "because": "incomplete resource requests"} if {
 	some change in objects
 	some spec in sizing[change.id]
 	spec in without_requests

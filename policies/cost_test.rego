@@ -69,7 +69,7 @@ test_a_sidecar_counts_and_a_first_container_only_if_it_is_larger if {
 test_a_container_without_requests_is_named if {
 	plan := fixtures.of_change({"before": null, "after": deployment(1, {"cpu": "1"})})
 	report := cost.report with input as plan with data.settings.prices as prices
-	report.uncounted == {{"kind": "Deployment", "because": "without CPU or memory requests"}}
+	report.uncounted == {{"kind": "Deployment", "because": "incomplete resource requests"}}
 }
 
 claim(size) := {"kind": "PersistentVolumeClaim", "spec": {"storageClassName": "fast", "resources": {"requests": {"storage": size}}}}

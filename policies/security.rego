@@ -9,9 +9,12 @@ deny contains object.union({"id": "escalation"}, denial) if {
 	some change in input.effect.changes
 	"escalation" in change.flags
 	not lib.allows(change, settings.escalation_allowed)
-	says := "grants permissions that allow a takeover of the cluster or account; grant narrower ones if you can"
+	reach := takeover_of[change.resource.kind in {"Role", "RoleBinding"}]
+	says := sprintf("grants permissions that allow a takeover of %s; grant narrower ones if you can", [reach])
 	denial := lib.denial(change, says, "escalation_allowed", lib.setting_name(change))
 }
+
+takeover_of := {true: "what runs in its namespace", false: "the cluster or account"}
 
 deny contains object.union({"id": "host"}, denial) if {
 	some change in input.effect.changes
@@ -24,7 +27,7 @@ deny contains object.union({"id": "host"}, denial) if {
 same_host_access contains id if some id in input.effect.impact.sameHostAccess
 
 host_says := {
-	false: "gives pods access to the node that they run on; check what a compromised pod could do there",
+	false: "gives pods new access to a node; check what a compromised pod could do there",
 	true: "runs another image repository, command or container in pods that can already take over their node; check that you trust the new code",
 }
 
@@ -33,12 +36,35 @@ deny contains object.union({"id": "system"}, denial) if {
 	change.actions != []
 	is_system(change)
 	not maintains_system(change)
-	not harm.only_version_labels(change)
+	not only_describes(change)
 	not lib.allows(change, settings.system_allowed)
 	denial := lib.denial(change, system_says, "system_allowed", lib.setting_name(change))
 }
 
 system_says := "is a system object, like those in kube-system, so a mistake can break the whole cluster"
+
+only_describes(change) if harm.only_version_labels(change)
+
+# The risk rules know each changed annotation, and find no effect. A controller may read any other.
+only_describes(change) if {
+	change.actions == ["update"]
+	change.class == "mutating"
+	change.certainty == "certain"
+	every flag in change.flags {
+		flag == "system"
+	}
+	not change.id in object.get(input.effect.impact, "unexamined", [])
+	change.before != change.after
+	without_annotations(change.before) == without_annotations(change.after)
+}
+
+without_annotations(resource) := [
+	object.remove(resource, ["metadata"]),
+	object.remove(resource.metadata, ["annotations"]),
+] if {
+	is_object(resource)
+	is_object(resource.metadata)
+}
 
 may_maintain(_) if lib.of_controller
 
@@ -67,7 +93,7 @@ warn contains {"id": "system", "change": change.id, "msg": msg} if {
 	may_maintain(change)
 	change.actions != []
 	change.resource.namespace in settings.system_namespaces
-	not harm.only_version_labels(change)
+	not only_describes(change)
 	not lib.allows(change, settings.system_allowed)
 	msg := sprintf("%s: %s", [lib.label(change), system_says])
 }

@@ -12,6 +12,10 @@ test_a_plan_without_flags_passes if {
 
 test_authority_to_take_over_is_denied if {
 	fixtures.ids(security.deny) == {"escalation"} with input as flagged("escalation")
+	role := object.union(fixtures.change.resource, {"kind": "Role"})
+	denials := security.deny with input as fixtures.of_change({"flags": ["escalation"], "resource": role})
+	some denial in denials
+	contains(denial.msg, "takeover of what runs in its namespace")
 }
 
 test_authority_that_the_trusted_side_names_passes if {

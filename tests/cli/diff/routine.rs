@@ -62,3 +62,20 @@ fn a_written_default_and_a_version_label_are_not_denied_in_kube_system() {
     let report = shop.run(&["diff", "--fail-on", "deny", "-o", "json"]).exits(0).json();
     assert_eq!(report["class"], "mutating");
 }
+
+#[test]
+fn only_an_annotation_that_may_be_read_is_a_change_to_the_system() {
+    let shop = committed();
+    let map = |annotation: &str| {
+        let metadata =
+            json!({"name": "dns", "namespace": "kube-system", "annotations": {annotation: "a"}});
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}).to_string()
+    };
+    shop.write("shop/k8s/dns.yaml", map("owner"));
+    commit(&shop, "Add a map");
+    for (annotation, is_reported) in [("description", false), ("dns.example/reload", true)] {
+        shop.write("shop/k8s/dns.yaml", map(annotation));
+        let review = shop.run(&["diff"]).exits(0).stdout;
+        assert_eq!(review.contains("by policy system"), is_reported, "{review}");
+    }
+}
