@@ -4,6 +4,8 @@
 use countersign_core::document::ids::Pointer;
 use serde_json::Value;
 
+use crate::document::json::{is_blank, scalars};
+
 /// Fields of `metadata` that the server manages.
 pub const METADATA: [&str; 8] = [
     "managedFields",
@@ -40,13 +42,7 @@ pub fn remove_empty(object: &mut Value) -> Vec<String> {
 
 /// Whether a value is empty at every level, like `{loadBalancer: {}}`.
 fn is_deeply_empty(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Bool(_) | Value::Number(_) => false,
-        Value::String(text) => text.is_empty(),
-        Value::Array(items) => items.iter().all(is_deeply_empty),
-        Value::Object(members) => members.values().all(is_deeply_empty),
-    }
+    scalars(value).all(is_blank)
 }
 
 /// Removes all bookkeeping fields and returns their names.

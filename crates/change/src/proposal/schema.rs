@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use countersign_manifest::document::json::walk_mut;
 use countersign_manifest::document::operation::{Consent, Propagation};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::receipt::Receipt;
@@ -26,14 +27,11 @@ pub fn proposal() -> Value {
 /// Removes `default` keywords. They come from the placeholder types below; the real defaults are in
 /// the descriptions.
 fn remove_defaults(schema: &mut Value) {
-    match schema {
-        Value::Object(map) => {
-            map.remove("default");
-            map.values_mut().for_each(remove_defaults);
+    walk_mut(schema, |inner| {
+        if let Value::Object(members) = inner {
+            members.remove("default");
         }
-        Value::Array(items) => items.iter_mut().for_each(remove_defaults),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-    }
+    });
 }
 
 /// `plan.json`.

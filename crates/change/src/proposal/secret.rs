@@ -3,6 +3,7 @@
 //! include a value.
 
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::json::walk;
 use countersign_manifest::document::operation::{ResourceRef, SECRET_REF_KEY};
 use countersign_project::secrets::values::is_sops_ciphertext;
 use serde_json::Value;
@@ -100,13 +101,7 @@ pub(super) fn reject_references(value: &Value, at: &Pointer, reporter: &mut Docu
 
 /// Whether a value contains a reference. A fast check that allocates no pointers.
 fn contains_reference(value: &Value) -> bool {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
-        Value::Array(items) => items.iter().any(contains_reference),
-        Value::Object(map) => {
-            map.contains_key(SECRET_REF_KEY) || map.values().any(contains_reference)
-        }
-    }
+    walk(value).any(|inner| inner.get(SECRET_REF_KEY).is_some())
 }
 
 /// Converts a stack parameter to the string that CloudFormation expects. Null keeps the previous

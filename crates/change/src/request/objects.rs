@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::json::walk;
 use countersign_manifest::document::operation::{Action, Operation, ResourceRef};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::{object, secret_values};
@@ -153,10 +154,5 @@ pub(super) fn operations_proposal(
 }
 
 fn contains_placeholder(value: &Value) -> bool {
-    match value {
-        Value::Array(items) => items.iter().any(contains_placeholder),
-        Value::Object(members) => members.values().any(contains_placeholder),
-        Value::String(_) => secret_values::is_placeholder(value),
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
-    }
+    walk(value).any(|inner| inner.is_string() && secret_values::is_placeholder(inner))
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::json::walk_mut;
 use countersign_manifest::document::operation::{Action, Consent, Operation, ResourceRef};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::document::tracking::{Hook, HookPhase, Release, ReleaseAction};
@@ -160,14 +161,11 @@ fn to_body(object: &Value, place: Placement<'_>) -> Value {
 }
 
 fn remove_nulls(value: &mut Value) {
-    match value {
-        Value::Object(members) => {
+    walk_mut(value, |inner| {
+        if let Value::Object(members) = inner {
             members.retain(|_, member| !member.is_null());
-            members.values_mut().for_each(remove_nulls);
         }
-        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
-    }
+    });
 }
 
 /// Adds the label and annotations by which Helm knows its objects.

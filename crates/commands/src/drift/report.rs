@@ -3,6 +3,7 @@
 use countersign_core::document::ids::Label;
 use countersign_core::instant::Instant;
 use countersign_ledger::applied::{Drift, DriftKind, DriftedField, Record};
+use countersign_manifest::document::json::strings_mut;
 use countersign_manifest::mask;
 use countersign_project::custody::masked::Masker;
 use countersign_project::workflow_error::WorkflowError;
@@ -155,13 +156,8 @@ impl TargetReport {
 }
 
 fn hide_masks(value: &mut Value) {
-    match value {
-        Value::String(text) => {
-            let found: Vec<_> = mask::find(text).collect();
-            found.into_iter().rev().for_each(|range| text.replace_range(range, HIDDEN));
-        }
-        Value::Array(items) => items.iter_mut().for_each(hide_masks),
-        Value::Object(members) => members.values_mut().for_each(hide_masks),
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    for text in strings_mut(value) {
+        let found: Vec<_> = mask::find(text).collect();
+        found.into_iter().rev().for_each(|range| text.replace_range(range, HIDDEN));
     }
 }

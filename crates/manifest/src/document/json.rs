@@ -126,6 +126,21 @@ pub fn all_strings(value: &Value) -> impl Iterator<Item = &str> {
     walk(value).filter_map(Value::as_str)
 }
 
+/// Like [`all_strings`], for editing.
+pub fn strings_mut(value: &mut Value) -> Vec<&mut String> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(items) => items.iter_mut().flat_map(strings_mut).collect(),
+        Value::Object(members) => members.values_mut().flat_map(strings_mut).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+    }
+}
+
+/// All that is neither a list nor a map in a value, at any depth.
+pub fn scalars(value: &Value) -> impl Iterator<Item = &Value> {
+    walk(value).filter(|inner| !inner.is_array() && !inner.is_object())
+}
+
 /// The value with each string and each name of a member converted.
 pub fn map_texts(value: &Value, convert: &mut dyn FnMut(&str) -> String) -> Value {
     match value {

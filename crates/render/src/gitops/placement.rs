@@ -1,6 +1,6 @@
 //! Gives each built object its namespace, its file and its text in a plan.
 
-use countersign_manifest::document::json::walk_mut;
+use countersign_manifest::document::json::{strings_mut, walk_mut};
 use countersign_manifest::{emit, object, secret_values};
 use countersign_plan::built::secrets;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use super::engine::Engine;
 use super::failure::Built;
 use super::marking::rename_false_marks;
 use super::output::{Object, Output, Scopes};
-use super::value::{Fields, digest, normalize, start, strings_mut, unknown};
+use super::value::{Fields, digest, normalize, start, unknown};
 use crate::HiddenSecret;
 
 /// One object as a file.

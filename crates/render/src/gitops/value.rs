@@ -130,16 +130,6 @@ pub(super) fn plain(value: &Value) -> String {
     }
 }
 
-/// Every string in a value.
-pub(super) fn strings_mut(value: &mut Value) -> Vec<&mut String> {
-    match value {
-        Value::String(text) => vec![text],
-        Value::Array(items) => items.iter_mut().flat_map(strings_mut).collect(),
-        Value::Object(members) => members.values_mut().flat_map(strings_mut).collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
-    }
-}
-
 /// Parses the first document of the file `name`. An empty file is an empty map.
 pub(super) fn parse(name: &str, bytes: &[u8]) -> Built<Value> {
     let found = first_document(bytes).map_err(|problem| {

@@ -1,5 +1,6 @@
 //! Finds the fields that a new version of an object lacks.
 
+use countersign_manifest::document::json::scalars;
 use serde_json::Value;
 
 /// The fields that one version has and the next lacks.
@@ -56,10 +57,5 @@ impl Loss {
 }
 
 fn count_values(value: &Value) -> usize {
-    match value {
-        Value::Object(members) => members.values().map(count_values).sum(),
-        Value::Array(items) => items.iter().map(count_values).sum(),
-        Value::Null => 0,
-        Value::Bool(_) | Value::Number(_) | Value::String(_) => 1,
-    }
+    scalars(value).filter(|scalar| !scalar.is_null()).count()
 }

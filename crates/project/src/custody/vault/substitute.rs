@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
+use countersign_manifest::document::json::strings_mut;
 use countersign_manifest::document::operation::{ResourceRef, SECRET_REF_KEY};
 use countersign_manifest::mask::{SECRET_DATA_FIELDS, reference};
 use serde_json::{Map, Value, json};
@@ -42,11 +43,8 @@ impl Drop for SubstitutedBody {
 }
 
 fn wipe(value: &mut Value) {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
-        Value::String(text) => text.zeroize(),
-        Value::Array(items) => items.iter_mut().for_each(wipe),
-        Value::Object(members) => members.values_mut().for_each(wipe),
+    for text in strings_mut(value) {
+        text.zeroize();
     }
 }
 

@@ -1,13 +1,14 @@
 //! Stands in for helm-secrets, the plugin that decrypts files of values. SOPS leaves their keys
 //! readable, so the chart can be rendered with a placeholder for each value.
 
+use countersign_manifest::document::json::strings_mut;
 use serde_json::Value;
 
 use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::tree::Blob;
-use crate::gitops::value::{CIPHERTEXT, Fields, digest, parse, start, strings_mut, unknown};
+use crate::gitops::value::{CIPHERTEXT, Fields, digest, parse, start, unknown};
 
 /// The file of `secrets://PATH` or `secrets+KIND-import://KEY?PATH`; `None` for any other address.
 pub(super) fn path_in<'a>(scheme: &str, rest: &'a str) -> Option<&'a str> {

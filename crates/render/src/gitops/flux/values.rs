@@ -1,5 +1,6 @@
 //! The values of a HelmRelease. Source: fluxcd/pkg `chartutil`.
 
+use countersign_manifest::document::json::strings_mut;
 use serde_json::{Value, json};
 
 use super::secret_placeholder;
@@ -9,7 +10,7 @@ use crate::gitops::context::{Context, data_of};
 use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
-use crate::gitops::value::{CIPHERTEXT, Fields, merge, parse, strings_mut, unknown};
+use crate::gitops::value::{CIPHERTEXT, Fields, merge, parse, unknown};
 
 const MAX_INDEX: usize = 1000;
 const MAX_PATH_BYTES: usize = 250;

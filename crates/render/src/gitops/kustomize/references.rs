@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use countersign_manifest::document::json::strings_mut;
 use countersign_manifest::emit;
 use countersign_manifest::kustomization::split;
 use serde_json::{Value, json};
@@ -15,7 +16,7 @@ use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::output::{Object, parse_documents, to_file};
 use crate::gitops::tree::{Blob, Files, locate};
-use crate::gitops::value::{Fields, digest, normalize, start, strings_mut};
+use crate::gitops::value::{Fields, digest, normalize, start};
 
 /// Lists of files and folders.
 const PATH_LISTS: [&str; 5] = ["resources", "bases", "components", "crds", "configurations"];

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_manifest::document::json::map_texts;
+use countersign_manifest::document::json::{all_strings, map_texts, walk};
 use serde_json::{Map, Value};
 
 use crate::client::{ChangeSet, ResourceChange};
@@ -170,14 +170,8 @@ pub(super) fn restore_expanded(mut expanded: Value, source: &Value) -> Result<Va
 
 /// All strings and keys.
 fn texts(value: &Value) -> BTreeSet<&str> {
-    match value {
-        Value::String(text) => [text.as_str()].into(),
-        Value::Array(items) => items.iter().flat_map(texts).collect(),
-        Value::Object(members) => {
-            members.keys().map(String::as_str).chain(members.values().flat_map(texts)).collect()
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => BTreeSet::new(),
-    }
+    let names = walk(value).filter_map(Value::as_object).flat_map(|members| members.keys());
+    names.map(String::as_str).chain(all_strings(value)).collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_core::error_chain;
+use countersign_manifest::document::json::all_strings;
 use countersign_manifest::document::operation::{Operation, ResourceRef};
 use countersign_manifest::document::stack::Stack;
 use countersign_project::custody::vault::{self, PlanMasker, Vault};
@@ -67,15 +68,8 @@ impl StackMasker<'_> {
 
     /// Registers every string in a value as secret, so that messages never repeat it.
     fn register_secrets(&self, value: &Value) {
-        match value {
-            Value::String(text) if !text.chars().all(|c| c == '*') => {
-                self.vault.register_value(text.as_bytes());
-            }
-            Value::Array(items) => items.iter().for_each(|item| self.register_secrets(item)),
-            Value::Object(members) => {
-                members.values().for_each(|value| self.register_secrets(value))
-            }
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        for text in all_strings(value).filter(|text| !text.chars().all(|c| c == '*')) {
+            self.vault.register_value(text.as_bytes());
         }
     }
 
