@@ -24,6 +24,9 @@ impl ChangeSet {
         let mut declared = DeclaredSecrets::default();
         let builds = self.built.values().chain(self.new_entry_points.iter().map(|new| &new.built));
         declared.add_secret_values(builds.flat_map(|built| &built.secret_values));
+        for difference in &self.differences {
+            declared.add_public_path(&difference.path);
+        }
         if !self.differences.iter().any(|difference| is_hcl_file(&difference.path)) {
             return Ok(declared);
         }
@@ -90,13 +93,26 @@ impl Secrecy {
             parsed.extend(generator_literals(&document.value).map(str::to_owned));
         }
         let mut ranges = text::find(source, Genre::Data, &self.not_secret);
-        ranges.extend(self.declared.ranges_in(path, source));
         for secret in parsed.iter().filter(|secret| !secret.trim().is_empty()) {
             let starts = source.match_indices(secret.as_str()).map(|(start, _)| start);
             ranges.extend(starts.map(|start| start..start + secret.len()));
         }
+        if is_hcl_file(path) {
+            ranges.retain(|range| !is_hcl_reference(source, range));
+        }
+        ranges.extend(self.declared.ranges_in(path, source));
         text::merge(source, ranges)
     }
+}
+
+/// Whether a range is in an argument that only refers to a value, such as `value = var.password`.
+fn is_hcl_reference(source: &str, range: &Range<usize>) -> bool {
+    let Some((before, rest)) = source.split_at_checked(range.start) else { return false };
+    let value = rest.lines().next().unwrap_or_default();
+    before.ends_with(" = ")
+        && range.len() <= value.len()
+        && ["var.", "local.", "data.", "module."].iter().any(|root| value.starts_with(root))
+        && value.chars().all(|c| c.is_ascii_alphanumeric() || "._-[]\"".contains(c))
 }
 
 /// Whether a file has values of a Secret, or ciphertext, which nobody can read in a diff.

@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use countersign_manifest::kustomization::split;
 use countersign_manifest::span::{Node, NodeKind};
-use countersign_manifest::{Limits, read};
+use countersign_manifest::{Limits, object, read};
 
 use super::{hcl_literals, text, values};
 
@@ -26,6 +27,8 @@ pub struct DeclaredSecrets {
     secret_lines: BTreeSet<String>,
     /// The values files of charts that cannot be built, so that any of their values may be secret.
     withheld: BTreeSet<String>,
+    /// The names of the folders that a review prints anyway.
+    folder_names: BTreeSet<String>,
 }
 
 impl std::fmt::Debug for DeclaredSecrets {
@@ -38,6 +41,15 @@ impl std::fmt::Debug for DeclaredSecrets {
 pub fn is_hcl_file(path: &str) -> bool {
     let path = path.trim_end_matches(".json");
     [".tf", ".tofu", ".tfvars", ".hcl"].iter().any(|ending| path.ends_with(ending))
+}
+
+/// Whether a position in YAML is in a name, a relative path, or a comment that assigns no value.
+fn is_name_or_remark(source: &str, position: usize) -> bool {
+    let above = source.get(..position).unwrap_or_default();
+    let start = above.rsplit('\n').next().unwrap_or_default().trim_start_matches([' ', '-']);
+    matches!(start, "name: " | "namespace: ")
+        || (["#", "./", "../"].iter().any(|mark| start.starts_with(mark))
+            && !start.contains([':', '=']))
 }
 
 impl DeclaredSecrets {
@@ -63,6 +75,12 @@ impl DeclaredSecrets {
         self.secret_lines.extend(lines.map(|line| line.trim().to_owned()));
     }
 
+    /// Adds the path of an edited file. A Secret often has the name of its application, as that of a
+    /// user or a database, and so does the application's folder.
+    pub fn add_public_path(&mut self, path: &str) {
+        self.folder_names.extend(split(path).0.split('/').map(str::to_owned));
+    }
+
     /// Marks files whose secrets cannot be told from their other values.
     pub fn withhold(&mut self, paths: Vec<String>) {
         self.withheld.extend(paths);
@@ -78,6 +96,8 @@ impl DeclaredSecrets {
         let mut ranges = Vec::new();
         for line in self.secret_lines.iter().filter(|line| values::is_distinctive(line)) {
             let starts = source.match_indices(line.as_str()).map(|(start, _)| start);
+            let is_public = self.folder_names.contains(line) && object::is_manifest_name(path);
+            let starts = starts.filter(|start| !(is_public && is_name_or_remark(source, *start)));
             ranges.extend(starts.map(|start| start..start + line.len()));
         }
         if is_hcl_file(path) {
