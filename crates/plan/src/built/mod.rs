@@ -21,6 +21,9 @@ use self::marks::{Cause, Listed};
 
 /// Starts the placeholder for a value that only the cluster has. It is valid in names and labels.
 pub const UNKNOWN_VALUE: &str = "unknown--";
+/// Begins the placeholder for the name of Argo CD's own cluster, if Git has its Secret without the name.
+/// Argo CD calls such a Secret `cluster-HOST-NUMBER`.
+pub const UNNAMED_OWN_CLUSTER: &str = "unknown--cluster-kubernetes-default-svc-";
 
 /// Starts the placeholder for a field that a chart renders differently each time.
 pub const VARYING_VALUE: &str = "unknown--varies-";

@@ -2,7 +2,8 @@
 //! was added after `init`.
 
 use countersign_manifest::document::effect::Renderer;
-use countersign_manifest::kustomization::is_within;
+use countersign_manifest::kustomization::{is_within, split};
+use countersign_manifest::object;
 use countersign_project::config::{Config, DirectoryTarget, DownloadConsent, Target, TargetPath};
 use countersign_project::git::ObjectId;
 
@@ -104,6 +105,13 @@ fn covers(declared: &Target, found: &DirectoryTarget) -> bool {
         return command.reads(found.path.as_str());
     }
     if let Some(settings) = declared.render_settings() {
+        let path = found.path.as_str();
+        if settings.renderer == Renderer::Argocd
+            && object::is_manifest_name(path)
+            && settings.folder.prefix().trim_end_matches('/') == split(path).0
+        {
+            return true;
+        }
         // Another file of values for the same chart is another deployment.
         return *settings.folder == found.path
             && found.helm.values.iter().all(|file| settings.helm.values.contains(file));

@@ -18,7 +18,7 @@ use super::engine::{Engine, on_threads};
 use super::failure::{Built, Failure};
 use super::inputs::Inputs;
 use super::kustomize::Place;
-use super::output::Output;
+use super::output::{Output, parse_documents};
 use super::prune::note_old_argo_cd;
 use super::tree::{Tree, join, locate};
 use super::value::Fields;
@@ -36,7 +36,7 @@ const PARALLEL_DOWNLOADS: usize = 8;
 pub struct EntryPoint {
     /// Flux or Argo CD.
     pub controller: Renderer,
-    /// The folder, relative to the project.
+    /// The folder, relative to the project. For Argo CD, it may be a single file.
     pub path: TargetPath,
     /// The namespace of its objects that name none. Default: the controller's usual one.
     pub namespace: Option<String>,
@@ -275,6 +275,11 @@ impl Context<'_> {
         if entry.controller == Renderer::Flux {
             let tree = &flux::source::artifact(engine, tree, &Value::Null, inputs)?;
             return flux::kustomization::kustomize(self, root, Place { tree, folder }, inputs);
+        }
+        if tree.files.contains_key(folder) {
+            let file = inputs.file(tree, folder)?;
+            return engine
+                .step(&("file", &file), |_| parse_documents(folder, engine.bytes(&file)?));
         }
         match tree.kustomization(folder) {
             Some(_) => self.kustomize(root, place, engine.kustomization(place, inputs)?, inputs),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
+use countersign_plan::built::UNNAMED_OWN_CLUSTER;
 use countersign_project::config::{HelmOptions, TargetPath};
 use countersign_project::git::ObjectId;
 
@@ -19,10 +20,12 @@ use super::failure::Built;
 use super::inputs::Inputs;
 use super::kustomize::Place;
 use super::outline::Depth;
+use super::output::parse_documents;
 use super::reads::Reads;
 use super::tree::{Tree, join, locate, relative};
 use super::unknown::declares_applications;
 use super::value::Fields;
+use crate::discovery::environment::environment_in;
 use crate::discovery::repository::ancestors_and_root;
 
 /// An entry point, with the result of building it without downloads.
@@ -314,8 +317,12 @@ impl Engine {
             let outermost =
                 reads.iter().filter(|(own, all)| all.contains(file) && !included.contains(*own));
             let mut marks: Vec<String> = outermost.map(|(own, _)| (*own).clone()).collect();
-            marks.extend(charts.filter(|chart| tree.contains(chart)).last());
-            if marks.is_empty() && tree.kustomization(split(file).0).is_none() {
+            let chart = charts.filter(|chart| tree.contains(chart)).last();
+            // Helm renders no manifest that lies beside Chart.yaml, so that makes no chart an entry point.
+            let is_stray = chart.as_ref().is_some_and(|chart| split(chart).0 == split(file).0)
+                && !split(file).1.contains("values");
+            marks.extend(chart.filter(|_| !is_stray));
+            if marks.is_empty() && !is_stray && tree.kustomization(split(file).0).is_none() {
                 marks.push(file.clone());
             }
             for mark in marks {
@@ -330,8 +337,43 @@ impl Engine {
                 found.entry(folder.to_owned()).or_insert(new).marks.insert(mark);
             }
         }
-        Ok(found)
+        Ok(separate_alternatives(found, tree))
     }
+}
+
+/// Gives each alternative in a folder a candidate of its own, in place of the folder's.
+fn separate_alternatives(
+    folders: BTreeMap<String, Candidate>,
+    tree: &Tree,
+) -> BTreeMap<String, Candidate> {
+    let mut candidates = BTreeMap::new();
+    for (folder, candidate) in folders {
+        let controller = candidate.controller;
+        if controller == Renderer::Argocd && are_alternatives(&candidate.marks, tree) {
+            for file in candidate.marks {
+                candidates.insert(file.clone(), Candidate { controller, marks: [file].into() });
+            }
+        } else {
+            candidates.insert(folder, candidate);
+        }
+    }
+    candidates
+}
+
+/// Whether files such as `apps-prod.yaml` and `apps-test.yaml` all declare one application, so that no
+/// cluster can have two of them. Without an environment in a name, that is more likely a mistake.
+fn are_alternatives(files: &BTreeSet<String>, tree: &Tree) -> bool {
+    if files.len() < 2 || files.iter().all(|file| environment_in(split(file).1).is_none()) {
+        return false;
+    }
+    let declared = files.iter().map(|file| applications_in(file, tree).unwrap_or_default());
+    declared.reduce(|common, own| &common & &own).is_some_and(|common| !common.is_empty())
+}
+
+fn applications_in(file: &str, tree: &Tree) -> Option<BTreeSet<[String; 3]>> {
+    let objects = parse_documents(file, tree.files.get(file)?.loaded()?).ok()?;
+    let applications = objects.iter().filter(|object| Kind::of(&object.value).is_some());
+    Some(applications.map(|object| object.value.identity().map(str::to_owned)).collect())
 }
 
 fn summarize(entry: EntryPoint, deployment: &Deployment) -> ProposedEntryPoint {
@@ -339,9 +381,10 @@ fn summarize(entry: EntryPoint, deployment: &Deployment) -> ProposedEntryPoint {
     let mut found = ProposedEntryPoint { entry, destinations, built, remote, failed };
     for node in &deployment.nodes {
         let application = &node.application;
-        found
-            .destinations
-            .extend(Some(application.destination.clone()).filter(|one| !one.is_empty()));
+        let destination = &application.destination;
+        if !destination.is_empty() && !destination.starts_with(UNNAMED_OWN_CLUSTER) {
+            found.destinations.insert(destination.clone());
+        }
         match node.inputs.gaps.first() {
             None => found.built += usize::from(application.kind != Kind::EntryPoint),
             Some(_) if !node.inputs.unavailable.is_empty() => found.remote += 1,

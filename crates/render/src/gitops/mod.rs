@@ -66,4 +66,5 @@ pub(crate) use placement::{make_plannable, path_of};
 pub use program::missing_program;
 pub(crate) use program::run_to_end;
 pub use reads::Reads;
-pub(crate) use value::{UNKNOWN, digest};
+pub use value::UNKNOWN;
+pub(crate) use value::digest;

@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::failure::{Built, Failure};
 
 /// The start of every placeholder for an unknown value. It is valid in names and labels.
-pub(crate) const UNKNOWN: &str = countersign_plan::built::UNKNOWN_VALUE;
+pub const UNKNOWN: &str = countersign_plan::built::UNKNOWN_VALUE;
 
 /// The start of a value that SOPS has encrypted.
 pub(super) const CIPHERTEXT: &str = "ENC[";

@@ -12,7 +12,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::environment::{environment_in, environment_of_variant};
 use countersign_render::discovery::names::unique_name;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors};
-use countersign_render::gitops::{EntryPoint, ProposedEntryPoint, Survey};
+use countersign_render::gitops::{EntryPoint, ProposedEntryPoint, Survey, UNKNOWN};
 use countersign_review::sanitize::sanitize_prose;
 use serde_json::{Value, json};
 
@@ -83,7 +83,7 @@ fn full_name(entry: &EntryPoint) -> String {
     match values.and_then(|(_, rest)| rest.split('.').next()) {
         Some(variant) => format!("{}/{variant}", entry.path),
         None if entry.path.is_project() => "cluster".to_owned(),
-        None => entry.path.to_string(),
+        None => entry.path.as_str().trim_end_matches(".yaml").trim_end_matches(".yml").to_owned(),
     }
 }
 
@@ -218,8 +218,10 @@ impl Gitops {
                 path = format!("{group}-{name}");
             }
             for destination in [None].into_iter().chain(destinations.iter().map(Some)) {
-                let cluster =
-                    destination.map(|one| one.trim_start_matches("https://").replace('/', "-"));
+                // A cluster whose name is not in Git goes by that of its Secret.
+                let cluster = destination.map(|name| {
+                    name.trim_start_matches("https://").replace(UNKNOWN, "").replace('/', "-")
+                });
                 let environment = environment.clone().or_else(|| environment_in(cluster.as_ref()?));
                 let wanted = cluster.map_or(path.clone(), |cluster| format!("{path}-{cluster}"));
                 let name = unique_name(&wanted, |name| all.iter().any(|one| one.name == *name));
