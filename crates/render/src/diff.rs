@@ -246,6 +246,15 @@ impl Builds {
         if folder.job.has_deployer {
             engine.check_releases(&old_sources, &new_sources, &mut diff.report)?;
         }
+        // A side that lacks the folder is bound to all of it. Only the other side tells what is deployed.
+        if diff.failure.is_none() && old_sources.exists() != new_sources.exists() {
+            let present = if new_sources.exists() { &new_sources } else { &old_sources };
+            diff.known = Some(WithoutGuesses {
+                reads: present.reads.clone(),
+                has_gaps: diff.report.has_gaps,
+                ..WithoutGuesses::default()
+            });
+        }
         // The record stands in for objects that only a cluster gets. Beside a visible change it
         // would only make requests for the same chart conflict.
         if diff.failure.is_some() || diff.differences().any(|(path, ..)| path != BUILD_INPUTS_FILE)

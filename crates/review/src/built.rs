@@ -12,7 +12,6 @@ use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::built::marks::{self, Cause};
 use countersign_plan::built::records::{Record, UnknownCause, downloads_only_in};
 use countersign_plan::check;
-use countersign_project::config::DownloadConsent;
 use serde_json::Value;
 
 use super::change::ChangeItem;
@@ -256,11 +255,6 @@ pub(super) fn lead(effect: &Effect) -> Option<Line> {
     Some(line)
 }
 
-/// The download that a gap lacks for want of `--download`, from the reason that its record stores.
-pub(super) fn missing_download(reason: &str) -> Option<&str> {
-    reason.split_once(DownloadConsent::MISSING).map(|(name, _)| name.trim_end())
-}
-
 /// Another version of something that a build downloads.
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct VersionStep<'e> {
@@ -293,9 +287,11 @@ pub(super) fn version_steps(effect: &Effect) -> Vec<VersionStep<'_>> {
 
 /// The version of each download that one side of a record lacks, or that only this side has.
 fn versions<'r>(side: &'r Value, other: &'r Value) -> BTreeMap<&'r str, &'r str> {
-    let names: Vec<&str> = match BuildGap::of_side(side).reason {
-        "" => downloads_only_in(side, other).into_iter().map(|(name, _)| name.as_str()).collect(),
-        reasons => reasons.split("; ").filter_map(missing_download).collect(),
+    let gap = BuildGap::of_side(side);
+    let names: Vec<&str> = if gap.reason.is_empty() {
+        downloads_only_in(side, other).into_iter().map(|(name, _)| name.as_str()).collect()
+    } else {
+        gap.missing_downloads()
     };
     // A download is named by a URL, and then perhaps a chart and a version.
     names.into_iter().filter_map(|name| name.rsplit_once(' ')).collect_map()

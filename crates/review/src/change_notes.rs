@@ -141,7 +141,8 @@ pub(super) fn object(
     detail: Detail,
 ) -> Vec<Line> {
     let mut notes = Vec::new();
-    if !change.replace_paths.is_empty() {
+    // A hook is made anew for each run, whatever changes in it.
+    if !(change.replace_paths.is_empty() || (in_tree && hook::is_made_anew(&change.after))) {
         let replaced = change.actions == [Step::Delete, Step::Create] && !is_refused;
         let of_stack = change.id.group == STACK_GROUP;
         let (before, behind) = match (replaced, of_stack) {
@@ -163,7 +164,7 @@ pub(super) fn object(
         line.push(Span::text(behind));
         notes.push(line);
         let is_planned = change.preview.state == PreviewState::Local;
-        if in_tree && is_planned && !hook::is_made_anew(&change.after) {
+        if in_tree && is_planned {
             notes.push(vec![Span::text(REPLACED_BY_DEPLOYER)]);
         }
     }

@@ -2,6 +2,7 @@
 
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::object;
+use countersign_plan::built::UNNAMED_OWN_CLUSTER;
 
 use super::Detail;
 use super::escape::code_span;
@@ -92,7 +93,22 @@ fn object_name(id: &ResourceId, detail: Detail) -> String {
         namespace: part(namespace),
         name: part(name),
     };
-    object::display_id(&harmless.into())
+    let shown = object::display_id(&harmless.into());
+    if detail == Detail::Folded && kind == "Application" {
+        with_cluster_parameter(shown)
+    } else {
+        shown
+    }
+}
+
+/// Writes the unknown name of Argo CD's own cluster as the template of an ApplicationSet does.
+pub(super) fn with_cluster_parameter(text: String) -> String {
+    match text.split_once(UNNAMED_OWN_CLUSTER) {
+        Some((start, rest)) => {
+            [start, "{{name}}", rest.trim_start_matches(char::is_numeric)].concat()
+        }
+        None => text,
+    }
 }
 
 /// How many names a folded page lists before it counts the rest.

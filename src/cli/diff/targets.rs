@@ -6,10 +6,11 @@ use countersign_change::request::ReadState;
 use countersign_commands::diff::{Checkout, Diff, Range, Rules};
 use countersign_commands::targets::gitops::survey_tree;
 use countersign_core::document::ids::Label;
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
-use countersign_project::config::{Config, DownloadConsent, Target};
+use countersign_project::config::{Config, Target};
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::environment::{environment_in, or_default};
@@ -51,13 +52,13 @@ impl Discovered {
     ) -> Result<bool, WorkflowError> {
         let known = self.notes.len();
         for plan in diff.drafts.iter().map(|draft| draft.plan.document()) {
-            let reason = plan.effect.target.unbuilt_reason();
+            let gap = BuildGap::of_target(&plan.effect.target);
             let environment = self.config.environments.get_mut(&plan.proposal.environment);
             if let Some(chart) = environment
                 .and_then(|one| one.targets.get_mut(&plan.proposal.target)?.as_directory_mut())
                 && chart.render == Some(Renderer::Helm)
                 && chart.helm.values.is_empty()
-                && !(reason.is_empty() || reason.contains(DownloadConsent::MISSING))
+                && gap.is_some_and(|gap| !gap.awaits_download())
                 && let Some(values) = test_values(&self.files, &chart.path.prefix())
             {
                 self.notes.push(format!(
@@ -140,6 +141,17 @@ pub(super) fn discover_for_change(
     }
     // If the change breaks an entry point, that was a target before it.
     orphans.extend(unbuilt.keys().cloned());
+    // But a folder that keeps none of its files and gets a script now has templates for that script.
+    let is_added =
+        |path: &str| differences.iter().any(|file| file.path == path && file.before.is_none());
+    for found in unbuilt.keys().filter_map(|path| discovery.unbuilt_entry_point_of(path)) {
+        let folder = found.entry.path.prefix();
+        if files.paths().filter(|path| path.starts_with(&folder)).all(is_added)
+            && files.paths().any(|path| path.starts_with(&folder) && path.ends_with(".sh"))
+        {
+            orphans.retain(|path| !path.starts_with(&folder));
+        }
+    }
     if !orphans.is_empty() {
         let before = Side::discover(checkout, &range.before, &changed, rules, session)?;
         add_removed_targets(&mut config, before.config, &orphans);

@@ -113,3 +113,32 @@ fn an_error_in_one_environment_hides_no_outage_in_another() {
     let review = shop.run(&["diff"]).exits(0).stdout;
     assert!(review.starts_with("OUTAGE in prod") && review.contains("will be refused"), "{review}");
 }
+
+#[test]
+fn a_reference_in_a_module_is_shown_and_a_literal_secret_is_not() {
+    let shop = committed();
+    let setting = |value: &str| {
+        format!("  set {{\n    name  = \"oauth.clientSecret\"\n    value = {value}\n  }}\n")
+    };
+    let body = setting("data.vault.all.data[\"client\"]") + &setting("\"CANARY8f3kq92mzx\"");
+    shop.write("shop/infra/main.tf", format!("resource \"helm_release\" \"a\" {{\n{body}}}\n"));
+    let review = shop.run(&["diff"]).exits(0).stdout;
+    assert!(review.contains("data.vault.all") && !review.contains("CANARY"), "{review}");
+}
+
+#[test]
+fn one_edit_with_different_effects_is_one_row() {
+    let shop = committed();
+    let write = |tag: &str| {
+        for (name, replicas) in [("a", 2), ("b", 2), ("c", 2), ("idle", 0)] {
+            let text = web(replicas, tag).replacen("name: web", &format!("name: {name}"), 1);
+            shop.write(&format!("shop/k8s/{name}.yaml"), text);
+        }
+    };
+    write("1.0");
+    commit(&shop, "More workloads");
+    write("1.1");
+    let run = shop.run(&["diff"]).exits(0);
+    assert_eq!(run.stdout.matches("  ~ ").count(), 1, "{}", run.stdout);
+    assert_prints(&run, &["restarts its pods (3 of them)", "(Deployment shop/idle)"]);
+}

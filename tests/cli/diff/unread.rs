@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::super::shop::Shop;
-use super::{assert_prints, commit, committed, run_git, web};
+use super::{CLAIM, assert_prints, commit, committed, run_git, web};
 
 const VALUES: &str = "environments/prod.libsonnet";
 
@@ -121,4 +121,36 @@ fn a_second_definition_of_a_changed_object_is_named() {
     commit(&shop, "Copy");
     shop.write("shop/k8s/web.yaml", web(4, "1.0"));
     assert_prints(&shop.run(&["diff"]).exits(0), &["is also defined in copy.yaml"]);
+}
+
+#[test]
+fn a_file_that_moves_to_another_folder_is_no_deletion_unless_it_leaves_its_environment() {
+    for (folder, is_lost) in [("storage", false), ("staging", true)] {
+        let shop = committed();
+        std::fs::remove_file(shop.path("shop/k8s/claim.yaml")).unwrap();
+        shop.write(&format!("shop/{folder}/claim.yaml"), CLAIM);
+        let run = shop.run(&["diff", "--fail-on", "data-loss"]).exits(if is_lost { 2 } else { 1 });
+        assert_eq!(run.stdout.contains("DATA-LOSS"), is_lost, "{run:#?}");
+        assert_eq!(run.stdout.contains("Moved: k8s/claim.yaml"), !is_lost, "{run:#?}");
+    }
+}
+
+#[test]
+fn values_among_plain_manifests_are_text() {
+    let shop = committed();
+    shop.write("shop/k8s/values.yaml", "size: small\n");
+    commit(&shop, "Add values");
+    std::fs::remove_file(shop.path("shop/k8s/values.yaml")).unwrap();
+    let run = shop.run(&["diff", "--fail-on", "data-loss,deny"]).exits(1).prints("-size: small");
+    assert!(!run.stdout.contains("Manifest"), "{run:#?}");
+}
+
+#[test]
+fn a_workflow_beside_plain_manifests_is_not_deployed() {
+    let shop = committed();
+    run_git(&shop, &["mv", "k8s/web.yaml", "k8s/claim.yaml", "."]);
+    commit(&shop, "Move to the root");
+    shop.write("shop/.github/workflows/lint.yaml", "on: push\n");
+    shop.write("shop/renovate.json", "{}\n");
+    shop.run(&["diff", "--fail-on", "data-loss"]).exits(0);
 }

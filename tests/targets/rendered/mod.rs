@@ -11,6 +11,7 @@ mod gate;
 mod generated;
 mod guards;
 mod new_entry_points;
+mod nothing_invented;
 mod one_planner;
 mod one_review;
 mod overlays;

@@ -42,7 +42,7 @@ pub struct BuiltChange {
 
 impl BuiltChange {
     /// Keeps what differs, with paths under `folder`, and which of the `changed` paths are read.
-    pub(super) fn new(diff: BuildDiff, changed: &[Difference], folder: &str) -> Self {
+    pub fn new(diff: BuildDiff, changed: &[Difference], folder: &str) -> Self {
         let paths = changed.iter().map(|difference| &difference.path);
         Self {
             files: changed_files(&diff, folder),
@@ -66,7 +66,7 @@ impl BuiltChange {
     }
 
     /// The old and new objects that stand for what could not be built.
-    pub(super) fn unknown_effects(&self) -> Vec<Value> {
+    pub fn unknown_effects(&self) -> Vec<Value> {
         let texts = self.files.iter().flat_map(|file| file.before.iter().chain(&file.after));
         let texts = texts.filter_map(|bytes| std::str::from_utf8(bytes).ok());
         objects_of_kind(texts, "UnknownEffect").collect()
@@ -151,7 +151,9 @@ impl ChangeSet {
                 added.map_err(|message| WorkflowError::new(Code::Error, message))?;
                 built.files.clear();
             }
-            text.add_source_objects(settings.namespace);
+            if self.binds_guesses {
+                text.add_source_objects(settings.namespace);
+            }
             if config.edition >= Edition::Second {
                 text.drop_sources_of_built_objects();
             }

@@ -48,8 +48,9 @@ pub struct ChangeSet {
     pub(super) encrypted: BTreeSet<String>,
     /// What changes in each target that has been built.
     pub built: BTreeMap<TargetName, BuiltChange>,
-    /// Whether an application that cannot be built is bound to the files that it only may read. Only a
-    /// review that nobody signs may turn this off.
+    /// Whether what cannot be built is bound to the files that it only may read, and to the objects that
+    /// its sources seem to have. The gate needs both, or breaking a build would take edits past its
+    /// quorum and policies. A review that nobody signs turns this off, because guesses are often wrong.
     pub binds_guesses: bool,
     /// The targets that only rendering can tell about, and that have not been built.
     pub not_built: BTreeSet<TargetName>,

@@ -33,6 +33,14 @@ impl Drafter<'_> {
         }
     }
 
+    /// Whether a draft is of plain manifests, in a repository that has Flux or Argo CD.
+    fn is_beside_controller(&self, draft: &Unjudged) -> bool {
+        let mut settings =
+            self.rules.config().all_targets().filter_map(|(.., target)| target.render_settings());
+        draft.plan.document().effect.target.unrendered_folder().is_some()
+            && settings.any(|settings| settings.renderer.is_controller())
+    }
+
     fn locate(&self, error: WorkflowError, part: Part<'_>) -> WorkflowError {
         let (environment, name) = part.target();
         let target = self.rules.config().target(&environment, &name).ok();
@@ -71,6 +79,8 @@ impl Recipient for Drafter<'_> {
             self.refuse_clear_secrets(edits, &mut draft);
             if self.rules.is_project() {
                 draft.notes.extend(render_note(draft.plan.document(), session));
+            } else if self.is_beside_controller(&draft) {
+                draft.notes.push("No application of Flux or Argo CD is known to deploy this directory, so its rows hold only if something else applies it.".to_owned());
             }
         }
         self.plans.push(draft);

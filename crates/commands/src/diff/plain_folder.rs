@@ -1,11 +1,16 @@
-//! Sets aside the files of plain folders that no plan can hold.
+//! Sets aside the files of plain folders that no plan can hold, or whose effect would be a guess.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{ChangeSet, ChangedFile, ReadState, RequestError, owners};
 use countersign_core::document::exit_code::Code;
-use countersign_manifest::object;
+use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::json::list;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::kustomization::split;
+use countersign_manifest::{Limits, object, read};
 use countersign_plan::check::directory::edited_objects;
+use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::without_secret_values;
 
@@ -52,7 +57,69 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
             }
         }
     }
+    if !rules.is_project() {
+        let doubtful = doubtful_paths(&changes.files, config);
+        for file in changes.files.extract_if(.., |file| doubtful.contains(&file.path)) {
+            let path = format!("{}{}", changes.prefix, file.path);
+            set_aside.states.insert(path, ReadState::NotUnderstood);
+        }
+    }
     set_aside
+}
+
+/// Without a project, nothing says what deploys a plain folder. So nobody knows the effect of values and
+/// templates in it, nor that of moving a file to another folder of its environment.
+fn doubtful_paths(files: &[ChangedFile], config: &Config) -> BTreeSet<String> {
+    let mut doubtful = BTreeSet::new();
+    let mut by_objects = BTreeMap::<_, Vec<_>>::new();
+    let may_have_moves = files.iter().any(|file| file.after.is_none());
+    for file in files {
+        if is_input_of_another_tool(file) {
+            doubtful.insert(file.path.clone());
+        } else if may_have_moves
+            && (file.before.is_none() || file.after.is_none())
+            && let Some(owner) = owners(config, &file.path).first()
+        {
+            let key = (owner.environment, BTreeSet::from_iter(texts(file).flat_map(object_ids)));
+            by_objects.entry(key).or_default().push((file, owner.name));
+        }
+    }
+    for ((_, ids), copies) in by_objects {
+        let is_moved = copies.iter().any(|(file, _)| file.after.is_none())
+            && copies.iter().any(|(file, _)| file.before.is_none());
+        // The plan of one folder follows an object to its new file, unless there are several copies.
+        let is_followed = matches!(copies.as_slice(), [(_, first), (_, second)] if first == second);
+        if !ids.is_empty() && is_moved && !is_followed {
+            doubtful.extend(copies.iter().map(|(file, _)| file.path.clone()));
+        }
+    }
+    doubtful
+}
+
+/// Whether a YAML or JSON file has values, a template, or nothing but ciphertext. A manifest with a
+/// mistake is none of these.
+fn is_input_of_another_tool(file: &ChangedFile) -> bool {
+    if !object::is_manifest_name(&file.path) || object::is_kustomization_name(split(&file.path).1) {
+        return false;
+    }
+    texts(file).all(|text| {
+        let has_no_type = !text.contains("apiVersion") && !text.contains("kind:");
+        (has_no_type || text.contains("{{") || text.contains("kind: ENC["))
+            && object_ids(text).is_empty()
+    })
+}
+
+fn texts(file: &ChangedFile) -> impl Iterator<Item = &str> {
+    file.before.iter().chain(&file.after).filter_map(|bytes| str::from_utf8(bytes).ok())
+}
+
+fn object_ids(text: &str) -> Vec<ResourceId> {
+    let documents = read::documents(text, &Limits::default()).unwrap_or_default();
+    let values = documents
+        .iter()
+        .flat_map(|document| list(&document.value, "/items").iter().chain([&document.value]));
+    let ids = values.filter_map(ResourceRef::from_object).map(|resource| resource.id());
+    ids.filter(|id| !id.kind.starts_with("ENC[")).collect()
 }
 
 /// An encrypted file, a link or another tool's template is no fault of the change. A manifest that

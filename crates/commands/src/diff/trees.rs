@@ -6,6 +6,8 @@ use countersign_change::request::{
     BuiltChange, ChangeSet, ReadState, SourceChange, TargetName, TextChange, WorkTree,
     is_plan_record,
 };
+use countersign_manifest::document::build_gap::BuildGap;
+use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::document::proposal::Intent;
 use countersign_manifest::object;
@@ -113,15 +115,15 @@ impl<'c> TreeComparer<'c> {
         Ok(diff)
     }
 
-    /// Without a project nobody signs, so the plan of other files needs only the manifests that
-    /// something deploys. Where builds say what is deployed, any other file may be a sample or a patch.
+    /// Without a project nobody signs, so no plan of other files is needed where builds say what is
+    /// deployed. A manifest that gave no rendered object may be a sample, a patch or a template.
     fn leave_unreached_files_as_text(&self, changes: &mut ChangeSet, diff: &mut Diff) {
         let mut targets = self.rules.config().all_targets();
         let has_builds = targets.any(|(.., target)| target.render_settings().is_some());
         changes.sources.retain(|path, source| {
             let Some(state) = diff.paths.get_mut(path) else { return false };
             if !source.readers.is_empty() {
-                return *state != ReadState::Rendered;
+                return !has_builds && *state != ReadState::Rendered;
             }
             if has_builds && *state == ReadState::PartlyRead {
                 *state = ReadState::NotUnderstood;
@@ -154,7 +156,9 @@ impl<'c> TreeComparer<'c> {
             if let Ok(Some(built)) = compared
                 && unread.iter().any(|path| built.reads(path))
             {
-                downloads.extend(missing_downloads(built.notes.iter()));
+                let records = BuiltChange::new(built, &[], "").unknown_effects();
+                downloads
+                    .extend(records.iter().map(BuildGap::of_side).flat_map(owners_of_downloads));
             }
         }
         downloads
@@ -285,9 +289,12 @@ impl<'c> TreeComparer<'c> {
         }
         diff.new_entry_points = changes.new_entry_points_notice(config);
 
-        let reasons = diff.build_notes.iter().chain(texts.iter().map(|text| &text.reason));
-        diff.missing_downloads = missing_downloads(reasons);
-        diff.build_notes.retain(|note| !note.contains(DownloadConsent::MISSING));
+        for effect in diff.drafts.iter().map(|draft| &draft.plan.document().effect) {
+            let records = effect.changes.iter().filter(|change| is_unknown_effect(&change.id));
+            let gaps = records.map(|record| BuildGap::of(&record.before, &record.after));
+            let gaps = gaps.chain(BuildGap::of_target(&effect.target));
+            diff.missing_downloads.extend(gaps.flat_map(owners_of_downloads));
+        }
     }
 }
 
@@ -310,9 +317,8 @@ fn unplanned_files(changes: &ChangeSet, texts: &[TextChange], diff: &Diff) -> Ve
 }
 
 /// The owners of the addresses that were not downloaded for lack of consent.
-fn missing_downloads<'r>(reasons: impl Iterator<Item = &'r String>) -> BTreeSet<String> {
-    let missing = reasons.filter(|reason| reason.contains(DownloadConsent::MISSING));
-    let words = missing.flat_map(|reason| reason.split_whitespace());
+fn owners_of_downloads(gap: BuildGap<'_>) -> Vec<String> {
+    let words = gap.missing_downloads().into_iter().flat_map(str::split_whitespace);
     words.filter(|word| word.contains(['@', ':'])).filter_map(source_prefix).collect()
 }
 

@@ -6,8 +6,12 @@
 use countersign_core::document::ids::ResourceId;
 use serde_json::Value;
 
+use super::effect::TargetIdentity;
 use super::json::text;
 use crate::kustomization::is_within;
+
+/// Follows the name of a download in the reason of a gap, if nobody has consented to that download.
+pub const NOT_DOWNLOADED: &str = " is not downloaded";
 
 /// A part of a target whose effect is unknown.
 #[derive(Clone, Copy, Debug)]
@@ -59,19 +63,36 @@ impl<'r> BuildGap<'r> {
         Self { application, reason, cause, inputs: record.get("sources") }
     }
 
+    /// Decodes why a whole overlay or chart cannot be built; `None` if it can.
+    pub fn of_target(target: &'r TargetIdentity) -> Option<Self> {
+        let reason = target.unbuilt_reason();
+        (!reason.is_empty()).then_some(Self { application: "", reason, cause: None, inputs: None })
+    }
+
+    /// What `--download` would get: each a URL, and then perhaps a chart and a version.
+    pub fn missing_downloads(&self) -> Vec<&'r str> {
+        self.reason.split("; ").filter_map(missing_download).collect()
+    }
+
+    /// Whether `--download` would build more of it.
+    pub fn awaits_download(&self) -> bool {
+        !self.missing_downloads().is_empty()
+    }
+
     /// Whether it is a gap of this application, in whichever cluster.
     pub fn is_about(&self, application: &ResourceId) -> bool {
         let name = format!("{}/{}", application.namespace, application.name);
         self.application.split(' ').take(2).eq([application.kind.as_str(), name.as_str()])
     }
 
-    /// The reasons that none of the `notes` of a build tells with its details.
+    /// The reasons beside missing downloads that none of the `notes` of a build tells with its details.
     pub fn reasons_beyond(&self, notes: &[String]) -> Vec<&'r str> {
         let is_told = |reason: &&str| {
             let start = format!("{}: {reason}: ", self.application);
             notes.iter().any(|note| note.starts_with(&start))
         };
-        self.reason.split("; ").filter(|reason| !is_told(reason)).collect()
+        let reasons = self.reason.split("; ");
+        reasons.filter(|reason| !is_told(reason) && missing_download(reason).is_none()).collect()
     }
 
     /// Whether nothing limits the files that the part reads.
@@ -84,6 +105,10 @@ impl<'r> BuildGap<'r> {
         let mut inputs = self.inputs.and_then(Value::as_object).into_iter().flatten();
         inputs.any(|(input, _)| input == "." || is_within(path, input))
     }
+}
+
+fn missing_download(reason: &str) -> Option<&str> {
+    reason.split_once(NOT_DOWNLOADED).map(|(name, _)| name)
 }
 
 impl GapCause {

@@ -51,11 +51,6 @@ pub enum DownloadConsent {
     ListedAndEncrypted,
 }
 
-impl DownloadConsent {
-    /// Follows the address in the reason why a source was not downloaded without consent.
-    pub const MISSING: &str = "is not downloaded";
-}
-
 /// A cluster as the `clusters` generator of an ApplicationSet sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

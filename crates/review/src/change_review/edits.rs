@@ -7,6 +7,7 @@ use countersign_core::document::source_edit::{SourceContent, SourceEdit};
 use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::object::is_manifest_name;
 use countersign_plan::diff::{self, Side};
 use countersign_plan::source_diff;
 
@@ -107,6 +108,12 @@ pub(super) fn of_plan(
         Reading::PossibleCause
     };
 
+    // The row of a Secret says more than the note that its file cannot be shown.
+    let secrets =
+        objects.iter().filter(|object| object.change.resource.is_secret() && object.has_effect());
+    let shows_secret_files =
+        secrets.count() >= sources.iter().filter(|edit| is_hidden_manifest(edit)).count();
+
     let mut edits = Vec::new();
     for edit in sources {
         let is_partial = !effect.target.unbuilt_reason().is_empty()
@@ -121,6 +128,8 @@ pub(super) fn of_plan(
             Reading::Partial
         } else if page.plan.proposal.target.as_str() == OTHER_FILES_TARGET {
             Reading::AsWritten
+        } else if shows_secret_files && is_hidden_manifest(edit) {
+            Reading::Cause
         } else {
             rendered
         };
@@ -139,6 +148,10 @@ pub(super) fn of_plan(
         edits.push(Edit { path, diff, reading });
     }
     edits
+}
+
+fn is_hidden_manifest(edit: &SourceEdit) -> bool {
+    is_manifest_name(&edit.path) && matches!(edit.diff(), SourceContent::Digests { .. })
 }
 
 /// Only those who sign need the digests of a file that cannot be shown.
@@ -179,10 +192,13 @@ pub(super) fn unexplained<'e>(
                 }
                 Reading::AsWritten | Reading::Partial => {
                     let is_only_edit = files.len() == 1 && hunks.len() == 1;
-                    values.take_fields(hunk) || (is_only_edit && values.have_replacement(hunk))
+                    values.take_fields(hunk)
+                        || values.have_object(hunk)
+                        || (is_only_edit && values.have_replacement(hunk))
                 }
                 Reading::ModuleCode => values.have_attributes(hunk),
-                Reading::PossibleCause | Reading::NoEffect | Reading::OnlyText => false,
+                Reading::PossibleCause => values.take_fields(hunk),
+                Reading::NoEffect | Reading::OnlyText => false,
             });
         comments.push((added_comments(&explained.concat(), &values), &edit.path));
         if !shown.is_empty() {
@@ -199,7 +215,9 @@ fn combine<'e>(of_plans: &[&'e Edit], values: &RowValues) -> Option<(&'e Edit, R
     // An unknown effect has the most context.
     let edit = *of_plans.iter().max_by_key(|edit| edit.diff.lines.len())?;
     let is_cause = has(Reading::Cause)
-        || (has(Reading::PossibleCause) && values.share_a_word_with(&edit.diff.lines));
+        || (has(Reading::PossibleCause)
+            && values.share_a_word_with(&edit.diff.lines)
+            && !values.lack_object_of(&edit.diff.lines));
     let mut unrendered = [Reading::OnlyText, Reading::Partial, Reading::ModuleCode].into_iter();
     let otherwise = if is_cause { Reading::Cause } else { edit.reading };
     Some((edit, unrendered.find(|reading| has(*reading)).unwrap_or(otherwise)))

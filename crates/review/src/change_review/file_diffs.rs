@@ -54,10 +54,12 @@ fn likeness(edit: &Edit, detail: Detail) -> Vec<(char, &str)> {
 
 /// The files that exist only on one side, with their lines.
 fn files_only_on(side: Side, edits: &[Edit]) -> Vec<(&Edit, HashSet<&str>)> {
-    // The diff of such a file has no header.
-    let whole = edits
-        .iter()
-        .filter(|edit| texts_on(side, &edit.diff.lines).count() == edit.diff.lines.len());
+    // The diff of such a file has no header. Lines that are cut cannot be compared.
+    let whole = edits.iter().filter(|Edit { diff, .. }| {
+        !diff.cut
+            && !diff.lines.iter().any(DiffLine::is_header)
+            && texts_on(side, &diff.lines).next().is_some()
+    });
     whole.map(|edit| (edit, texts_on(side, &edit.diff.lines).collect())).collect()
 }
 
@@ -101,6 +103,9 @@ fn diff_of_move(old: &Edit, new: &Edit) -> FileDiff {
             lines.push(DiffLine::Text(line.side, line.number, line.text.to_owned()));
         }
     }
+    // A note says, for example, that the file is executable.
+    let notes = new.diff.lines.iter().filter(|line| matches!(line, DiffLine::Meta(_)));
+    lines.extend(notes.filter(|note| !old.diff.lines.contains(note)).cloned());
     let title = vec![
         Span::text("Moved: "),
         Span::name(&old.path),

@@ -94,8 +94,11 @@ pub(crate) fn of_plan(
     all.extend(verdict.require_approval.iter().map(|raise| {
         (Severity::NeedsApproval, format!(" {} {}", raise.count, raise.role), &raise.finding)
     }));
-    let warnings =
-        verdict.warn.iter().filter(|finding| context.is_verbose || !repeats_row(finding));
+    // Limits also count the objects that are only missing from a build.
+    let are_counts_guessed = unread.iter().any(|id| !is_unknown_effect(id));
+    let warnings = verdict.warn.iter().filter(|finding| {
+        context.is_verbose || !(repeats_row(finding) || (are_counts_guessed && is_limit(finding)))
+    });
     all.extend(warnings.map(|finding| (Severity::Warning, String::new(), finding)));
 
     let mut findings = Vec::new();
@@ -133,6 +136,10 @@ pub(crate) fn of_plan(
         findings.push((PolicyFinding { severity, title, message, source, acceptable }, object));
     }
     findings
+}
+
+fn is_limit(finding: &Finding) -> bool {
+    finding.rule.starts_with(BUILT_IN) && finding.rule.contains(".too_many_")
 }
 
 fn repeats_row(finding: &Finding) -> bool {

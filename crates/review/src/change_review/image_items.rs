@@ -31,9 +31,8 @@ pub(super) fn find(rows: &[Row]) -> Vec<ImageItem<'_>> {
         let Some(&(_, first, field)) = uses.first() else { continue };
         let mut own: BTreeSet<usize> = uses.iter().map(|(position, ..)| *position).collect();
         for (position, row) in rows.iter().enumerate() {
-            let belongs = uses.iter().any(|(_, user, _)| {
-                (is_release_of(row, user) && sets_tag_of(row, field)) || adds_effects_to(row, user)
-            });
+            let belongs =
+                uses.iter().any(|(_, user, _)| is_release_of(row, user) && sets_tag_of(row, field));
             if belongs && taken.insert(position) {
                 own.insert(position);
             }
@@ -74,12 +73,4 @@ fn sets_tag_of(row: &Row, image: &FieldView) -> bool {
             && [&field.before, &field.after].map(|side| Some(side.as_deref()?.trim_matches('"')))
                 == tags
     })
-}
-
-/// Whether a row only says what the image of another row does to some of its objects.
-fn adds_effects_to(row: &Row, user: &Row) -> bool {
-    is_routine_update(row)
-        && row.description.parts.is_empty()
-        && row.plans == user.plans
-        && row.numbers.iter().all(|number| user.numbers.contains(number))
 }

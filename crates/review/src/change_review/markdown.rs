@@ -348,7 +348,8 @@ fn cut_notice(what: &str) -> String {
 }
 
 fn gap(Gap { lead, details, advice }: &Gap) -> String {
-    let details = code_span(&sanitize(details, TextKind::Prose, MAX_GAP_COLUMNS));
+    let details = sanitize(details, TextKind::Prose, MAX_GAP_COLUMNS);
+    let details = code_span(&span::with_cluster_parameter(details));
     format!("**{lead}:** {details}. {advice}").trim_end().to_owned()
 }
 

@@ -211,6 +211,9 @@ fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
             let is_built = is_of_files && built.contains(&(object.id.clone(), &object.description));
             !is_built && told.insert((target, object.id.clone(), object.description.clone()))
         });
+        if is_of_files {
+            plan.objects.iter_mut().for_each(object::ObjectChange::doubt_deployment);
+        }
         let as_written = Vec::from_iter(plan.objects.iter().filter(|object| object.has_effect()));
         if is_of_files && plan.page.draft.is_some() && !as_written.is_empty() {
             let start = vec![Span::text(

@@ -22,7 +22,7 @@ use crate::span::{Line, Span};
 const VERSION_LABELS: [&str; 3] = ["helm.sh/chart", "chart", "app.kubernetes.io/version"];
 
 /// The members under `sops` that change with each encryption. Who can decrypt is not among them.
-const SOPS_BOOKKEEPING: [&str; 4] = ["created_at", "enc", "lastmodified", "mac"];
+const SOPS_BOOKKEEPING: [&str; 5] = ["created_at", "enc", "lastmodified", "mac", "version"];
 
 /// The maps and lists of built-in kinds that mean the same empty as absent. Others do not, such as
 /// `emptyDir` and `namespaceSelector`.

@@ -87,6 +87,8 @@ pub(crate) struct Risk {
     pub(crate) class: Class,
     /// `DATA-LOSS` and the like, for an outage or worse.
     pub(crate) word: Option<&'static str>,
+    /// Whether its outage or loss needs a later trigger.
+    pub(crate) is_only_possible: bool,
     /// Whether the target refuses the change.
     pub(crate) is_blocked: bool,
     pub(crate) flags: BTreeSet<Flag>,
@@ -104,6 +106,7 @@ impl Risk {
         Self {
             class: item.class,
             word: (is_verbose || item.class >= Class::Outage).then_some(item.class_word),
+            is_only_possible: item.class >= Class::Outage && item.certainty == Certainty::Possible,
             is_blocked: item.is_blocked(),
             flags: flags.collect(),
         }
@@ -125,7 +128,8 @@ impl Risk {
         let grave_class = Some(self.class).filter(|class| *class >= Class::Outage);
         let is_known = self.word != Some(labels::UNEXAMINED_DELETION);
         let flag = self.flags.iter().map(|flag| labels::gravity(*flag)).max().unwrap_or_default();
-        Reverse((grave_class, is_known, self.is_blocked, flag, self.class))
+        let is_sure = grave_class.is_none() || !self.is_only_possible;
+        Reverse((grave_class, is_known, self.is_blocked, is_sure, flag, self.class))
     }
 }
 
@@ -186,6 +190,17 @@ pub(crate) struct ObjectChange {
 }
 
 impl ObjectChange {
+    /// Makes its harm conditional, because its file may be a patch or a sample.
+    pub(super) fn doubt_deployment(&mut self) {
+        let description = &mut self.description;
+        if description.is_file || description.risk.class < Class::Outage {
+            return;
+        }
+        self.change.certainty = Certainty::Possible;
+        description.risk.is_only_possible = true;
+        description.effects.push(vec![Span::text("only if its file is deployed as it is written")]);
+    }
+
     /// Whether an object is known to change, if only by noise. A default that is spelt out is no change.
     pub(crate) fn has_effect(&self) -> bool {
         let is_respelled =
@@ -212,6 +227,13 @@ impl Description {
         self.parts.iter().filter_map(Part::field)
     }
 
+    /// Whether the two are equal, or are harmless updates of the same fields with different effects.
+    pub(crate) fn is_same_edit(&self, other: &Self) -> bool {
+        let are_routine =
+            [self, other].iter().all(|side| side.verb == Verb::Update && !side.risk.is_dangerous());
+        self == other || (are_routine && !self.parts.is_empty() && self.parts == other.parts)
+    }
+
     /// Whether there is nothing to say about it.
     pub(crate) fn is_silent(&self) -> bool {
         let is_plain =
@@ -222,12 +244,12 @@ impl Description {
 }
 
 /// What the rules say about this very object, the worst first.
-pub(crate) fn effects(assessment: &Assessment) -> Vec<Line> {
+pub(crate) fn effects(assessment: &Assessment, shown: &[Part]) -> Vec<Line> {
     let mut effects = Vec::new();
     for reason in assessment.reasons.iter().filter(|reason| is_about_object(reason)) {
         let mut words = reason.says.split(|c: char| !c.is_alphabetic());
         let is_hedged = words.any(|word| HEDGES.contains(&word));
-        let mut effect = vec![Span::explanation(&reason.says)];
+        let mut effect = vec![Span::explanation(without_revisions(reason, shown))];
         if reason.certainty != Certainty::Certain && !is_hedged {
             effect.insert(0, Span::text("possibly: "));
         }
@@ -236,6 +258,20 @@ pub(crate) fn effects(assessment: &Assessment) -> Vec<Line> {
         }
     }
     effects
+}
+
+/// The explanation of a rule, without the two versions of a chart or source that a field shows anyway.
+fn without_revisions<'r>(reason: &'r Reason, shown: &[Part]) -> &'r str {
+    let shorter = shown.iter().filter_map(Part::field).find_map(|field| {
+        let name = field
+            .path
+            .segments()
+            .last()
+            .filter(|name| name == "targetRevision" || name == "version")?;
+        let (old, new) = field.before.as_ref().zip(field.after.as_ref())?;
+        reason.says.strip_suffix(&format!(" ({name}: {old} to {new})"))
+    });
+    shorter.unwrap_or(&reason.says)
 }
 
 fn is_about_object(reason: &Reason) -> bool {

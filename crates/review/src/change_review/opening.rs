@@ -123,7 +123,14 @@ pub(super) fn chart_upgrade(
     let told =
         entries.iter().enumerate().filter(|(_, entry)| has_objects || only_sets(entry.first, new));
     let told = told.map(|(position, _)| position).collect();
-    Some(Opening { action, brief_action: None, plans: PlanSet::from_iter(upgraded), told })
+    // An Application may be in another cluster than its objects.
+    let mut plans = PlanSet::from_iter(upgraded);
+    for entry in entries.iter().filter(|entry| entry.id.kind == "Application") {
+        if entry.first.description.fields().next().is_some() && only_sets(entry.first, new) {
+            plans.extend(&entry.plans);
+        }
+    }
+    Some(Opening { action, brief_action: None, plans, told })
 }
 
 /// Whether an object changes in nothing but this version.
@@ -275,7 +282,7 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
         let is_alike = |other: &Entry<'_>| {
             (&other.plans, &other.first.story) == (&entry.plans, &object.story)
                 && other.first.renamed_to.is_none()
-                && other.first.description == object.description
+                && other.first.description.is_same_edit(&object.description)
         };
         told.extend(
             entries.iter().enumerate().filter(|(_, other)| is_alike(other)).map(|(at, _)| at),

@@ -5,6 +5,7 @@ use std::hash::Hash;
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
+use countersign_manifest::object::is_manifest_name;
 use countersign_project::config::is_production;
 
 use super::object::Part;
@@ -175,7 +176,8 @@ fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -
     let folder = page.plan.effect.target.folder().unwrap_or_default();
     let is_known = !environments_are_guessed
         || target == environment
-        || folder.split('/').any(|name| name == environment);
+        || folder.split('/').any(|name| name == environment)
+        || (is_manifest_name(folder) && folder.contains(environment));
     let is_alone =
         proposals().filter(|other| other.environment == proposal.environment).count() == 1;
     // Given files apply nowhere. Their environment is only what policies see.
@@ -189,7 +191,15 @@ fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -
         });
     }
     let is_ambiguous = proposals().filter(|other| other.target == proposal.target).count() > 1;
-    let name = if is_ambiguous { format!("{environment}/{target}") } else { target.to_owned() };
+    let is_plain = page.plan.effect.target.unrendered_folder().is_some();
+    let name = if environments_are_guessed && is_deployed && is_plain && folder != "." {
+        // Nobody has chosen the name of such a target, and it would read as that of an environment.
+        format!("{folder}/")
+    } else if is_ambiguous {
+        format!("{environment}/{target}")
+    } else {
+        target.to_owned()
+    };
     Some(Place { name, environment: known, is_environment: false })
 }
 

@@ -23,7 +23,7 @@ use crate::change::{self, ChangeItem};
 use crate::field_change::{FieldView, changed_fields};
 use crate::lost_comments::{self, LostComments};
 use crate::masking::PageMasker;
-use crate::span::{Line, Span, comma_list};
+use crate::span::{Line, MAX_NAMES, Span, comma_list};
 use crate::text_diff::FileDiff;
 use crate::verb::Verb;
 use crate::{
@@ -178,7 +178,7 @@ impl Describer<'_> {
             || compared.is_some_and(|secret| !secret.varying_keys.is_empty());
         let unknown_values = self.unknown_values(&change, &parts);
         parts.extend(unknown_values.map(Part::Note));
-        parts.extend(self.secret_note(original).map(Part::Note));
+        parts.extend(self.secret_note(original));
         parts.extend(self.notes(item).into_iter().map(Part::Note));
         parts.extend(item.quotes.iter().cloned().map(Part::Quote));
 
@@ -190,7 +190,10 @@ impl Describer<'_> {
             risk: Risk::of(item, self.context.is_verbose),
             restart: Restart::of(assessment),
             is_file: item.id.group == edited_file::GROUP,
-            effects: assessment.filter(|_| !is_only_noise).map(object::effects).unwrap_or_default(),
+            effects: assessment
+                .filter(|_| !is_only_noise)
+                .map(|rules| object::effects(rules, &parts))
+                .unwrap_or_default(),
             parts,
         };
         // Git has the old ciphertext.
@@ -349,7 +352,7 @@ impl Describer<'_> {
     }
 
     /// A built Secret has only a digest, which also covers its other fields.
-    fn secret_note(&self, change: &Change) -> Option<Line> {
+    fn secret_note(&self, change: &Change) -> Option<Part> {
         let Change { before, after, .. } = change;
         let compared = secrets::comparison(&self.page.plan.effect, change);
         if !secrets::may_differ(before, after)
@@ -360,7 +363,7 @@ impl Describer<'_> {
         // Only Countersign's reader of given files writes a digest for each key.
         let is_given = self.page.draft == Some(DraftOf::Input);
         let (lead, keys) = if is_given {
-            ("Hidden values change: ", secrets::changed_keys(before, after))
+            ("Hidden values change: ".to_owned(), secrets::changed_keys(before, after))
         } else {
             let mut keys = secrets::kept_keys(before, after);
             let mut other_causes = changed_fields(&self.shown_change(change));
@@ -368,14 +371,18 @@ impl Describer<'_> {
                 keys.retain(|key| !secret.varying_keys.contains(key));
                 other_causes.retain(|field| !field.path.as_str().starts_with("/metadata/"));
             }
-            let lead = match other_causes.is_empty() {
-                true => "A hidden value changes, among: ",
-                false => "Hidden values may change: ",
+            let (statement, before_keys) = match other_causes.is_empty() {
+                true => ("A hidden value changes", ", among: "),
+                false => ("Hidden values may change", ": "),
             };
-            (lead, keys)
+            if keys.len() > self.context.detail.limit(MAX_NAMES) {
+                let text = format!("{statement} (--full names the keys).");
+                return Some(Part::Counted(vec![Span::text(text)]));
+            }
+            (format!("{statement}{before_keys}"), keys)
         };
         let names = comma_list(&keys, Detail::Full, |key| Span::name(key));
-        (!keys.is_empty()).then(|| [vec![Span::text(lead)], names].concat())
+        (!keys.is_empty()).then(|| Part::Note([vec![Span::text(lead)], names].concat()))
     }
 
     fn notes(&self, item: &ChangeItem) -> Vec<Line> {

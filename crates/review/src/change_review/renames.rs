@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::object::{Mark, ObjectChange, Part};
 use super::plan_changes::Describer;
+use crate::built::is_application;
 use crate::field_change::FieldView;
 use crate::span::Span;
 use crate::verb::Verb;
@@ -46,10 +47,9 @@ pub(super) fn changed_part<'n>(old: &'n str, new: &'n str) -> (&'n str, &'n str)
 /// Replaces each such pair with one change, in the place of the deletion.
 pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec<ObjectChange> {
     let with_mark = |mark| {
-        let candidates = objects
-            .iter()
-            .enumerate()
-            .filter(move |(_, object)| object.description.mark == mark && object.story.is_none());
+        let candidates = objects.iter().enumerate().filter(move |(_, object)| {
+            object.description.mark == mark && object.story.is_none() && !object.description.is_file
+        });
         candidates
             .filter_map(|(position, object)| Some((position, object, values_of(&object.change)?)))
     };
@@ -67,7 +67,10 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
             }
             let renaming = Renaming { old: &old.id, new: &new.id };
             let similarity = renaming.similarity(old_values, new_values);
-            if similarity >= MIN_SIMILARITY {
+            // Any two applications of a repository have most of their settings in common.
+            let is_unrelated =
+                is_application(&old.id) && renaming.common_words() == 0 && similarity < 100;
+            if similarity >= MIN_SIMILARITY && !is_unrelated {
                 let rank = (similarity, renaming.common_words());
                 candidates.push((std::cmp::Reverse(rank), *old_position, *new_position));
             }

@@ -47,6 +47,8 @@ pub(super) struct RowValues {
     words: HashSet<String>,
     /// The comments inside their texts.
     comments: HashSet<String>,
+    /// The kinds and names of the objects.
+    objects: HashSet<[String; 2]>,
 }
 
 impl RowValues {
@@ -55,6 +57,9 @@ impl RowValues {
         for entry in entries.iter().filter(|entry| entry.first.has_effect()) {
             let change = &entry.first.change;
             values.words.extend(words(&change.id.name).map(str::to_owned));
+            for id in entry.first.renamed_to.iter().chain([&entry.id]) {
+                values.objects.insert([id.kind.clone(), id.name.clone()]);
+            }
             let mut edited_texts = HashSet::new();
             for difference in diff::structural(&change.before, &change.after) {
                 // A document inside a text has many differences, all with the path of that text.
@@ -132,6 +137,36 @@ impl RowValues {
         })
     }
 
+    /// Whether a hunk lies in the manifest of an object that has a row, and the rows have all its new and
+    /// lost words. The other lines are then only indented or ordered anew.
+    pub(super) fn have_object(&self, lines: &[DiffLine]) -> bool {
+        let texts = Vec::from_iter(texts_on(Side::Both, lines).chain(texts_on(Side::After, lines)));
+        let words = changed_words(lines);
+        self.objects.contains(&kind_and_name(&texts).map(str::to_owned))
+            && !texts.contains(&"---")
+            && !words.is_empty()
+            && words.iter().all(|word| self.words.contains(*word))
+    }
+
+    /// Whether a diff adds or removes an object that has no row. Any two manifests share some words.
+    pub(super) fn lack_object_of(&self, lines: &[DiffLine]) -> bool {
+        [Side::Before, Side::After].into_iter().any(|side| {
+            let texts = Vec::from_iter(texts_on(side, lines));
+            let mut declared = texts.split(|text| *text == "---").map(kind_and_name);
+            declared.any(|[kind, name]| {
+                !matches!(kind, "" | "Kustomization" | "Component") && !self.may_have(kind, name)
+            })
+        })
+    }
+
+    /// A build may extend a name, or fill it in.
+    fn may_have(&self, kind: &str, name: &str) -> bool {
+        let fixed_part = name.split(['{', '$', '&', '(', ' ']).next().unwrap_or_default();
+        self.objects
+            .iter()
+            .any(|[own_kind, own_name]| own_kind == kind && own_name.contains(fixed_part))
+    }
+
     /// Whether a comment is part of a text that a row shows.
     pub(super) fn have_comment(&self, comment: &str) -> bool {
         self.comments.contains(comment)
@@ -163,6 +198,14 @@ impl RowValues {
                 is_shown(&line.name) || (is_distinct(&line.value) && is_shown(&line.value))
             })
     }
+}
+
+/// What the lines of one manifest say; empty where they do not.
+fn kind_and_name<'t>(lines: &[&'t str]) -> [&'t str; 2] {
+    ["kind: ", "  name: "].map(|key| {
+        let value = lines.iter().find_map(|line| line.strip_prefix(key));
+        value.unwrap_or_default().trim_matches(['"', '\''])
+    })
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {

@@ -120,7 +120,7 @@ pub(crate) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Ve
         entries.iter().filter(|entry| !entry.first.description.is_silent()).collect();
     let mut own: Vec<Description> =
         entries.iter().map(|entry| entry.first.description.clone()).collect();
-    let mut rows = Vec::new();
+    let mut shared_rows = Vec::new();
     let mut told_effects: Vec<HashSet<Line>> = vec![HashSet::new(); entries.len()];
 
     let shared = if detail == Detail::Full { Vec::new() } else { shared_fields(&entries) };
@@ -137,7 +137,7 @@ pub(crate) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Ve
                 told.extend(description.effects.iter().cloned());
             }
         }
-        rows.push(row(&members, description, places));
+        shared_rows.push(row(&members, description, places));
     }
 
     let mut remaining = Vec::new();
@@ -156,11 +156,40 @@ pub(crate) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Ve
         let alone = entry.first.renamed_to.as_ref().map(|_| &entry.id);
         remaining.push(((rest, &entry.plans, alone), *entry));
     }
-    rows.extend(
-        group_by(remaining).into_iter().map(|((rest, ..), members)| row(&members, rest, places)),
-    );
+    let mut own_rows = Vec::new();
+    for ((rest, ..), members) in group_by(remaining) {
+        let own = row(&members, rest, places);
+        match shared_rows.iter_mut().find(|shared| only_adds_effects(&own, shared)) {
+            Some(shared) => shared.description.effects.push(effects_with_names(own)),
+            None => own_rows.push(own),
+        }
+    }
+    let mut rows = shared_rows;
+    rows.append(&mut own_rows);
     rows.sort_by_cached_key(|row| rank(&row.description));
     rows
+}
+
+/// Whether a row only says what the fields of a `shared` row do to some of its objects.
+fn only_adds_effects(row: &Row, shared: &Row) -> bool {
+    row.description.parts.is_empty()
+        && row.description.risk.tags().is_empty()
+        && row.plans == shared.plans
+        && row.numbers.iter().all(|number| shared.numbers.contains(number))
+}
+
+/// `its only pod is down while it restarts (StatefulSet shop/db)`. Several objects are only counted,
+/// unless they go down.
+fn effects_with_names(row: Row) -> Line {
+    let names = if row.members.is_empty() {
+        row.subject
+    } else if row.description.restart == Restart::OnlyPod {
+        row.members
+    } else {
+        vec![Span::text(format!("{} of them", row.numbers.len()))]
+    };
+    let effects = row.description.effects.join(&Span::text(", "));
+    [effects, vec![Span::text(" (")], names, vec![Span::text(")")]].concat()
 }
 
 /// What makes two fields the same. An image is the same in any container.

@@ -10,7 +10,7 @@ use super::plan_status::{PlanStatus, StatusLines};
 use super::rows::Row;
 use super::{ChangeReview, Gap};
 use crate::sanitize::sanitize_prose;
-use crate::span::{Line, Span};
+use crate::span::{Line, Span, with_cluster_parameter};
 use crate::wrap::{Style, TerminalWriter, Tone};
 use crate::{Detail, terminal};
 
@@ -141,7 +141,8 @@ fn print_finding(out: &mut TerminalWriter, finding: &Placed<PolicyFinding>) {
 impl Gap {
     /// The gap as text. It is not wrapped, because it may have a command to copy.
     pub fn text(&self) -> String {
-        let line = format!("{}: {}", self.lead, sanitize_prose(&self.details));
+        let line =
+            format!("{}: {}", self.lead, with_cluster_parameter(sanitize_prose(&self.details)));
         if self.advice.is_empty() { line } else { format!("{line}\n  {}", self.advice) }
     }
 }

@@ -7,7 +7,7 @@ use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 
 use super::plan_changes::PlanChanges;
 use super::{ChangeContext, group_by};
-use crate::built::{Story, missing_download};
+use crate::built::Story;
 use crate::change::ChangeItem;
 use crate::span::{Line, Span, comma_list};
 use crate::{Detail, DraftOf, Page, labels, unbuilt};
@@ -64,10 +64,14 @@ pub(super) fn lines(
             line.extend(reason);
             lines.push(line);
         }
-        let reason = effect.target.unbuilt_reason();
-        if !reason.is_empty() && !reason.split("; ").all(lacks_download) {
-            lines.push(vec![Span::text("Not rendered: "), Span::prose(reason)]);
+        if let Some(gap) = BuildGap::of_target(&effect.target)
+            && !gap.reasons_beyond(&[]).is_empty()
+        {
+            lines.push(vec![Span::text("Not rendered: "), Span::prose(gap.reason)]);
         }
+    }
+    if repairs_build(effect) {
+        lines.push(vec![Span::text("A build failed before this change, so objects that are shown as new may exist already.")]);
     }
     let notes = items.iter().filter(|item| is_application(item)).flat_map(|item| &item.notes);
     lines.extend(notes.cloned());
@@ -89,8 +93,19 @@ pub(super) fn lines(
     lines
 }
 
-fn lacks_download(reason: &str) -> bool {
-    missing_download(reason).is_some()
+/// Whether objects may seem new only because the old side did not build.
+fn repairs_build(effect: &Effect) -> bool {
+    let mut records =
+        effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
+    let has_failed = records.any(|record| {
+        let cause = BuildGap::of_side(&record.before).cause;
+        record.after.is_null()
+            && matches!(
+                cause,
+                Some(GapCause::MissingFile | GapCause::InvalidYaml | GapCause::RendererFailed)
+            )
+    });
+    has_failed && effect.changes.iter().any(|change| change.before.is_null())
 }
 
 /// Whether the record of a gap lacks a download on both sides, and the renderer fails on what is left.
@@ -98,7 +113,7 @@ fn lacks_download(reason: &str) -> bool {
 pub fn fails_without_download(record: &Change) -> bool {
     [&record.before, &record.after].into_iter().all(|side| {
         let gap = BuildGap::of_side(side);
-        gap.cause == Some(GapCause::RendererFailed) && lacks_download(gap.reason)
+        gap.cause == Some(GapCause::RendererFailed) && gap.awaits_download()
     })
 }
 
@@ -108,11 +123,11 @@ pub(super) fn awaiting_download(effect: &Effect, items: &[ChangeItem]) -> Vec<Sp
     for item in items.iter().filter(|item| is_application(item)) {
         let change = effect.changes.get(item.index);
         let gap = change.map(|change| BuildGap::of(&change.before, &change.after));
-        if gap.is_some_and(|gap| lacks_download(gap.reason)) {
+        if gap.is_some_and(|gap| gap.awaits_download()) {
             names.push(Span::Object(item.id.clone()));
         }
     }
-    if lacks_download(effect.target.unbuilt_reason()) {
+    if BuildGap::of_target(&effect.target).is_some_and(|gap| gap.awaits_download()) {
         names.push(Span::text("the edited chart or overlay"));
     }
     names
@@ -143,8 +158,7 @@ pub(super) fn missing_downloads(
 fn reason_of(effect: &Effect, item: &ChangeItem, context: ChangeContext<'_>) -> Option<Line> {
     let change = effect.changes.get(item.index)?;
     let gap = BuildGap::of(&change.before, &change.after);
-    let mut reasons = gap.reasons_beyond(context.build_notes);
-    reasons.retain(|reason| !lacks_download(reason));
+    let reasons = gap.reasons_beyond(context.build_notes);
     if reasons.is_empty() || fails_without_download(change) {
         return None;
     }

@@ -239,3 +239,32 @@ fn only_ciphertext_and_whole_digests_are_shortened() {
         "{text}"
     );
 }
+
+#[test]
+fn a_certain_loss_leads_before_a_possible_one() {
+    let loss = |id: &str, certainty: &str| {
+        let mut lost = change(id, json!(["delete"]), "data-loss", json!({"spec": {}}), json!(null));
+        lost["certainty"] = json!(certainty);
+        lost
+    };
+    let mut possible = loss("batch/CronJob/shop/backup", "possible");
+    possible["flags"] = json!(["privilege"]);
+    let text = text_of(&[possible, loss("/PersistentVolumeClaim/shop/uploads", "certain")]);
+    assert!(text.lines().next().unwrap().contains("shop/uploads"), "{text}");
+}
+
+#[test]
+fn an_edit_without_a_new_word_and_the_file_of_a_secret_are_not_shown_beside_their_rows() {
+    let script = |text: &str| json!({"data": {"run": text}});
+    let changes = [
+        update("/ConfigMap/shop/web", script("rm a"), script("rm a a/*")),
+        update("/Secret/shop/login", json!({"type": "a"}), json!({"type": "b"})),
+    ];
+    let content = SourceContent::Digests { before: None, after: None };
+    let edits = [
+        edit("web.yaml", "run: rm a\n", "run: rm a a/*\n"),
+        SourceEdit { content, ..edit("login.yaml", "", "") },
+    ];
+    let [text, _] = print(&with_edits(plan("prod", &changes), &edits), ChangeContext::default());
+    assert!(text.contains("rm a a/*") && !text.contains("Changed source"), "{text}");
+}

@@ -215,6 +215,14 @@ fn a_built_secret_names_its_keys_and_not_its_digest() {
     let text = text_of(&[update("/Secret/shop/mail", secret("sha256:1"), secret("sha256:2"))]);
     assert!(text.contains("A hidden value changes, among: a, b"), "{text}");
     assert!(!text.contains("countersign.invalid"), "{text}");
+
+    let [before, after] = ["sha256:1", "sha256:2"].map(|digest| {
+        let mut large = secret(digest);
+        large["data"] = (0..50).map(|number| (format!("key{number}"), "")).collect();
+        large
+    });
+    let text = text_of(&[update("/Secret/shop/mail", before, after)]);
+    assert!(text.contains("A hidden value changes") && !text.contains("key1"), "{text}");
 }
 
 #[test]

@@ -26,6 +26,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use countersign_core::document::ids::Digest;
+use countersign_manifest::document::build_gap::NOT_DOWNLOADED;
 use countersign_project::config::{DownloadConsent, TargetPath};
 use countersign_project::files::{self, Mode};
 use countersign_project::git::{ObjectId, redact_urls};
@@ -157,8 +158,7 @@ impl Engine {
             let withheld = &self.downloads.withheld;
             withheld.lock().unwrap_or_else(PoisonError::into_inner).insert(url.to_owned());
             inputs.unavailable.insert(url.to_owned());
-            let failure = Failure::external(format!("{name} {}", DownloadConsent::MISSING));
-            return Err(failure.because("`--download` gets it"));
+            return Err(Failure::external(format!("{name}{NOT_DOWNLOADED}")));
         }
         let consented = address::is_consented(&self.setup.settings, url).then(|| url.to_owned());
         let Some(from) = address::permitted(&self.setup.settings, url).or(consented) else {

@@ -1,0 +1,120 @@
+//! Without a project, a review has only the objects and places that the repository deploys.
+
+use super::diff::{CLAIM, with_programs, without_project};
+use crate::team::requests::team::{Team, config_map};
+
+const CHART: &str = "apiVersion: v2\nname: web\nversion: 1.0.0\n";
+const SIZE: &str =
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {size: '{{ .Values.size }}'}\n";
+
+fn application(source: &str) -> String {
+    format!(
+        "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: app, namespace: argocd}}\n\
+         spec: {{source: {{repoURL: 'https://git.example/shop', {source}}}, destination: {{namespace: shop}}}}\n"
+    )
+}
+
+fn review(team: &Team, edit: &str) -> String {
+    team.ok(&with_programs(&format!("{edit}; cs -q diff")))
+}
+
+#[test]
+fn a_deleted_patch_of_a_missing_download_is_text_and_passes_no_threshold() {
+    let overlay =
+        "resources: ['https://git.example/vendor/base.yaml']\npatches: [{path: patch.yaml}]\n";
+    let root = application("path: app");
+    let files =
+        [("app/kustomization.yaml", overlay), ("app/patch.yaml", CLAIM), ("root/app.yaml", &root)];
+    for files in [&files[..2], &files[..]] {
+        let team = without_project(files);
+        let text = review(&team, "rm app/patch.yaml; sed -i /patches/d app/kustomization.yaml");
+        assert!(
+            text.contains("-kind: PersistentVolumeClaim") && !text.contains("DATA-LOSS"),
+            "{text}"
+        );
+        assert!(text.contains("Not downloaded: https://git.example/vendor"), "{text}");
+        assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
+    }
+}
+
+#[test]
+fn a_set_for_an_unnamed_cluster_is_rendered_once_and_shows_no_placeholder() {
+    let set = "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {name: web, namespace: argocd}\n\
+        spec: {generators: [{clusters: {selector: {matchLabels: {tier: web}}}}], template: {metadata: {name: 'web-{{name}}'}, \
+        spec: {source: {repoURL: 'https://git.example/shop', path: chart}, destination: {name: '{{name}}', namespace: shop}}}}\n";
+    let cluster = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: cluster-kubernetes.default.svc-12\n  \
+        labels: {argocd.argoproj.io/secret-type: cluster, tier: web}\n";
+    let chart = format!(
+        "{CHART}dependencies: [{{name: db, version: 1.0.0, repository: 'https://charts.example'}}]\n"
+    );
+    let team = without_project(&[
+        ("sets/all/web.yaml", set),
+        ("sets/all/cluster.yaml", cluster),
+        ("chart/stray.yaml", set),
+        ("chart/Chart.yaml", &chart),
+        ("chart/values.yaml", "size: small\n"),
+        ("chart/templates/web.yaml", SIZE),
+    ]);
+    let text = review(&team, "sed -i s/small/large/ chart/values.yaml");
+    assert!(text.contains("Plan: 1 to change") && text.contains("argocd/web-{{name}}"), "{text}");
+    assert!(!text.contains("unknown--"), "{text}");
+}
+
+#[test]
+fn files_that_declare_the_same_application_are_separate_clusters() {
+    let team = without_project(&[
+        ("apps-prod.yaml", &application("path: live")),
+        ("apps-test.yaml", &application("path: trial")),
+        ("live/a.yaml", &config_map("a")),
+        ("trial/a.yaml", &config_map("a")),
+    ]);
+    let edit = "sed -i s/one/two/ trial/a.yaml";
+    let text = review(&team, edit);
+    assert!(text.contains("one -> two") && text.contains("in test."), "{text}");
+    assert!(!text.contains("prod") && !text.contains("Not rendered"), "{text}");
+
+    let plan = format!(
+        "git checkout -q .; cs init --person alice; save; git push -q origin main; branch two; {edit}; cs plan"
+    );
+    team.says(&with_programs(&plan), 0, "ConfigMap shop/a in test.");
+}
+
+#[test]
+fn a_secret_with_the_name_of_its_folder_hides_values_and_no_remark() {
+    let overlay = "secretGenerator: [{name: login, envs: [login.env]}]\n";
+    let team = without_project(&[
+        ("helpdesk/kustomization.yaml", overlay),
+        ("helpdesk/login.env", "A=x\n"),
+    ]);
+    team.write("helpdesk/login.env", "A=helpdesk\nB=CANARY-horse\n");
+    team.write(
+        "helpdesk/kustomization.yaml",
+        &format!("{overlay}# the helpdesk logs in\n# A: helpdesk\n# CANARY-horse\n"),
+    );
+    let text = review(&team, "true");
+    assert!(text.contains("the helpdesk logs in"), "{text}");
+    assert!(
+        ["=helpdesk", "A: helpdesk", "CANARY"].iter().all(|value| !text.contains(value)),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_file_that_a_new_overlay_does_not_list_is_shown() {
+    for (team, is_project) in
+        [(without_project(&[("README.md", "")]), false), (Team::new("", &[]), true)]
+    {
+        team.write("app/kustomization.yaml", "namespace: shop\nresources: [a.yaml]\n");
+        team.write("app/a.yaml", &config_map("a"));
+        team.write("app/claim.yaml", CLAIM);
+        let text = review(&team, "true");
+        assert!(text.contains("uploads"), "{text}");
+        if !is_project {
+            team.says(
+                &with_programs("cs diff --fail-on outage"),
+                1,
+                "Not understood: app/claim.yaml",
+            );
+        }
+    }
+}
