@@ -154,3 +154,11 @@ fn a_workflow_beside_plain_manifests_is_not_deployed() {
     shop.write("shop/renovate.json", "{}\n");
     shop.run(&["diff", "--fail-on", "data-loss"]).exits(0);
 }
+
+#[test]
+fn a_manifest_that_gets_encrypted_as_a_whole_is_no_deletion() {
+    let shop = committed();
+    let hidden = "ENC[AES256_GCM,data:YQ==,iv:aXY=,tag:dGFn,type:str]";
+    shop.write("shop/k8s/claim.yaml", format!("apiVersion: {hidden}\nkind: {hidden}\n"));
+    shop.run(&["diff", "--fail-on", "data-loss"]).exits(1).prints("Not understood: k8s/claim.yaml");
+}

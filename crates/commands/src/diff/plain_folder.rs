@@ -102,10 +102,13 @@ fn is_input_of_another_tool(file: &ChangedFile) -> bool {
     if !object::is_manifest_name(&file.path) || object::is_kustomization_name(split(&file.path).1) {
         return false;
     }
+    // The other version cannot be compared with one that is encrypted as a whole.
+    if texts(file).flat_map(str::lines).any(|line| line.starts_with("kind: ENC[")) {
+        return true;
+    }
     texts(file).all(|text| {
         let has_no_type = !text.contains("apiVersion") && !text.contains("kind:");
-        (has_no_type || text.contains("{{") || text.contains("kind: ENC["))
-            && object_ids(text).is_empty()
+        (has_no_type || text.contains("{{")) && object_ids(text).is_empty()
     })
 }
 
@@ -118,8 +121,7 @@ fn object_ids(text: &str) -> Vec<ResourceId> {
     let values = documents
         .iter()
         .flat_map(|document| list(&document.value, "/items").iter().chain([&document.value]));
-    let ids = values.filter_map(ResourceRef::from_object).map(|resource| resource.id());
-    ids.filter(|id| !id.kind.starts_with("ENC[")).collect()
+    values.filter_map(ResourceRef::from_object).map(|resource| resource.id()).collect()
 }
 
 /// An encrypted file, a link or another tool's template is no fault of the change. A manifest that
