@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::failure::{Built, Failure};
 
 /// The start of every placeholder for an unknown value. It is valid in names and labels.
-pub(crate) const UNKNOWN: &str = countersign_plan::built::UNKNOWN_VALUE;
+pub const UNKNOWN: &str = countersign_plan::built::UNKNOWN_VALUE;
 
 /// The start of a value that SOPS has encrypted.
 pub(super) const CIPHERTEXT: &str = "ENC[";
@@ -127,16 +127,6 @@ pub(super) fn plain(value: &Value) -> String {
         Some(text) => text.to_owned(),
         None if value.is_null() => String::new(),
         None => value.to_string(),
-    }
-}
-
-/// Every string in a value.
-pub(super) fn strings_mut(value: &mut Value) -> Vec<&mut String> {
-    match value {
-        Value::String(text) => vec![text],
-        Value::Array(items) => items.iter_mut().flat_map(strings_mut).collect(),
-        Value::Object(members) => members.values_mut().flat_map(strings_mut).collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
     }
 }
 
