@@ -7,7 +7,7 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::{Change, Class, Effect};
-use countersign_manifest::document::json::text;
+use countersign_manifest::document::json::{list, text};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::built::marks::{self, Cause};
 use countersign_plan::built::records::{Record, UnknownCause, downloads_only_in};
@@ -276,13 +276,24 @@ pub(super) fn version_steps(effect: &Effect) -> Vec<VersionStep<'_>> {
             let Some(old) = earlier.get(source).copied().filter(|old| *old != new) else {
                 continue;
             };
-            let is_chart = source.contains(' ') || change.id.name.starts_with("helmrelease.");
+            let is_chart = source.contains(' ')
+                || change.id.name.starts_with("helmrelease.")
+                || (source.starts_with("oci://") && !may_hold_manifests(source, change, effect));
             let noun = if is_chart { "chart" } else { "source" };
             let name = source.rsplit(['/', ' ']).next().unwrap_or_default();
             steps.push(VersionStep { noun, name, old, new });
         }
     }
     steps
+}
+
+/// Whether a controller pulls an address of a registry itself. Any other is pulled for Helm.
+fn may_hold_manifests(url: &str, record: &Change, effect: &Effect) -> bool {
+    let mut sources = effect.changes.iter().flat_map(|change| {
+        list(&change.after, "/spec/sources").iter().chain(change.after.pointer("/spec/source"))
+    });
+    record.id.name.starts_with("kustomization.")
+        || sources.any(|source| text(source, "/repoURL").starts_with(url))
 }
 
 /// The version of each download that one side of a record lacks, or that only this side has.

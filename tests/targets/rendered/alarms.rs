@@ -31,4 +31,7 @@ rules: [{apiGroups: ['*'], resources: ['*'], verbs: ['*']}]\n";
         team.ok(&with_programs("sed -i s/pap/app/ clusters/prod/kustomization.yaml; cs diff"));
     assert!(review.contains("Repairs the build") && !review.contains("ESCALATION"), "{review}");
     assert!(review.contains("DENIED by policy escalation"), "{review}");
+    assert!(review.contains("+resources: [app.yaml]") && !review.contains("to add"), "{review}");
+    assert!(review.contains("Not compared: 2 objects"), "{review}");
+    team.says(&with_programs("cs diff --full"), 0, "+ ClusterRole all");
 }

@@ -118,3 +118,24 @@ fn a_file_that_a_new_overlay_does_not_list_is_shown() {
         }
     }
 }
+
+#[test]
+fn a_dependency_from_a_registry_is_a_chart() {
+    let chart = format!(
+        "{CHART}dependencies: [{{name: db, version: 2.0.0, repository: 'oci://charts.example/all'}}]\n"
+    );
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: chart")),
+        ("chart/Chart.yaml", &chart),
+    ]);
+    let text = review(&team, "sed -i s/2.0.0/2.1.0/ chart/Chart.yaml");
+    assert!(text.contains("Chart db 2.0.0 -> 2.1.0"), "{text}");
+}
+
+#[test]
+fn a_limit_says_that_it_counts_files() {
+    let team = without_project(&[("app/a.yaml", &config_map("a"))]);
+    let scripts = "for n in 1 2 3 4 5 6; do echo $n > app/$n.sh; done; save; rm app/*.sh";
+    let text = review(&team, &format!("{scripts}; sed -i s/one/two/ app/a.yaml"));
+    assert!(text.contains("too_many_deletes, which counts deleted files as objects"), "{text}");
+}

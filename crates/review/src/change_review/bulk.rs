@@ -1,4 +1,4 @@
-//! Folds what is too long to read: the schemas of definitions, and dashboards.
+//! Folds what is too long to read: the schemas of definitions, dashboards, and ciphertext.
 
 use std::sync::Arc;
 
@@ -28,6 +28,9 @@ pub(super) fn fold(
     omitted: &mut Omitted,
 ) -> Vec<Part> {
     let fields = fields_of(change);
+    if change.resource.is_secret() {
+        return fold_ciphertext(change, fields);
+    }
     if !is_definition(change) {
         return fold_texts(change, fields);
     }
@@ -80,6 +83,30 @@ fn is_constraint(field: &FieldView) -> bool {
 fn by_property(field: FieldView) -> Part {
     let label = field.label.replace(".schema.openAPIV3Schema.properties.", ".");
     Part::Field(FieldView { label: label.replace(".properties.", "."), ..field })
+}
+
+/// An edit with SOPS keeps the ciphertext of the other values. If none is kept, the file was encrypted
+/// anew, and the list of its keys would not tell which values change.
+fn fold_ciphertext(change: &Change, mut fields: Vec<FieldView>) -> Vec<Part> {
+    let is_ciphertext = |value: &Value| value.as_str().is_some_and(|text| text.starts_with("ENC["));
+    let is_renewed = |field: &FieldView| {
+        let sides = [&change.before, &change.after];
+        sides.iter().all(|side| side.pointer(field.path.as_str()).is_some_and(is_ciphertext))
+    };
+    let [old, new] = [&change.before, &change.after].map(|side| {
+        let maps =
+            ["data", "stringData"].into_iter().filter_map(|name| side.get(name)?.as_object());
+        Vec::from_iter(maps.flat_map(|map| map.values()).filter(|value| is_ciphertext(value)))
+    });
+    let count = fields.iter().filter(|field| is_renewed(field)).count();
+    let mut note = None;
+    if count > 1 && !old.iter().any(|value| new.contains(value)) {
+        fields.retain(|field| !is_renewed(field));
+        let text =
+            format!("{count} values are encrypted anew, and any may change (--full names them).");
+        note = Some(Part::Counted(vec![Span::text(text)]));
+    }
+    fields.into_iter().map(Part::Field).chain(note).collect()
 }
 
 /// The fields of JSON or YAML inside a text all have the path of that text.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::{SourceContent, SourceEdit};
 use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
@@ -15,6 +16,7 @@ use super::comments::{added_comments, comment_notes};
 use super::object::{ObjectChange, Part};
 use super::row_values::RowValues;
 use super::rows::Entry;
+use super::unread::repairs_entry_point;
 use super::{ChangeContext, group_by};
 use crate::masking::PageMasker;
 use crate::text_diff::{DiffLine, FileDiff};
@@ -27,6 +29,8 @@ const MAX_LINES_IN_ROW: usize = 12;
 pub(super) struct Edit {
     pub(super) path: String,
     pub(super) diff: FileDiff,
+    /// Of the old and the new content. Both are `None` if the plan has only hunks.
+    pub(super) digests: [Option<Digest>; 2],
     reading: Reading,
 }
 
@@ -114,9 +118,10 @@ pub(super) fn of_plan(
     let shows_secret_files =
         secrets.count() >= sources.iter().filter(|edit| is_hidden_manifest(edit)).count();
 
+    let lacks_a_side = !effect.target.unbuilt_reason().is_empty() || repairs_entry_point(effect);
     let mut edits = Vec::new();
     for edit in sources {
-        let is_partial = !effect.target.unbuilt_reason().is_empty()
+        let is_partial = lacks_a_side
             || gaps
                 .iter()
                 .any(|gap| gap.reads(&edit.path) || gap.cause == Some(GapCause::Conflict));
@@ -134,7 +139,7 @@ pub(super) fn of_plan(
             rendered
         };
         let diff = diff_of(edit, detail, masker);
-        edits.push(Edit { path: edit.path.clone(), diff, reading });
+        edits.push(Edit { path: edit.path.clone(), diff, digests: digests_of(edit), reading });
     }
     for file in effect.files() {
         // The objects of a plain file that comes or goes have rows, unless they only move.
@@ -145,9 +150,19 @@ pub(super) fn of_plan(
             true | false => continue,
         };
         let (path, diff) = source_diffs::of_whole_file(page.plan, file, detail, masker);
-        edits.push(Edit { path, diff, reading });
+        let digests = [&file.before, &file.after]
+            .map(|text| text.as_ref().map(|text| Digest::of(text.as_bytes())));
+        edits.push(Edit { path, diff, digests, reading });
     }
     edits
+}
+
+fn digests_of(edit: &SourceEdit) -> [Option<Digest>; 2] {
+    if let SourceContent::Digests { before, after } = edit.diff() {
+        [*before, *after]
+    } else {
+        [None, None]
+    }
 }
 
 fn is_hidden_manifest(edit: &SourceEdit) -> bool {
@@ -203,7 +218,7 @@ pub(super) fn unexplained<'e>(
         comments.push((added_comments(&explained.concat(), &values), &edit.path));
         if !shown.is_empty() {
             let diff = FileDiff { lines: shown.concat(), ..edit.diff.clone() };
-            open.push(Edit { path: edit.path.clone(), diff, reading });
+            open.push(Edit { path: edit.path.clone(), diff, digests: edit.digests, reading });
         }
     }
     ShownEdits { edits: open, comments: comment_notes(comments, detail) }
@@ -229,6 +244,7 @@ pub(super) fn unplanned(context: ChangeContext<'_>) -> Vec<Edit> {
     let edits = context.unplanned_edits.iter().map(|edit| Edit {
         path: edit.path.clone(),
         diff: diff_of(edit, context.detail, masker.as_ref()),
+        digests: digests_of(edit),
         reading: Reading::OnlyText,
     });
     edits.collect()

@@ -63,8 +63,27 @@ fn files_only_on(side: Side, edits: &[Edit]) -> Vec<(&Edit, HashSet<&str>)> {
     whole.map(|edit| (edit, texts_on(side, &edit.diff.lines).collect())).collect()
 }
 
-/// Pairs deleted and new files that share more than half of their lines, the most similar first.
-fn find_moves(edits: &[Edit]) -> Vec<[&Edit; 2]> {
+fn has_same_content(old: &Edit, new: &Edit) -> bool {
+    matches!((old.digests, new.digests), ([Some(before), None], [None, Some(after)]) if before == after)
+}
+
+/// The deleted and new files with equal digests, which is all that a plan has of an encrypted one.
+fn equal_pairs(edits: &[Edit]) -> Vec<[&Edit; 2]> {
+    let by_digest = edits.iter().filter_map(|edit| {
+        let [before, after] = edit.digests;
+        Some((before.xor(after)?, edit))
+    });
+    let mut pairs = Vec::new();
+    for (_, copies) in group_by(by_digest) {
+        let (added, deleted): (Vec<_>, Vec<_>) =
+            copies.into_iter().partition(|edit| matches!(edit.digests, [None, _]));
+        pairs.extend(deleted.into_iter().zip(added).map(|(old, new)| [old, new]));
+    }
+    pairs
+}
+
+/// The deleted and new files that share more than half of their lines, the most similar first.
+fn similar_pairs(edits: &[Edit]) -> Vec<[&Edit; 2]> {
     let deleted = files_only_on(Side::Before, edits);
     let added = files_only_on(Side::After, edits);
     if deleted.len().saturating_mul(added.len()) > MAX_COMPARISONS {
@@ -81,9 +100,13 @@ fn find_moves(edits: &[Edit]) -> Vec<[&Edit; 2]> {
         }
     }
     candidates.sort_by_key(|(percent, _)| std::cmp::Reverse(*percent));
+    candidates.into_iter().map(|(_, pair)| pair).collect()
+}
+
+fn find_moves(edits: &[Edit]) -> Vec<[&Edit; 2]> {
     let mut taken: HashSet<&String> = HashSet::new();
     let mut moves = Vec::new();
-    for (_, [old, new]) in candidates {
+    for [old, new] in equal_pairs(edits).into_iter().chain(similar_pairs(edits)) {
         if !taken.contains(&old.path) && !taken.contains(&new.path) {
             taken.extend([&old.path, &new.path]);
             moves.push([old, new]);
@@ -97,7 +120,8 @@ fn diff_of_move(old: &Edit, new: &Edit) -> FileDiff {
         .map(|(side, edit)| Vec::from_iter(texts_on(side, &edit.diff.lines)).join("\n") + "\n");
     let mut lines = Vec::new();
     // Both texts are masked and sanitized already.
-    for hunk in diff::hunks(&before, &after) {
+    let hunks = if has_same_content(old, new) { Vec::new() } else { diff::hunks(&before, &after) };
+    for hunk in hunks {
         lines.push(DiffLine::Meta(hunk.header));
         for line in hunk.lines {
             lines.push(DiffLine::Text(line.side, line.number, line.text.to_owned()));

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::ids::ResourceId;
-use countersign_manifest::document::edited_file::is_unknown_effect;
+use countersign_manifest::document::edited_file::{is_unknown_effect, path_of};
 use countersign_policy::verdict::{Finding, acceptable_rule};
 
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
+use super::unread::repairs_entry_point;
 use super::{ChangeContext, group_by};
 use crate::change::ChangeItem;
 use crate::span::{Line, Span, comma_list};
@@ -30,6 +31,10 @@ const REPEATING_WARNINGS: [&str; 6] = [
 
 /// The warnings of security are named after flags, which rows have as tags, except these.
 const WARNINGS_WITHOUT_TAG: [&str; 2] = ["security.system", "security.unpinned_image"];
+
+/// The limits whose numbers a reader compares with the closing line, which counts no files.
+const COUNTING_LIMITS: [&str; 2] =
+    ["countersign.blast_radius.too_many_changes", "countersign.blast_radius.too_many_deletes"];
 
 /// What a finding does to a change. The most serious comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -95,7 +100,10 @@ pub(crate) fn of_plan(
         (Severity::NeedsApproval, format!(" {} {}", raise.count, raise.role), &raise.finding)
     }));
     // Limits also count the objects that are only missing from a build.
-    let are_counts_guessed = unread.iter().any(|id| !is_unknown_effect(id));
+    let are_counts_guessed =
+        unread.iter().any(|id| !is_unknown_effect(id)) || repairs_entry_point(effect);
+    let deletes_files =
+        effect.changes.iter().any(|change| change.after.is_null() && path_of(&change.id).is_some());
     let warnings = verdict.warn.iter().filter(|finding| {
         context.is_verbose || !(repeats_row(finding) || (are_counts_guessed && is_limit(finding)))
     });
@@ -127,6 +135,8 @@ pub(crate) fn of_plan(
         title.extend(rule_name(finding, context.is_verbose));
         if is_about_gap {
             title.push(Span::text(", in case what was not rendered is deleted"));
+        } else if deletes_files && COUNTING_LIMITS.contains(&finding.rule.as_str()) {
+            title.push(Span::text(", which counts deleted files as objects"));
         }
         let acceptable = rule
             .filter(|_| severity == Severity::Denied && verdict.awaits_acceptance())

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::{IdParts, ResourceId};
-use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::kustomization::split;
 use countersign_project::config::is_production;
@@ -18,6 +17,7 @@ use super::opening::{
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::{Entry, without_namespace};
+use super::unread::repairs_entry_point;
 use super::{ChangeContext, ChangeReview};
 use crate::span::{Line, Span, plain};
 use crate::verb::Verb;
@@ -73,7 +73,7 @@ pub(crate) fn headline(
         let messages = context.renderer_messages.iter();
         errors.extend(messages.map(|message| Placed::everywhere(vec![Span::prose(message)])));
         let mut line = places.in_sentence(&broken);
-        let was_broken = broken.is_subset(&plans_where(plans, repairs_entry_point));
+        let was_broken = broken.is_subset(&repaired_plans(plans));
         line.push(Span::text(if was_broken {
             ": the build gets further, but still fails."
         } else {
@@ -158,27 +158,18 @@ pub(crate) fn headline(
     Headline { alarm, line, errors }
 }
 
-/// Whether the files of the entry point itself were broken before the change, and are not any more.
-fn repairs_entry_point(plan: &PlanChanges<'_>) -> bool {
-    plan.page.plan.effect.changes.iter().any(|change| {
-        let gap = BuildGap::of_side(&change.before);
-        edited_file::is_unknown_effect(&change.id)
-            && change.after.is_null()
-            && gap.application == "the entry point"
-            && matches!(
-                gap.cause,
-                Some(GapCause::MissingFile | GapCause::InvalidYaml | GapCause::RendererFailed)
-            )
-    })
+fn repaired_plans(plans: &[PlanChanges<'_>]) -> PlanSet {
+    plans_where(plans, |plan| repairs_entry_point(&plan.page.plan.effect))
 }
 
 /// The headline if objects only seem to be created, because nothing shows what was deployed before.
 fn repair(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>], places: &Places) -> Option<Line> {
-    let repaired = plans_where(plans, repairs_entry_point);
+    let repaired = repaired_plans(plans);
     let only_seem_new = entries.iter().all(|entry| {
         entry.first.description.verb == Verb::Create && entry.plans.is_subset(&repaired)
     });
-    if entries.is_empty() || !only_seem_new {
+    let has_objects = !entries.is_empty() || plans.iter().any(|plan| plan.uncompared > 0);
+    if !has_objects || !only_seem_new {
         return None;
     }
     let end = Span::text(". Nothing can be compared, so all objects count as new.");

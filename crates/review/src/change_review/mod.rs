@@ -252,7 +252,7 @@ fn origin(shown: &[Edit], context: ChangeContext<'_>) -> Option<Line> {
     let mut line = vec![Span::text("From ")];
     let has_diff: HashSet<&String> = shown.iter().map(|edit| &edit.path).collect();
     if !shown.is_empty() && context.sources.iter().all(|path| has_diff.contains(path)) {
-        line.push(Span::explanation(context.subject));
+        line.push(subject(context));
         return Some(line).filter(|_| !context.subject.is_empty());
     }
     match context.sources {
@@ -269,9 +269,16 @@ fn origin(shown: &[Edit], context: ChangeContext<'_>) -> Option<Line> {
         }
     }
     if !context.subject.is_empty() {
-        line.extend([Span::text(", in "), Span::explanation(context.subject)]);
+        line.extend([Span::text(", in "), subject(context)]);
     }
     Some(line)
+}
+
+/// Git hosts and editors put typographic marks into the subjects of commits. As lookalikes of ASCII,
+/// they would be escaped.
+fn subject(context: ChangeContext<'_>) -> Span {
+    let text = context.subject.replace('…', "...").replace(['‘', '’'], "'");
+    Span::explanation(&text.replace(['“', '”'], "\"").replace('–', "-"))
 }
 
 /// The deepest folder that has all the paths, with its slash.

@@ -7,7 +7,7 @@ use countersign_manifest::document::json::text;
 use countersign_plan::diff::Side;
 
 use super::edits::Edit;
-use super::object::{Mark, ObjectChange};
+use super::object::{Mark, ObjectChange, Part};
 use super::places::PlanSet;
 use super::plan_changes::PlanChanges;
 use super::row_values::only_replacement;
@@ -335,6 +335,9 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
 fn update(object: &ObjectChange, name: &Line) -> Option<Line> {
     let fields: Vec<&FieldView> = object.description.fields().collect();
     let [field] = fields.as_slice() else { return None };
+    if object.description.parts.iter().any(|part| matches!(part, Part::Counted(_))) {
+        return None;
+    }
     let label = short_label(&field.label)?;
     let around = |verb: &str, preposition: &str| {
         [vec![Span::text(verb), Span::name(label), Span::text(preposition)], name.clone()].concat()

@@ -36,6 +36,8 @@ pub(crate) struct PlanChanges<'p> {
     pub(super) page: &'p Page<'p>,
     /// The worst first.
     pub(super) objects: Vec<ObjectChange>,
+    /// How many objects have no row, because nothing shows what they were before.
+    pub(super) uncompared: usize,
     /// With the object that each is about, if any.
     pub(super) findings: Vec<(PolicyFinding, Option<ResourceId>)>,
     /// What stands before the cost of the whole change.
@@ -79,8 +81,9 @@ impl<'p> PlanChanges<'p> {
             Some(_) | None => LostComments::default(),
         };
         let items = change::items(page, &losses, context.detail);
-        let (unread_items, items): (Vec<_>, Vec<_>) =
+        let (unread_items, mut items): (Vec<_>, Vec<_>) =
             items.into_iter().partition(|item| unread::is_unread(page, item));
+        let uncompared = unread::take_uncompared(page, &mut items, context.detail);
 
         // A masker numbers secrets in the order in which it meets them.
         let objects = match masker {
@@ -103,6 +106,7 @@ impl<'p> PlanChanges<'p> {
             notes: plan_notes(effect, &items, &objects, &losses, context),
             closing_notes: closing_notes(page, context),
             objects,
+            uncompared,
             unread: unread::lines(effect, &unread_items, context),
             awaiting_download: unread::awaiting_download(effect, &unread_items),
             first_unread: unread::first_name(effect, &unread_items),
@@ -111,6 +115,7 @@ impl<'p> PlanChanges<'p> {
             status: PlanStatus::new(page, masker.as_ref()),
             errors: refusals::errors(effect),
         };
+        plan.unread.extend(unread::repair_note(effect, uncompared));
         if context.environments_are_guessed && is_draft_of_target && !effect.target.is_entry_point()
         {
             plan.hide_assumed_namespace();
@@ -206,6 +211,15 @@ impl Describer<'_> {
             description.restart = Restart::None;
             description.effects.retain(|_| !description.risk.flags.is_empty());
             description.effects.push(vec![Span::text("runs with helm test")]);
+        }
+        // Nothing says which tool deploys a bare chart or folder, so the class stays.
+        let target = &self.page.plan.effect.target;
+        if item.verb == Verb::Delete
+            && target.is_text()
+            && !target.is_entry_point()
+            && annotation(&change.before, "helm.sh/resource-policy") == "keep"
+        {
+            description.parts.push(Part::Note(vec![Span::text("It stays if Helm deploys it.")]));
         }
         if item.is_refused && self.context.shows_sources {
             // An approver may overrule the check, and has to know what then follows.

@@ -32,7 +32,7 @@ pub(super) fn cost(
         let is_telling = has_prices || effect.target.is_text() || context.is_verbose;
         // A plan that repeats the edits of another has no objects left.
         let happens = effect.will_not_apply.is_empty() && !plan.objects.is_empty();
-        if is_telling && happens && cost::differs(cost) {
+        if is_telling && happens && plan.uncompared == 0 && cost::differs(cost) {
             costs.push((position, cost));
         }
     }

@@ -10,6 +10,7 @@ use super::{ChangeContext, group_by};
 use crate::built::Story;
 use crate::change::ChangeItem;
 use crate::span::{Line, Span, comma_list};
+use crate::verb::Verb;
 use crate::{Detail, DraftOf, Page, labels, unbuilt};
 
 /// Whether an item stands for a gap, and not for a known change.
@@ -70,9 +71,6 @@ pub(super) fn lines(
             lines.push(vec![Span::text("Not rendered: "), Span::prose(gap.reason)]);
         }
     }
-    if repairs_build(effect) {
-        lines.push(vec![Span::text("A build failed before this change, so objects that are shown as new may exist already.")]);
-    }
     let notes = items.iter().filter(|item| is_application(item)).flat_map(|item| &item.notes);
     lines.extend(notes.cloned());
 
@@ -93,19 +91,53 @@ pub(super) fn lines(
     lines
 }
 
-/// Whether objects may seem new only because the old side did not build.
-fn repairs_build(effect: &Effect) -> bool {
-    let mut records =
-        effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
-    let has_failed = records.any(|record| {
-        let cause = BuildGap::of_side(&record.before).cause;
-        record.after.is_null()
-            && matches!(
-                cause,
-                Some(GapCause::MissingFile | GapCause::InvalidYaml | GapCause::RendererFailed)
-            )
-    });
-    has_failed && effect.changes.iter().any(|change| change.before.is_null())
+/// The gaps that came from a mistake in the files, and that the change closes.
+fn repaired_gaps(effect: &Effect) -> impl Iterator<Item = BuildGap<'_>> {
+    let deleted = move || effect.changes.iter().filter(|change| change.after.is_null());
+    let records = deleted().filter(|change| edited_file::is_unknown_effect(&change.id));
+    records.map(|record| BuildGap::of_side(&record.before)).filter(move |gap| {
+        let was_mistake = matches!(
+            gap.cause,
+            Some(GapCause::MissingFile | GapCause::InvalidYaml | GapCause::RendererFailed)
+        );
+        was_mistake && !deleted().any(|application| gap.is_about(&application.id))
+    })
+}
+
+/// Whether the files of the entry point itself were broken before the change, and are not any more.
+pub(super) fn repairs_entry_point(effect: &Effect) -> bool {
+    repaired_gaps(effect).any(|gap| gap.application == "the entry point")
+}
+
+/// Takes out the objects that may only seem new, because the entry point did not build before, and
+/// counts them. Who signs has to accept them as new, so only a draft leaves them out.
+pub(super) fn take_uncompared(
+    page: &Page<'_>,
+    items: &mut Vec<ChangeItem>,
+    detail: Detail,
+) -> usize {
+    let count = items.len();
+    if page.draft.is_some() && detail == Detail::Folded && repairs_entry_point(&page.plan.effect) {
+        items.retain(|item| item.verb != Verb::Create || item.is_refused);
+    }
+    count - items.len()
+}
+
+/// Says that objects may seem new only because the old side did not build.
+pub(super) fn repair_note(effect: &Effect, uncompared: usize) -> Option<Line> {
+    repaired_gaps(effect).next()?;
+    let text = if uncompared > 0 {
+        let objects = labels::count(uncompared as u64, "object");
+        format!(
+            "Not compared: {objects}, which classes and policies count as new (--full shows them)."
+        )
+    } else if effect.changes.iter().any(|change| change.before.is_null()) {
+        "A build failed before this change, so objects that are shown as new may exist already."
+            .to_owned()
+    } else {
+        return None;
+    };
+    Some(vec![Span::text(text)])
 }
 
 /// Whether the record of a gap lacks a download on both sides, and the renderer fails on what is left.

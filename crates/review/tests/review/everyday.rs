@@ -1,5 +1,6 @@
 //! The review of everyday edits says each thing once, and nothing that is false.
 
+use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceKind};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::source_diff::{SourceText, hunks};
@@ -267,4 +268,48 @@ fn an_edit_without_a_new_word_and_the_file_of_a_secret_are_not_shown_beside_thei
     ];
     let [text, _] = print(&with_edits(plan("prod", &changes), &edits), ChangeContext::default());
     assert!(text.contains("rm a a/*") && !text.contains("Changed source"), "{text}");
+}
+
+#[test]
+fn an_encrypted_file_has_moved_only_if_its_bytes_stay() {
+    for (content, has_moved) in [(b"old", true), (b"new", false)] {
+        let hidden = |path: &str, before: Option<Digest>, after: Option<Digest>| SourceEdit {
+            path: path.to_owned(),
+            before: before.and(Some(SourceKind::File)),
+            after: after.and(Some(SourceKind::File)),
+            content: SourceContent::Digests { before, after },
+        };
+        let edits = [
+            hidden("a.yaml", Some(Digest::of(b"old")), None),
+            hidden("b.yaml", None, Some(Digest::of(content))),
+        ];
+        let [text, _] =
+            print(&[], ChangeContext { unplanned_edits: &edits, ..ChangeContext::default() });
+        assert_eq!(text.contains("Moved: a.yaml -> b.yaml"), has_moved, "{text}");
+        assert_eq!(text.contains("Deleted source"), !has_moved, "{text}");
+    }
+}
+
+#[test]
+fn keys_are_counted_only_if_all_are_encrypted_anew() {
+    for (third, is_anew) in [("ENC[3]", false), ("ENC[6]", true)] {
+        let before = json!({"data": {"a": "ENC[1]", "b": "ENC[2]", "c": "ENC[3]"}});
+        let after = json!({"data": {"a": "ENC[4]", "b": "ENC[5]", "c": third, "d": "ENC[7]"}});
+        let text = text_of(&[update("/Secret/shop/mail", before, after)]);
+        assert_eq!(text.contains("3 values are encrypted anew"), is_anew, "{text}");
+        assert_eq!(text.contains("data.a"), !is_anew, "{text}");
+        assert!(text.contains("+ data.d") && text.starts_with("Changes Secret"), "{text}");
+    }
+}
+
+#[test]
+fn punctuation_in_a_subject_is_not_escaped() {
+    let sources = ["web.yaml".to_owned()];
+    let context =
+        ChangeContext {
+            subject: "don’t cut t…", sources: &sources, ..ChangeContext::default()
+        };
+    let [text, _] =
+        print(&[plan("prod", &[new_image("apps/Deployment/shop/web", "1", "2")])], context);
+    assert!(text.contains("don't cut t..."), "{text}");
 }
