@@ -172,7 +172,9 @@ pub fn run(
         Ok(code) => check_stdout(code, &mut session),
         Err(fault) => {
             let fault = attribute_to_interrupt(fault, &mut session);
-            let fault = match fault.claims_unchanged() {
+            // These codes suggest an untouched target, but an earlier run may have stopped half-way.
+            let untouched = [Code::PlanStale, Code::ApplyFailedClean, Code::Interrupted];
+            let fault = match untouched.contains(&fault.code()) {
                 true => fault.with_unfinished_applies(&session.unfinished_applies()),
                 false => fault,
             };
@@ -233,7 +235,7 @@ impl Command {
 /// state.
 fn attribute_to_interrupt(error: WorkflowError, session: &mut Session<'_, '_>) -> WorkflowError {
     if session.process().is_interrupted() && !session.apply_started() {
-        return WorkflowError::new(Code::Interrupted, "interrupted; nothing was changed");
+        return WorkflowError::new(Code::Interrupted, "interrupted; this run changed nothing");
     }
     error
 }

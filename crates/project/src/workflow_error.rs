@@ -11,9 +11,6 @@ use crate::custody::masked::Masker;
 use crate::files::FileError;
 use crate::git::GitError;
 
-/// The phrase that messages use for an unmodified target.
-const UNCHANGED: &str = "nothing was changed";
-
 /// How a command failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct WorkflowError {
@@ -117,20 +114,9 @@ impl WorkflowError {
         self
     }
 
-    /// Whether the error claims that nothing was changed.
-    pub fn claims_unchanged(&self) -> bool {
-        let texts = [&self.message].into_iter().chain(&self.causes).chain(&self.hints);
-        texts.into_iter().any(|text| text.contains(UNCHANGED))
-    }
-
-    /// Limits "nothing was changed" to this run, and lists the `plans` with unfinished applies.
+    /// Lists the `plans` with unfinished applies.
     #[must_use]
-    pub fn with_unfinished_applies(mut self, plans: &[Digest]) -> Self {
-        if plans.is_empty() {
-            return self;
-        }
-        let texts = [&mut self.message].into_iter().chain(&mut self.causes).chain(&mut self.hints);
-        texts.for_each(|text| *text = text.replace(UNCHANGED, "this run changed nothing"));
+    pub fn with_unfinished_applies(self, plans: &[Digest]) -> Self {
         plans.iter().fold(self, |fault, plan| {
             fault.because(format!(
                 "an apply of plan {} was begun and is not finished: a part of it may be in place",

@@ -71,7 +71,7 @@ fn an_interrupt_at_any_moment_is_reported_accurately() {
             Code::Interrupted => {
                 assert!(!changed, "{at}: {said}");
                 // Where it says that nothing was, nothing is: not even an approval is spent.
-                let begun = !said.contains("interrupted; nothing was changed");
+                let begun = !said.contains("interrupted; this run changed nothing");
                 let more: &[&str] = if begun { &["--resume"] } else { &[] };
                 project.apply_with(more).assert_code(Code::Ok);
             }
@@ -103,7 +103,7 @@ fn a_ledger_that_fails_after_the_spend_is_not_told_as_an_interrupt() {
         assert!(plans.is_file());
         let spent = spent.exists();
         let changed = project.manifests() != before;
-        let nothing = said.contains("interrupted; nothing was changed");
+        let nothing = said.contains("interrupted; this run changed nothing");
         assert!(!(nothing && (spent || changed)), "{at}: {said}");
         if spent {
             after.insert(code);

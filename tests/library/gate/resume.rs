@@ -85,7 +85,6 @@ fn no_changes_is_never_claimed_during_a_partial_apply() {
     let stale = |said: CommandOutput| {
         said.assert_message(Code::PlanStale, "is stale; this run changed nothing");
         said.assert_message(Code::PlanStale, &half_way);
-        assert!(!said.err.contains("nothing was changed"), "{}", said.err);
     };
     stale(project.run(&apply));
     project.edit("manifests/shop/flags.yaml", "\"maybe\"", "\"on\"");
@@ -100,7 +99,8 @@ fn no_changes_is_never_claimed_during_a_partial_apply() {
     project.run_ok(&again);
     project.edit("manifests/shop/flags.yaml", "\"half\"", "\"maybe\"");
     let said = project.run(&["verify", "plans/more", "--trusted", ".", "--live"]);
-    assert!(said.err.contains("is stale; nothing was changed"), "{}", said.err);
+    assert!(said.err.contains("is stale; this run changed nothing"), "{}", said.err);
+    assert!(!said.err.contains(&half_way), "{}", said.err);
 }
 
 #[test]
