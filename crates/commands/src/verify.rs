@@ -53,7 +53,7 @@ pub fn verify<T>(
     let trusted = session.trusted(true)?;
     let folder = folder::open(&args.plan, trusted.config.limits.max_plan_bytes, session)?;
     folder.ensure_is_plan()?;
-    let papers = folder.attestations(&args.approvals, session)?;
+    let papers = folder.attestations(&args.approvals, &trusted.root, session)?;
     // The other checks work without a ledger. Skipped checks are reported.
     let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
     let mut unchecked = Vec::new();

@@ -1,13 +1,15 @@
 //! Reads the planner's statement and the approvals from a plan's folder, once and without verifying
 //! them. Line endings are normalized to LF, as stored in the repository.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Digest, Label};
+use countersign_core::trust::root::TrustRoot;
 pub use countersign_verify::approval::ApprovalFile;
-use countersign_verify::approval::Subject;
+use countersign_verify::approval::{Subject, authenticate};
 use countersign_verify::change::{Change, NAME_SUFFIX};
 use countersign_verify::records::{self, CHANGE_FILE, PLAN_FILE, PLANS, RecordFiles};
 use thiserror::Error;
@@ -45,13 +47,19 @@ pub struct PlanFiles {
 }
 
 impl PlanFiles {
-    /// Takes the files of a plan's directory, and those of the change that lists the plan. A directory
-    /// without a document gives no bytes.
-    pub fn from_files(mut own: RecordFiles, of_change: Option<&RecordFiles>) -> Self {
-        let mut attestations = Attestations::from_files(&own);
-        attestations.add_change(of_change.map(Attestations::from_files).unwrap_or_default());
+    /// Takes the files of a plan's directory. A directory without a document gives no bytes.
+    pub fn from_files(mut own: RecordFiles) -> Self {
+        let attestations = Attestations::from_files(&own);
         let document = own.remove(PLAN_FILE).or_else(|| own.remove(CHANGE_FILE));
         Self { bytes: crlf_to_lf(document.unwrap_or_default()), attestations }
+    }
+
+    /// Adds the deciding one among the directories of the changes that name the plan.
+    #[must_use]
+    pub fn with_change_among(mut self, changes: &[RecordFiles], root: &TrustRoot) -> Self {
+        let changes = changes.iter().map(Attestations::from_files).collect();
+        self.attestations.add_deciding_change(changes, Digest::of(&self.bytes), root);
+        self
     }
 }
 
@@ -64,9 +72,16 @@ pub struct Attestations {
     pub approvals: Vec<ApprovalFile>,
     /// The `change.json` that names the plan, if there is one.
     pub change: Option<Arc<Change>>,
+    /// The digest of the `change.json` in this very directory. Only a ledger keeps one beside a plan.
+    pub own_change: Option<Digest>,
 }
 
 impl Attestations {
+    fn new(planner: Option<Vec<u8>>, approvals: Vec<ApprovalFile>, change: Option<Change>) -> Self {
+        let own_change = change.as_ref().map(Change::digest);
+        Self { planner, approvals, change: change.map(Arc::new), own_change }
+    }
+
     /// Reads the attestations in a plan's folder.
     ///
     /// # Errors
@@ -77,7 +92,7 @@ impl Attestations {
 
     fn read_beside(plan: &Folder, change: Option<Change>) -> Result<Self, AttestationsError> {
         let planner = plan.read_if_exists(STATEMENT_FILE, MAX_STATEMENT_SIZE)?.map(crlf_to_lf);
-        let mut papers = Self { planner, approvals: Vec::new(), change: change.map(Arc::new) };
+        let mut papers = Self::new(planner, Vec::new(), change);
         if plan.kind("approvals")?.is_some() {
             papers.add(&plan.folder("approvals")?, "approvals")?;
         }
@@ -88,12 +103,34 @@ impl Attestations {
     ///
     /// # Errors
     /// [`AttestationsError`].
-    pub fn read_with_change(plan: &Folder) -> Result<Self, AttestationsError> {
-        let mut attestations = Self::read(plan)?;
-        if let Some((folder, change)) = find_change(plan) {
-            attestations.add_change(Self::read_beside(&folder, Some(change))?);
+    pub fn read_with_change(
+        plan: &Folder,
+        digest: Digest,
+        root: &TrustRoot,
+    ) -> Result<Self, AttestationsError> {
+        let mut changes = Vec::new();
+        for (folder, change) in changes_naming(plan) {
+            changes.push(Self::read_beside(&folder, Some(change))?);
         }
+        let mut attestations = Self::read(plan)?;
+        attestations.add_deciding_change(changes, digest, root);
         Ok(attestations)
+    }
+
+    /// Adds one of the changes that name a plan. Anybody can write another such change. So, as in the verifier,
+    /// one with a rejection comes first, then one with an approval, and then the first by name.
+    fn add_deciding_change(&mut self, mut changes: Vec<Self>, plan: Digest, root: &TrustRoot) {
+        changes.sort_by_cached_key(|candidate| {
+            let change = candidate.change.as_ref()?;
+            let is_stale = change.content().plans.values().all(|entry| entry.digest != plan);
+            let files = candidate.approvals.iter();
+            let authentic = files.filter_map(|file| authenticate(file, change.digest(), root).ok());
+            let weightiest = authentic.map(|(_, said)| said.decision).max();
+            Some((is_stale, Reverse(weightiest), change.content().name.clone()))
+        });
+        if let Some(first) = changes.into_iter().next() {
+            self.add_change(first);
+        }
     }
 
     /// Adds what the folder of a plan's change has.
@@ -116,11 +153,8 @@ impl Attestations {
     /// Takes the attestations from the files of a plan's folder, by their paths in it.
     pub fn from_files(files: &BTreeMap<String, Vec<u8>>) -> Self {
         let read = |name: &str| files.get(name).cloned().map(crlf_to_lf);
-        Self {
-            planner: read(STATEMENT_FILE),
-            approvals: records::approval_files(files),
-            change: read(CHANGE_FILE).and_then(|bytes| Change::parse(&bytes).ok()).map(Arc::new),
-        }
+        let change = read(CHANGE_FILE).and_then(|bytes| Change::parse(&bytes).ok());
+        Self::new(read(STATEMENT_FILE), records::approval_files(files), change)
     }
 
     /// The files that [`Attestations::from_files`] takes.
@@ -195,10 +229,12 @@ pub fn changes_in(plans: &Folder) -> impl Iterator<Item = (Folder, Change)> {
     })
 }
 
-/// The change that has a plan of this folder's name, and its folder.
-pub fn find_change(plan: &Folder) -> Option<(Folder, Change)> {
-    let name: Label = plan.path().file_name()?.to_str()?.parse().ok()?;
-    let plans =
-        files::open_folder(plan.path().parent().filter(|path| path.ends_with(PLANS))?).ok()?;
-    changes_in(&plans).find(|(_, change)| change.content().plans.contains_key(&name))
+/// The changes that have a plan of this folder's name, each with its folder.
+pub fn changes_naming(plan: &Folder) -> Vec<(Folder, Change)> {
+    let parent = plan.path().parent().filter(|path| path.ends_with(PLANS));
+    let plans = parent.and_then(|path| files::open_folder(path).ok());
+    let naming = plans.iter().flat_map(changes_in).filter(|(_, change)| {
+        change.content().plans.keys().any(|name| plan.path().ends_with(name.as_str()))
+    });
+    naming.collect()
 }

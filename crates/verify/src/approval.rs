@@ -12,6 +12,7 @@ use countersign_core::instant::Instant;
 use countersign_core::trust::envelope::{Envelope, EnvelopeError};
 use countersign_core::trust::fingerprint::Fingerprint;
 use countersign_core::trust::key::PublicKey;
+use countersign_core::trust::principal::Principal;
 use countersign_core::trust::root::TrustRoot;
 use countersign_core::trust::sshsig::{self, SshsigError};
 use thiserror::Error;
@@ -250,15 +251,7 @@ pub(crate) fn authenticate_with(
     let named = statement.plan;
     let signed_id = statement.predicate.approval_id.clone();
     let approval = decision_of(statement).ok_or(ApprovalError::OtherPlan { plan: named })?;
-    let unknown = || ApprovalError::UnknownKey {
-        key: key.fingerprint().to_string(),
-        version: root.version(),
-    };
-    let owner = root.holder_of(&key).ok_or_else(unknown)?;
-    if *owner.id() != approval.principal {
-        let (said, owner) = (approval.principal, owner.id().clone());
-        return Err(ApprovalError::Principal { said, owner });
-    }
+    let owner = named_owner(&key, &approval.principal, root)?;
     if owner.is_machine() {
         return Err(ApprovalError::Machine(owner.id().clone()));
     }
@@ -353,9 +346,18 @@ pub fn read_for_audit(
     let (bytes, key) = verify_signature(file, root)?;
     let (_, statement) =
         Statement::from_bytes_with_purpose(&bytes).map_err(ApprovalError::Statement)?;
-    let said = &statement.predicate.principal;
-    match root.holder_of(&key) {
-        Some(owner) if owner.id() == said => Ok(statement),
+    named_owner(&key, &statement.predicate.principal, root)?;
+    Ok(statement)
+}
+
+/// The owner of a key, who must be the one that its statement names.
+fn named_owner<'r>(
+    key: &PublicKey,
+    said: &Label,
+    root: &'r TrustRoot,
+) -> Result<&'r Principal, ApprovalError> {
+    match root.holder_of(key) {
+        Some(owner) if owner.id() == said => Ok(owner),
         Some(owner) => {
             Err(ApprovalError::Principal { said: said.clone(), owner: owner.id().clone() })
         }

@@ -319,12 +319,9 @@ impl Document {
         earlier.map(|(_, approval)| &approval.approval_id)
     }
 
-    pub(crate) fn has_decision(&self) -> bool {
-        !self.decisions.is_empty()
-    }
-
-    pub(crate) fn has_rejection(&self) -> bool {
-        self.decisions.iter().any(|(_, said)| said.decision == Decision::Reject)
+    /// A rejection if it has one, or else an approval.
+    pub(crate) fn weightiest_decision(&self) -> Option<Decision> {
+        self.decisions.iter().map(|(_, said)| said.decision).max()
     }
 
     /// Whether one of its decisions is given and not expired at some time of a period.

@@ -73,16 +73,19 @@ struct ManifestHeader {
 /// Whether a file that is named like a record holds nothing that could be deployed. A controller that
 /// deploys the whole repository would otherwise apply `plans/x/approvals/y.json`, which nobody signed.
 pub fn is_harmless(path: &str, file: &Version) -> bool {
-    if !matches!(file.kind, SourceKind::File | SourceKind::Executable) {
-        return false;
-    }
+    matches!(file.kind, SourceKind::File | SourceKind::Executable)
+        && has_harmless_content(path, &file.bytes)
+}
+
+/// The same for the content of a regular file.
+pub fn has_harmless_content(path: &str, bytes: &[u8]) -> bool {
     // No tool looks for manifests in the other records: signatures and patches.
     if !path.ends_with(".json") {
         return true;
     }
     // A struct also deserializes from a list, which some tools read as several objects.
-    let is_object = file.bytes.trim_ascii_start().starts_with(b"{");
-    let Ok(ManifestHeader { api_version, items }) = serde_json::from_slice(&file.bytes) else {
+    let is_object = bytes.trim_ascii_start().starts_with(b"{");
+    let Ok(ManifestHeader { api_version, items }) = serde_json::from_slice(bytes) else {
         return false;
     };
     is_object && items.is_none() && api_version.is_none_or(|version| version == API_VERSION)

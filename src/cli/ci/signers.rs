@@ -38,9 +38,12 @@ pub(super) fn is_up_to_people(checked: &PullRequestCheck) -> bool {
             awaits_people && judgement.coverage().uncovered.iter().all(|file| file.planned)
         }
         Ok(_)
-        | Err(Objection::BrokenRules(_) | Objection::RulesAndTargets | Objection::Undecided) => {
-            false
-        }
+        | Err(
+            Objection::BrokenRules(_)
+            | Objection::RulesAndTargets
+            | Objection::Unverifiable(_)
+            | Objection::Undecided,
+        ) => false,
     }
 }
 

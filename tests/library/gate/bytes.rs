@@ -124,7 +124,7 @@ fn any_changed_byte_in_a_planner_statement_is_refused() {
     let plan = Plan::open(std::fs::read(project.plan_file("plan.json")).unwrap()).unwrap();
     let good = project.attestations().planner.unwrap();
     let said = |bytes: Vec<u8>| {
-        let papers = Attestations { change: None, planner: Some(bytes), approvals: Vec::new() };
+        let papers = Attestations { planner: Some(bytes), ..Attestations::default() };
         verify_planner(&plan, &papers, &trusted.root).map_err(Box::new)
     };
     said(good.clone()).unwrap();

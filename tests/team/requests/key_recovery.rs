@@ -68,6 +68,24 @@ fn a_key_cannot_reject_its_own_revocation_before_any_judge() {
 }
 
 #[test]
+fn a_rejection_on_the_branch_ends_with_its_file_only_in_the_recovery_of_its_key() {
+    let office = office();
+    office
+        .ok(r#"cs trust revoke "$(fingerprint carol)"; cs plan; approve alice; approve bob; check
+        cs reject --pr one --key ../carol --reason mine; git pull -q origin one"#);
+    office.says("check", 12, "git rm 'plans/one-rules/approvals/carol-");
+    assert!(!office.verify("start", Some("one")).passed);
+    office.ok("git rm -q plans/*/approvals/carol-*; check; git tag recovery");
+    office.says(
+        "cs reject --pr one --key ../bob --reason no; check",
+        12,
+        "bob rejected the pull request, and a later push removed",
+    );
+    office.says("git reset -q --hard recovery; land; cs audit", 0, "Applied plans/one-rules");
+    assert!(office.verify("start", None).passed);
+}
+
+#[test]
 fn any_other_rejection_of_a_revocation_stands() {
     let team = revocation_in_a_ref();
     let both =

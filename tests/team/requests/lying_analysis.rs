@@ -58,8 +58,10 @@ fn plans_without_policies(
         let folder = open_folder(&team.path(&format!("plans/{name}"))).ok()?;
         let bytes =
             folder.read("plan.json", u64::MAX).or_else(|_| folder.read("change.json", u64::MAX));
+        let plan = Plan::open(bytes.ok()?).ok()?;
         let inputs = PastInputs {
-            attestations: &Attestations::read_with_change(&folder).ok()?,
+            attestations: &Attestations::read_with_change(&folder, plan.digest(), &trusted.root)
+                .ok()?,
             trusted,
             submission: &Submission::Draft,
             worker: None,
@@ -67,7 +69,7 @@ fn plans_without_policies(
             spent: &|_| false,
             at: std::time::SystemTime::now().into(),
         };
-        Some((name.clone(), verify_past(Plan::open(bytes.ok()?).ok()?, inputs)))
+        Some((name.clone(), verify_past(plan, inputs)))
     };
     changes.plans.iter().filter_map(check).collect()
 }

@@ -1,6 +1,7 @@
 //! Edits in a checkout: planned, approved, checked as a request, merged and applied, with the real git.
 
 mod accepted;
+mod agreement;
 mod applied;
 mod audit;
 mod authors;

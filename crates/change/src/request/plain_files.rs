@@ -8,6 +8,8 @@ use countersign_manifest::{Limits, object, secret_values};
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::config::{Config, TargetPath};
 use countersign_project::git::{Difference, Entry, EntryKind, ObjectId, Repository};
+use countersign_verify::records::has_harmless_content;
+use serde::de::IgnoredAny;
 
 use super::WorkTree;
 use super::error::RequestError;
@@ -186,7 +188,12 @@ fn deployable_outside_targets(
     let manifests = find_manifests(plain, repository, most)?;
     found.extend(manifests.into_iter().map(|path| (path, because.to_owned())));
     let because = "it is a manifest, and no file of a plan: a deployment tool may read it";
-    let manifests = find_manifests(records, repository, most)?;
+    // A record that is merely damaged gets a better message where it is opened.
+    let manifests = find_by_content(records, repository, most, |path, text| {
+        may_contain_objects(text)
+            || (!has_harmless_content(path, text)
+                && serde_json::from_slice::<IgnoredAny>(text).is_ok())
+    })?;
     found.extend(manifests.into_iter().map(|path| (path, because.to_owned())));
     Ok(found)
 }
@@ -197,12 +204,23 @@ pub(super) fn find_manifests(
     repository: &Repository,
     limit: u64,
 ) -> Result<Vec<String>, RequestError> {
+    find_by_content(files, repository, limit, |_, text| may_contain_objects(text))
+}
+
+/// The files that are named like a manifest, and are suspect by their path and content or cannot be read.
+pub(super) fn find_by_content(
+    files: Vec<(String, Entry)>,
+    repository: &Repository,
+    limit: u64,
+    is_suspect: fn(&str, &[u8]) -> bool,
+) -> Result<Vec<String>, RequestError> {
     let named = files.into_iter().filter(|(path, _)| object::is_manifest_name(path));
     let (paths, ids): (Vec<String>, Vec<ObjectId>) =
         named.filter_map(|(path, entry)| Some((path, entry.id?))).unzip();
     let texts = repository.blobs(&ids, limit)?;
     let found = paths.into_iter().zip(texts);
-    let found = found.filter(|(_, text)| text.as_deref().is_none_or(may_contain_objects));
+    let found =
+        found.filter(|(path, text)| text.as_deref().is_none_or(|text| is_suspect(path, text)));
     Ok(found.map(|(path, _)| path).collect())
 }
 
@@ -212,7 +230,7 @@ struct ManifestHeader {
     #[serde(rename = "apiVersion")]
     version: Option<String>,
     kind: Option<String>,
-    items: Option<serde::de::IgnoredAny>,
+    items: Option<IgnoredAny>,
 }
 
 impl ManifestHeader {
@@ -221,7 +239,8 @@ impl ManifestHeader {
         let version = self.version.as_deref().unwrap_or_default();
         let own = version.split('/').next() == Some(edited_file::GROUP) && self.items.is_none();
         // Kustomize unpacks a list that has no version.
-        let is_list = self.items.is_some() && self.kind.as_deref() == Some("List");
+        let is_list =
+            self.items.is_some() && self.kind.as_ref().is_some_and(|kind| kind.ends_with("List"));
         is_list || (self.kind.is_some() && !version.is_empty() && !own)
     }
 }

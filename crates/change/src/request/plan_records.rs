@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_project::config::Config;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_verify::change::NAME_SUFFIX;
-use countersign_verify::records::{CHANGE_FILE, PLAN_FILE, project_of_record};
+use countersign_verify::records::{
+    CHANGE_FILE, PLAN_FILE, has_harmless_content, project_of_record,
+};
 
-use super::plain_files::find_manifests;
+use super::plain_files::find_by_content;
 use super::{RequestError, WorkTree};
 
 /// Whether a file of the folder `plans/NAME` is the document that people sign there.
@@ -42,7 +44,10 @@ pub(super) fn records_of_other_projects<'d>(
         }
     }
     if !files.is_empty() {
-        for manifest in find_manifests(files, tree.repository(), limit)? {
+        let manifests = find_by_content(files, tree.repository(), limit, |path, text| {
+            !has_harmless_content(path, text)
+        })?;
+        for manifest in manifests {
             records.remove(&manifest);
         }
     }

@@ -2,9 +2,9 @@
 
 use countersign_manifest::kustomization::is_within;
 use countersign_project::attestations::{PlanFiles, parse_change};
-use countersign_project::config::Config;
 use countersign_project::files::Scratch;
 use countersign_project::git::{Difference, Entry, EntryKind, ObjectId};
+use countersign_project::trusted::Trusted;
 use countersign_verify::change::NAME_SUFFIX;
 use countersign_verify::records::{
     CHANGE_FILE, PLAN_FILE, PLANS, RecordFiles, is_record, split_plan_path,
@@ -79,12 +79,12 @@ impl RecordSet {
         })
     }
 
-    /// The name of the change that lists a plan.
+    /// The names of the changes that list a plan.
     ///
     /// # Errors
     /// [`RequestError`].
-    pub fn change_listing(&self, plan: &str) -> Result<Option<String>, RequestError> {
-        self.below(PLANS)?.change_listing(&self.tree, plan)
+    pub fn changes_listing(&self, plan: &str) -> Result<Vec<String>, RequestError> {
+        self.below(PLANS)?.changes_listing(&self.tree, plan)
     }
 
     /// The plans that a signature in `plans/NAME` is about. For a change, those are the plans that it
@@ -108,11 +108,14 @@ impl RecordSet {
     ///
     /// # Errors
     /// [`RequestError`], also if the plan is larger than the project allows.
-    pub fn plan_files(&self, name: &str, config: &Config) -> Result<PlanFiles, RequestError> {
-        let limit = u64::try_from(config.limits.max_plan_bytes).unwrap_or(u64::MAX);
-        let change = self.change_listing(name)?;
-        let of_change = change.map(|change| self.read_directory(&change, limit)).transpose()?;
-        Ok(PlanFiles::from_files(self.read_directory(name, limit)?, of_change.as_ref()))
+    pub fn plan_files(&self, name: &str, rules: &Trusted) -> Result<PlanFiles, RequestError> {
+        let limit = u64::try_from(rules.config.limits.max_plan_bytes).unwrap_or(u64::MAX);
+        let mut changes = Vec::new();
+        for change in self.changes_listing(name)? {
+            changes.push(self.read_directory(&change, limit)?);
+        }
+        let files = PlanFiles::from_files(self.read_directory(name, limit)?);
+        Ok(files.with_change_among(&changes, &rules.root))
     }
 
     /// Copies the directories of a plan and of its change, for a command that writes beside them.
@@ -120,7 +123,7 @@ impl RecordSet {
     /// # Errors
     /// [`RequestError`].
     pub fn export(&self, plan: &str, copy: &Scratch) -> Result<(), RequestError> {
-        for name in self.change_listing(plan)?.into_iter().chain([plan.to_owned()]) {
+        for name in self.changes_listing(plan)?.into_iter().chain([plan.to_owned()]) {
             let directory = format!("{PLANS}/{name}");
             if copy.path().join(&directory).exists() {
                 continue;

@@ -82,7 +82,7 @@ impl RequestJob<'_> {
         let mut results = Vec::new();
         for follow_up in waiting {
             let name = follow_up.entry.merged_name.to_string();
-            let bytes = records.plan_files(&name, &self.trusted.config)?.bytes;
+            let bytes = records.plan_files(&name, self.trusted)?.bytes;
             let merged = Plan::open(bytes).ok();
             let Some(merged) = merged.filter(|plan| plan.digest() == follow_up.entry.merged_plan)
             else {

@@ -258,7 +258,7 @@ fn apply_once(
             folder::add_approvals(&mut papers, &args.approvals, session)?;
             papers
         }
-        None => folder.attestations(&args.approvals, session)?,
+        None => folder.attestations(&args.approvals, &trusted.root, session)?,
     };
     let shown = folder.display_path.clone();
     let refused = |refused: countersign_gate::Refusals| refused.to_error(&shown);

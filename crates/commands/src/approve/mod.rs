@@ -260,7 +260,7 @@ fn examine_for_review<'t>(
     ledger: Option<Arc<Ledger>>,
     session: &mut Session<'_>,
 ) -> Result<PlanUnderReview<'t>, WorkflowError> {
-    let attestations = folder.attestations(&[], session)?;
+    let attestations = folder.attestations(&[], &trusted.root, session)?;
     let examined = folder
         .check_offline(&attestations, &trusted, submission, ledger.as_deref(), session)
         .map_err(|refusal| refusal.to_error(&folder.display_path))?;
@@ -372,10 +372,18 @@ fn build_rejection(
     reason: &str,
     desk: &PlanUnderReview<'_>,
     person: &Person,
-    session: &Session<'_>,
+    session: &mut Session<'_>,
 ) -> Result<Approval, WorkflowError> {
     let seconds = i64::from(desk.trusted.root.approval_max_hours()).saturating_mul(3_600);
-    build_decision(Decision::Reject, seconds, reason, desk, person, session)
+    let rejection = build_decision(Decision::Reject, seconds, reason, desk, person, session)?;
+    let quorum = desk.examined.count_with(&desk.trusted, &rejection);
+    if quorum.is_ok_and(|quorum| quorum.rejected.is_empty()) {
+        let plan = &desk.folder.display_path;
+        session.warn(&format!(
+            "Your rejection does not stop {plan}. Ask one of its approvers to reject it."
+        ));
+    }
+    Ok(rejection)
 }
 
 /// A decision that is valid from now for this many seconds.

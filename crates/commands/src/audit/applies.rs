@@ -103,10 +103,11 @@ impl Auditor<'_> {
             .map(|rules| self.receipts.next_run(plan, &rules.root))
             .unwrap_or_default();
         let mut folders: Vec<(String, Option<usize>, PlanFiles)> = Vec::new();
-        for Snapshot { name, directory, step, .. } in
+        for Snapshot { name, directory, step, rules } in
             self.snapshots.get(&plan).into_iter().flatten()
         {
-            folders.push((name.clone(), Some(*step), directory.plan_files(self.tree)?));
+            let Some(rules) = self.rules.versions().get(*rules) else { continue };
+            folders.push((name.clone(), Some(*step), directory.plan_files(self.tree, rules)?));
         }
         // The plan of a standing approval has no signatures, and counts only with its merge.
         let stored = self.stored.get(&plan).map(|one| (one.name.to_string(), one.file_bytes()));
@@ -118,7 +119,7 @@ impl Auditor<'_> {
             follow_up = all_rules.first().and_then(|rules| recorded.find_verified(plan, rules));
         }
         if let Some((name, files)) = elsewhere {
-            folders.push((name, None, PlanFiles::from_files(files, None)));
+            folders.push((name, None, PlanFiles::from_files(files)));
         }
         let mut refused: Option<(Examined, Option<usize>)> = None;
         'search: for (name, step, files) in &folders {
@@ -191,12 +192,9 @@ impl Auditor<'_> {
         let by = found.review_by;
         for snapshot in self.snapshots.get(&plan).into_iter().flatten() {
             let Some(step) = self.history.steps.get(snapshot.step) else { continue };
-            let in_folder = snapshot.directory.plan_files(self.tree)?.attestations;
-            let is_beside = self
-                .rules
-                .versions()
-                .get(snapshot.rules)
-                .is_some_and(|rules| rules.config.keeps_records_in_refs());
+            let Some(rules) = self.rules.versions().get(snapshot.rules) else { continue };
+            let in_folder = snapshot.directory.plan_files(self.tree, rules)?.attestations;
+            let is_beside = rules.config.keeps_records_in_refs();
             for (signed, rules) in self.possible_reviews(snapshot, in_folder)? {
                 let reviews = emergency::reviews(found, plan, environment, &signed, &rules.root);
                 let status = emergency::count_reviews(found, environment, &reviews, &rules.root);

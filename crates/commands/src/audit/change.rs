@@ -180,10 +180,9 @@ impl Auditor<'_> {
         if let Built::Failed(cause) = built {
             causes.push(cause);
         }
-        if coverage
-            .states
-            .iter()
-            .any(|(path, state)| *state == PathState::Uncovered && is_change(path))
+        let mut states = coverage.states.iter();
+        if !judgement.is_proved()
+            || states.any(|(path, state)| *state == PathState::Uncovered && is_change(path))
         {
             causes.extend(
                 coverage.uncovered.iter().map(|one| format!("{}: {}", one.path, one.because)),
@@ -295,7 +294,7 @@ impl Auditor<'_> {
             merged_at: Some(merge.seen_at.map_or(last.date, |time| time.max(last.time))),
         };
         for (name, directory) in &folders {
-            let files = directory.plan_files(self.tree)?;
+            let files = directory.plan_files(self.tree, rules)?;
             let Some(plan) = plans::open(&files) else { continue };
             let paths = request.paths_of_plan(plan.bytes(), &rules.config);
             let (document, is_module) =
@@ -329,7 +328,7 @@ impl Auditor<'_> {
         for (digest, merge) in self.receipts.standing.get(last.id.as_str()).into_iter().flatten() {
             let Some(stored) = self.stored.get(digest) else { continue };
             let name = stored.name.as_str();
-            let files = PlanFiles::from_files(stored.file_bytes(), None);
+            let files = PlanFiles::from_files(stored.file_bytes());
             let Some(plan) = plans::open(&files).filter(|_| !folders.contains_key(name)) else {
                 continue;
             };

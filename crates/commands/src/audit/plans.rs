@@ -4,8 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{RequestError, WorkTree, is_plan_record, split_plan_path};
-use countersign_core::collect::CollectMap as _;
-use countersign_core::document::ids::{Digest, Label};
+use countersign_core::document::ids::Digest;
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
 use countersign_gate::{OfflineChecks, PastInputs, Submission, approval, verify_past};
@@ -31,18 +30,23 @@ pub(super) type Split = for<'p> fn(&'p str) -> Option<(&'p str, &'p str)>;
 #[derive(Clone, Default)]
 pub(super) struct Directory {
     pub(super) own: Listing,
-    /// For a plan, the folder of the change that lists it.
-    pub(super) of_change: Option<Listing>,
+    /// For a plan, the folders of the changes that list it.
+    of_changes: Vec<Listing>,
 }
 
 impl Directory {
-    pub(super) fn plan_files(&self, tree: &WorkTree) -> Result<PlanFiles, WorkflowError> {
-        let of_change = self.of_change.as_ref().map(|listing| read(tree, listing)).transpose()?;
-        Ok(PlanFiles::from_files(read(tree, &self.own)?, of_change.as_ref()))
+    pub(super) fn plan_files(
+        &self,
+        tree: &WorkTree,
+        rules: &Trusted,
+    ) -> Result<PlanFiles, WorkflowError> {
+        let changes = self.of_changes.iter().map(|listing| read(tree, listing));
+        let changes: Vec<RecordFiles> = changes.collect::<Result<_, _>>()?;
+        Ok(PlanFiles::from_files(read(tree, &self.own)?).with_change_among(&changes, &rules.root))
     }
 
     pub(super) fn blobs(&self) -> impl Iterator<Item = &ObjectId> {
-        self.own.values().chain(self.of_change.iter().flat_map(Listing::values))
+        self.own.values().chain(self.of_changes.iter().flat_map(Listing::values))
     }
 }
 
@@ -78,22 +82,21 @@ pub(super) fn changed_plans(
     differences: &[Difference],
 ) -> Result<BTreeMap<String, Directory>, WorkflowError> {
     let mut found = changed_folders(before, differences, tree.prefix(), split_plan_path);
-    let mut changes = Vec::new();
-    for (name, directory) in
-        found.iter_mut().filter(|(_, files)| !files.own.contains_key(PLAN_FILE))
-    {
-        directory.of_change = None;
-        let change =
-            read_document(tree, &directory.own)?.and_then(|bytes| parse_change(name, bytes));
-        changes.extend(change.map(|change| (change, directory.own.clone())));
+    let mut listed: BTreeMap<String, Vec<Listing>> = BTreeMap::new();
+    for (name, directory) in &mut found {
+        if !directory.own.contains_key(PLAN_FILE) {
+            directory.of_changes.clear();
+        }
+        let change = read_file(tree, &directory.own, CHANGE_FILE)?;
+        let change = change.and_then(|bytes| parse_change(name, bytes));
+        for plan in change.iter().flat_map(|change| change.content().plans.keys()) {
+            listed.entry(plan.to_string()).or_default().push(directory.own.clone());
+        }
     }
-    // As in the check, the first of several changes that list a plan counts.
-    for (change, listing) in changes.into_iter().rev() {
-        for name in change.content().plans.keys().map(Label::as_str) {
-            let plan = found.get(name).or(before.get(name)).map(|directory| directory.own.clone());
-            if let Some(own) = plan.filter(|files| files.contains_key(PLAN_FILE)) {
-                found.insert(name.to_owned(), Directory { own, of_change: Some(listing.clone()) });
-            }
+    for (name, of_changes) in listed {
+        let plan = found.get(&name).or(before.get(&name)).map(|directory| directory.own.clone());
+        if let Some(own) = plan.filter(|files| files.contains_key(PLAN_FILE)) {
+            found.insert(name, Directory { own, of_changes });
         }
     }
     Ok(found)
@@ -104,9 +107,16 @@ pub(super) fn read_document(
     tree: &WorkTree,
     listing: &Listing,
 ) -> Result<Option<Vec<u8>>, WorkflowError> {
-    let document = listing.get_key_value(PLAN_FILE).or(listing.get_key_value(CHANGE_FILE));
-    let alone = document.into_iter().map(|(file, id)| (file.clone(), id.clone())).collect_map();
-    Ok(read(tree, &alone)?.into_values().next())
+    read_file(tree, listing, if listing.contains_key(PLAN_FILE) { PLAN_FILE } else { CHANGE_FILE })
+}
+
+fn read_file(
+    tree: &WorkTree,
+    listing: &Listing,
+    name: &str,
+) -> Result<Option<Vec<u8>>, WorkflowError> {
+    let Some(blob) = listing.get(name) else { return Ok(None) };
+    Ok(read(tree, &Listing::from([(name.to_owned(), blob.clone())]))?.remove(name))
 }
 
 /// Reads a folder.

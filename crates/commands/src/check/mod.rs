@@ -146,7 +146,7 @@ impl Surroundings for Checkout<'_, '_> {
 
     fn plan_files(&mut self, name: &str, records: &RecordSet) -> Result<PlanFiles, WorkflowError> {
         if self.place.is_ref() {
-            let mut files = records.plan_files(name, &self.trusted.config)?;
+            let mut files = records.plan_files(name, self.trusted)?;
             folder::add_approvals(&mut files.attestations, &[], self.session)?;
             return Ok(files);
         }
@@ -154,7 +154,7 @@ impl Surroundings for Checkout<'_, '_> {
         let typed = plans_folder(self.session)?.join(name);
         let limit = self.trusted.config.limits.max_plan_bytes;
         let folder = folder::open(&typed, limit, self.session)?;
-        let attestations = folder.attestations(&[], self.session)?;
+        let attestations = folder.attestations(&[], &self.trusted.root, self.session)?;
         Ok(PlanFiles { bytes: folder.bytes, attestations })
     }
 

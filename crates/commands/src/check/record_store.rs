@@ -236,7 +236,14 @@ fn ensure_no_rejection_dropped(job: &RequestJob<'_>) -> Result<(), WorkflowError
         return Ok(());
     }
     let Some(request) = RequestId::new(job.number, job.branch()?.as_deref()) else { return Ok(()) };
-    RejectionCopies::fetch(job.tree, &request)?.ensure_none_dropped(job.trusted)
+    let RequestJob { tree, base, trusted, .. } = *job;
+    let copies = RejectionCopies::fetch(tree, &request)?;
+    copies.ensure_none_dropped(trusted, None).or_else(|_| {
+        let merged = merge_result(tree.repository(), base, job.head_commit()?)?;
+        let differences = tree.repository().differences(base, &merged)?;
+        let recovered = recovered_root(tree, &merged, &differences, trusted)?;
+        copies.ensure_none_dropped(trusted, recovered.as_ref())
+    })
 }
 
 /// Fails if the branch has committed plans that the `kept` ones replace. Only the author can remove them.
@@ -275,7 +282,7 @@ fn ensure_committed_plans_fit(
     // A change and its plans go together.
     let committed = RecordSet::committed(tree, &head);
     for name in replaced.clone() {
-        replaced.extend(committed.change_listing(&name)?);
+        replaced.extend(committed.changes_listing(&name)?);
         let listed = committed.plans_signed_in(&name)?;
         replaced.extend(listed.into_iter().filter(|plan| !kept.contains(plan)));
     }

@@ -121,8 +121,23 @@ impl PullRequestCheck {
                     )
                     .hint(manage::hint(error, &name))
             }
+            Objection::Unverifiable(files) => self.explain_unverifiable(files),
             Objection::Undecided => unfinished(),
         }
+    }
+
+    fn explain_unverifiable(&self, rejections: &BTreeSet<String>) -> WorkflowError {
+        // The pattern includes the second file of an SSH signature.
+        let patterns = rejections
+            .iter()
+            .map(|file| shell_quote(&format!("{}*", self.plans_folder.join(file).display())));
+        let message = "`countersign-verify` would refuse this merge, because it has a rejection";
+        WorkflowError::new(Code::ApprovalInvalid, message)
+            .hint(format!(
+                "if the pull request revokes the key of that rejection, run `git rm {}` on its branch, commit and push; the approvals stay",
+                Vec::from_iter(patterns).join(" ")
+            ))
+            .hint("otherwise its signer withdraws it: `countersign approve --pr BRANCH`")
     }
 
     /// Each reason to refuse a plan, with that plan.

@@ -12,7 +12,7 @@ use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::kustomization::split;
 use countersign_plan::Plan;
-use countersign_project::attestations::{STATEMENT_FILE, find_change};
+use countersign_project::attestations::{STATEMENT_FILE, changes_naming};
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::files::{self, Folder, Mode};
 use countersign_project::workflow_error::WorkflowError;
@@ -201,7 +201,7 @@ fn is_decided(root: &Folder, name: &str) -> bool {
     let has_approvals = |folder: &Folder| has_entries(folder, "approvals").unwrap_or(true);
     root.folder(&format!("plans/{name}")).is_ok_and(|folder| {
         has_approvals(&folder)
-            || find_change(&folder).is_some_and(|(change, _)| has_approvals(&change))
+            || changes_naming(&folder).iter().any(|(change, _)| has_approvals(change))
     })
 }
 

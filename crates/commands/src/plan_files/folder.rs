@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use countersign_core::document::exit_code::Code;
+use countersign_core::document::ids::Digest;
+use countersign_core::trust::root::TrustRoot;
 use countersign_gate::{OfflineChecks, Refusal, Submission, VerifyInputs};
 use countersign_ledger::Ledger;
 use countersign_plan::Plan;
-use countersign_project::attestations::{Attestations, find_change, read_change};
+use countersign_project::attestations::{Attestations, changes_naming, read_change};
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::files::{self, FileError, Folder, Mode};
 use countersign_project::trusted::Trusted;
@@ -137,8 +139,10 @@ impl PlanFolder {
         if plan.document().proposal.sources.is_empty() {
             return Ok(plan);
         }
-        let change = find_change(&self.folder).map(|(_, change)| change);
-        Ok(plan.with_diffs_of(change.or_else(|| read_change(&self.folder)).as_ref()))
+        // A plan names its diffs by their digests, so any change can supply them.
+        let beside = changes_naming(&self.folder).into_iter().map(|(_, change)| change);
+        let changes = beside.chain(read_change(&self.folder));
+        Ok(changes.fold(plan, |plan, change| plan.with_diffs_of(Some(&change))))
     }
 
     /// Fails for a change that has nothing of its own to verify or to apply.
@@ -174,10 +178,12 @@ impl PlanFolder {
     pub(crate) fn attestations(
         &self,
         more: &[PathBuf],
+        root: &TrustRoot,
         session: &Session<'_>,
     ) -> Result<Attestations, WorkflowError> {
         let mut papers =
-            Attestations::read_with_change(&self.folder).map_err(WorkflowError::general)?;
+            Attestations::read_with_change(&self.folder, Digest::of(&self.bytes), root)
+                .map_err(WorkflowError::general)?;
         add_approvals(&mut papers, more, session)?;
         Ok(papers)
     }

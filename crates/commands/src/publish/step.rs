@@ -78,7 +78,7 @@ pub(super) fn planned_paths(
     rules: &Trusted,
     tree: &WorkTree,
 ) -> BTreeSet<String> {
-    let files = records.plan_files(name, &rules.config).ok();
+    let files = records.plan_files(name, rules).ok();
     let Some(plan) = files.and_then(|files| Plan::open(files.bytes).ok()) else {
         return BTreeSet::new();
     };

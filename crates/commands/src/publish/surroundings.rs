@@ -94,7 +94,7 @@ impl Surroundings for Objects<'_, '_> {
     }
 
     fn plan_files(&mut self, name: &str, records: &RecordSet) -> Result<PlanFiles, WorkflowError> {
-        Ok(records.plan_files(name, &self.rules.config)?)
+        Ok(records.plan_files(name, self.rules)?)
     }
 
     fn ledger(&mut self, _: Option<TargetName>) -> Result<Arc<Ledger>, WorkflowError> {

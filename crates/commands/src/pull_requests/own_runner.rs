@@ -169,7 +169,7 @@ impl RunnerCheckout {
             return Err(explain_rejections(&rejections));
         }
         let records = RecordSet::new(&self.tree, &self.head, beside)?;
-        Ok(records.plan_files(name, &trusted.config)?.attestations)
+        Ok(records.plan_files(name, trusted)?.attestations)
     }
 
     /// Fails if the protected branch has changes of the plan's module that the checkout lacks. The

@@ -10,6 +10,7 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::Decision;
+use countersign_core::trust::root::TrustRoot;
 use countersign_gate::approval;
 use countersign_plan::in_change::digest_of_other_paths;
 use countersign_project::attestations::Attestations;
@@ -59,16 +60,23 @@ impl<'t> RejectionCopies<'t> {
         })
     }
 
-    /// Fails if the checkout lacks a rejection of its standing approvals, or of a plan that it has.
+    /// Fails if the checkout lacks a rejection of its standing approvals, or of a plan that it has. A key
+    /// recovery may drop the rejections whose keys are gone from the `recovered` trust.json.
     ///
     /// # Errors
     /// Names the first such rejection.
-    pub fn ensure_none_dropped(&self, trusted: &Trusted) -> Result<(), WorkflowError> {
+    pub fn ensure_none_dropped(
+        &self,
+        trusted: &Trusted,
+        recovered: Option<&TrustRoot>,
+    ) -> Result<(), WorkflowError> {
         for body in self.tree.repository().message_bodies(&self.prefix.parse()?)? {
             let Ok(person) = String::from_utf8_lossy(&body).trim().parse::<Label>() else {
                 continue;
             };
-            let Some(reason) = self.dropped_rejection(&person, trusted)? else { continue };
+            let Some(reason) = self.dropped_rejection(&person, trusted, recovered)? else {
+                continue;
+            };
             let message = format!(
                 "{person} rejected the pull request, and a later push removed that rejection"
             );
@@ -84,6 +92,7 @@ impl<'t> RejectionCopies<'t> {
         &self,
         person: &Label,
         trusted: &Trusted,
+        recovered: Option<&TrustRoot>,
     ) -> Result<Option<String>, WorkflowError> {
         let copies = self.files_of(person)?;
         let read = |path: &str| files::read_path(&self.tree.top().join(path), u64::MAX).ok();
@@ -93,9 +102,13 @@ impl<'t> RejectionCopies<'t> {
                 |(other, bytes)| Some((other.get(folder.len() + 1..)?.to_owned(), bytes.clone())),
             );
             let file = Attestations::from_files(&in_folder.collect_map()).approvals.pop();
-            let statement =
-                file.and_then(|file| approval::read_for_audit(&file, &trusted.root).ok());
-            let Some(statement) = statement else { continue };
+            let Some(file) = file else { continue };
+            let Ok(statement) = approval::read_for_audit(&file, &trusted.root) else { continue };
+            if recovered
+                .is_some_and(|next| approval::authenticate(&file, statement.plan, next).is_err())
+            {
+                continue;
+            }
             let is_plan = path.strip_prefix(self.tree.prefix()).and_then(split_plan_path).is_some();
             let document =
                 [PLAN_FILE, CHANGE_FILE].iter().find_map(|file| read(&format!("{folder}/{file}")));

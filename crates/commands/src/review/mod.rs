@@ -88,7 +88,7 @@ fn load_content(
             format!("It was applied: `countersign log {place}` shows the result."),
         );
     }
-    let papers = folder.attestations(&[], session)?;
+    let papers = folder.attestations(&[], &trusted.root, session)?;
     // Skip the ledger, which may be remote. `status` and `verify` query it.
     let examined = folder.check_offline(
         &papers,

@@ -237,8 +237,7 @@ impl<'t> Search<'t> {
         let merged = self.plans.iter().cycle().skip(self.used.len()).take(self.plans.len());
         for name in merged.chain(std::iter::once_with(|| self.plans_in_refs()).flatten()) {
             for records in self.versions_of(name, previous)? {
-                let Ok(PlanFiles { bytes, attestations }) =
-                    &records.plan_files(name, &previous.config)
+                let Ok(PlanFiles { bytes, attestations }) = &records.plan_files(name, previous)
                 else {
                     continue;
                 };
@@ -286,7 +285,7 @@ impl<'t> Search<'t> {
         let tree = self.tree;
         let mut names = BTreeSet::from([name.to_owned()]);
         for commit in self.commits_changing(&names)? {
-            names.extend(RecordSet::committed(tree, &commit).change_listing(name)?);
+            names.extend(RecordSet::committed(tree, &commit).changes_listing(name)?);
         }
         let committed = self.commits_changing(&names)?;
         let mut versions =

@@ -53,7 +53,8 @@ pub fn unreviewed(
     let project = files::open_folder(&session.project()?).ok();
     let place = |stored: &StoredPlan| format!("plans/{}", stored.name);
     let in_work_tree = |stored: &StoredPlan| {
-        Attestations::read_with_change(&project.as_ref()?.folder(&place(stored)).ok()?).ok()
+        let folder = project.as_ref()?.folder(&place(stored)).ok()?;
+        Attestations::read_with_change(&folder, stored.plan, &trusted.root).ok()
     };
     open.retain(|one| !is_reviewed(one, &in_work_tree(&one.0).unwrap_or_default()));
     if !open.is_empty() {

@@ -263,7 +263,7 @@ fn plan_status(
     session: &mut Session<'_>,
 ) -> Result<PlanStatus, WorkflowError> {
     let (folder, _copy) = open_even_if_recorded(typed, trusted, session)?;
-    let papers = folder.attestations(&[], session)?;
+    let papers = folder.attestations(&[], &trusted.root, session)?;
     let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(trusted, session)?;
     let examined = folder.check_offline(
         &papers,

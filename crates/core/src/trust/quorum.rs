@@ -60,7 +60,7 @@ pub struct QuorumStatus {
     pub counted: Vec<CountedApproval>,
     /// The approvals still needed, sorted by role.
     pub missing: Vec<MissingApprovals>,
-    /// Eligible approvers who rejected the plan, sorted.
+    /// Who has rejected the plan, among its requester and the people with a required role. Sorted.
     pub rejected: Vec<Label>,
 }
 
@@ -210,14 +210,11 @@ pub fn count(root: &TrustRoot, question: &QuorumInputs<'_>) -> Result<QuorumStat
 
     let latest = latest_statements(statements, lapsed);
     let said = |id: &Label| latest.get(id).map(|statement| statement.decision);
-    // Naming somebody in a commit must not silence their rejection.
-    let is_requester = |id: &Label| {
-        [planner, requester, author].into_iter().flatten().any(|one| one.person() == id)
-    };
-    let may_reject = |id: &Label| requirement.requester_may_approve || !is_requester(id);
-    let rejected =
-        eligible.keys().filter(|id| may_reject(id) && said(id) == Some(Decision::Reject));
-    let rejected = rejected.map(|id| (*id).clone()).collect();
+    // Those who may not approve their own change can still stop it.
+    let mut rejected: BTreeSet<&Label> = eligible.keys().copied().collect();
+    rejected.extend(requester.map(Principal::person));
+    rejected.retain(|id| said(id) == Some(Decision::Reject));
+    let rejected = rejected.into_iter().cloned().collect();
     eligible.retain(|id, _| !excluded.contains(id));
 
     // Assign approvers first, so that they keep their slots. The others are added only to move

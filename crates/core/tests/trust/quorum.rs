@@ -216,7 +216,7 @@ fn the_latest_decision_counts_and_a_rejection_wins_ties() {
 }
 
 #[test]
-fn only_eligible_approvers_can_reject() {
+fn only_the_requester_and_people_with_a_required_role_can_reject() {
     let root = load(&wanting(&[("sre", 1)])).unwrap();
     let standing = ask(&root, Class::None, &[], None, &[yes("bob", 1), no("carol", 2)]).unwrap();
     assert!(standing.missing.is_empty() && !standing.is_met());
@@ -224,7 +224,9 @@ fn only_eligible_approvers_can_reject() {
     // alice owns the planner, eve has no role that is asked for, zoe is nobody.
     let others = [yes("bob", 1), no("alice", 2), no("eve", 3), no("zoe", 4)];
     let standing = ask(&root, Class::None, &[], None, &others).unwrap();
-    assert!(standing.is_met());
+    assert_eq!(standing.rejected, [label("alice")]);
+    let standing = ask(&root, Class::None, &[], Some("eve"), &others).unwrap();
+    assert_eq!(standing.rejected, [label("alice"), label("eve")]);
 }
 
 #[test]

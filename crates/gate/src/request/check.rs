@@ -181,7 +181,10 @@ pub fn check(
         },
     };
     let offered: Vec<_> = plans.iter().filter_map(ExaminedPlan::offer).collect();
-    let judgement = judge(&changes, &offered, trusted, Occasion::Decision(Box::new(findings)));
+    let mut judgement = judge(&changes, &offered, trusted, Occasion::Decision(Box::new(findings)));
+    if stage != Stage::Merged {
+        judgement.demand_verifiable(&changes, &offered, trusted);
+    }
     let unsigned_sources = !trusted.config.sign_sources
         && judgement.coverage().states.iter().any(|(path, state)| {
             *state <= PathState::NoEffect && tree.is_source(path, &trusted.config)

@@ -1,5 +1,7 @@
 //! The one verdict on a change in Git.
 
+use std::collections::BTreeSet;
+
 use countersign_change::request::{ChangeSet, TargetName};
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::Approval;
@@ -9,7 +11,7 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::account::account;
 use super::cover::Coverage;
-use super::proof::{Proof, ask_verifier};
+use super::proof::{Proof, ask_verifier, find_barring_rejections};
 use crate::OfflineChecks;
 use crate::standing::StandingError;
 
@@ -43,6 +45,14 @@ impl<'p> OfferedPlan<'p> {
     /// The name of its folder.
     pub fn name(&self) -> &'p str {
         self.name
+    }
+
+    /// Whether the verifier would not find it: a directory with a change is nothing but the change of its name.
+    pub(super) fn is_misplaced(&self) -> bool {
+        let change = self.plan.as_change();
+        let expected = change.map(|change| change.digest());
+        change.is_some_and(|change| change.content().name.as_str() != self.name)
+            || self.checks.is_some_and(|checks| checks.attestations().own_change != expected)
     }
 
     /// Whether it is signed for an environment.
@@ -99,6 +109,8 @@ pub enum Objection {
         /// Why it would not be.
         error: StandingError,
     },
+    /// The verifier would fail on these rejections, which the gate does not count. The paths begin in `plans/`.
+    Unverifiable(BTreeSet<String>),
     /// Not all was looked at that a decision needs.
     Undecided,
 }
@@ -108,6 +120,7 @@ pub enum Objection {
 pub struct Judgement {
     coverage: Coverage,
     verdict: Result<Proof, Objection>,
+    is_proved: bool,
 }
 
 /// Proof that a change may be merged. Only [`Judgement::mergeable`] makes one.
@@ -127,6 +140,26 @@ impl Judgement {
     /// The state of every changed path.
     pub fn coverage(&self) -> &Coverage {
         &self.coverage
+    }
+
+    /// Whether the verifier has proved every path, or the project does not ask for that.
+    pub fn is_proved(&self) -> bool {
+        self.is_proved
+    }
+
+    /// Refuses a pull request that the verifier would refuse after its merge. A key recovery that is
+    /// merged already must stay in force, so this is for open pull requests only.
+    pub(super) fn demand_verifiable(
+        &mut self,
+        changes: &ChangeSet,
+        plans: &[OfferedPlan<'_>],
+        trusted: &Trusted,
+    ) {
+        if matches!(self.verdict, Ok(Proof::Signed))
+            && let Some(files) = find_barring_rejections(&self.coverage, changes, plans, trusted)
+        {
+            self.verdict = Err(Objection::Unverifiable(files));
+        }
     }
 
     /// The verdict.
@@ -152,12 +185,13 @@ pub fn judge(
         Occasion::Report if coverage.uncovered.is_empty() => Some(Objection::Undecided),
         Occasion::Report => Some(Objection::Uncovered),
     };
+    let is_proved = proof.is_some();
     let verdict = match (objection, proof) {
         (Some(objection), _) => Err(objection),
         (None, None) => Err(Objection::Uncovered),
         (None, Some(proof)) => Ok(proof),
     };
-    Judgement { coverage, verdict }
+    Judgement { coverage, verdict, is_proved }
 }
 
 fn first_objection(

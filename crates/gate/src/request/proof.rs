@@ -59,36 +59,12 @@ pub(super) fn ask_verifier(
     if coverage.states.iter().any(is_refused) {
         return None;
     }
-    let rules = trusted.for_verifier(&changes.prefix);
-    let exempt = coverage.states.iter().filter(|(_, state)| **state == PathState::Exempt);
-    let mut evidence =
-        Evidence { excused: changes.records_of_others.clone(), ..Evidence::default() };
-    evidence.excused.extend(exempt.map(|(path, _)| path.clone()));
-    for offered in plans.iter().filter(|offered| offered.approved) {
-        let Some(checks) = offered.checks else { continue };
-        if let Some(Basis::Standing(used)) = checks.basis() {
-            evidence.add_standing(used, checks, changes, trusted);
-        } else if let Some(Basis::Unsigned(_)) = checks.basis() {
-            // The analysis has found a plan for each environment of these paths.
-            evidence.excused.extend(changes.paths_of_plan(checks.plan().bytes(), &trusted.config));
-        } else {
-            let OfferedPlan { name, plan, .. } = offered;
-            let mut whole = whole_paths(plan, &changes.prefix, &trusted.config);
-            // Only the analysis has compared those texts with the change.
-            if coverage.covered.iter().all(|file| file.plan.as_deref() != Some(name)) {
-                whole.clear();
-            }
-            evidence.add_document(name, plan.bytes(), checks.attestations(), whole, &rules);
-        }
-    }
+    let mut evidence = Evidence::new(changes, trusted);
+    evidence.add_approved(plans, coverage);
     // Who signs a change has approved no plan of it alone, so its other diffs must fit too. It is added
     // only now, because it must not sign for a plan that the gate has not passed.
-    let proved = evidence.prove(changes, &rules).and_then(|signed| {
-        if evidence.add_changes_of(plans, &rules) {
-            evidence.prove(changes, &rules)
-        } else {
-            Ok(signed)
-        }
+    let proved = evidence.prove().and_then(|signed| {
+        if evidence.add_changes_of(plans) { evidence.prove() } else { Ok(signed) }
     });
     match proved {
         Ok(Signed { .. }) => Some(Proof::Signed),
@@ -97,6 +73,33 @@ pub(super) fn ask_verifier(
             None
         }
     }
+}
+
+/// The rejections among the approved plans, by their paths in `plans/`, if the proof fails with them.
+pub(super) fn find_barring_rejections(
+    coverage: &Coverage,
+    changes: &ChangeSet,
+    plans: &[OfferedPlan<'_>],
+    trusted: &Trusted,
+) -> Option<BTreeSet<String>> {
+    let mut files = BTreeSet::new();
+    for plan in plans {
+        for file in plan.checks.into_iter().flat_map(OfflineChecks::approvals) {
+            if file.statement().is_some_and(|said| said.decision == Decision::Reject) {
+                files.insert(match file.name.strip_prefix("../") {
+                    Some(of_change) => of_change.to_owned(),
+                    None => format!("{}/{}", plan.name, file.name),
+                });
+            }
+        }
+    }
+    if files.is_empty() {
+        return None;
+    }
+    let mut evidence = Evidence { keeps_rejections: true, ..Evidence::new(changes, trusted) };
+    evidence.add_approved(plans, coverage);
+    evidence.add_changes_of(plans);
+    evidence.prove().is_err().then_some(files)
 }
 
 /// Whether a renderer may run on a change that anybody could have pushed: people have signed every
@@ -108,9 +111,9 @@ pub(super) fn is_safe_to_build(
     trusted: &Trusted,
     now: Instant,
 ) -> bool {
-    let (rules, config) = (trusted.for_verifier(&changes.prefix), &trusted.config);
-    let mut evidence =
-        Evidence { excused: &changes.exempt | &changes.records_of_others, ..Evidence::default() };
+    let config = &trusted.config;
+    let mut evidence = Evidence::new(changes, trusted);
+    evidence.excused.extend(changes.exempt.iter().cloned());
     let exempt = changes.files.iter().filter(|file| file.is_exempt_by_class(config));
     evidence.excused.extend(exempt.map(|file| format!("{}{}", changes.prefix, file.path)));
     let standing =
@@ -119,10 +122,10 @@ pub(super) fn is_safe_to_build(
         .standing
         .extend(standing.filter(|terms| terms.check(&trusted.root, &[], Some(now)).is_ok()));
     for (name, PlanFiles { bytes, attestations }) in plans {
-        evidence.add_document(name, bytes, attestations, BTreeSet::new(), &rules);
+        evidence.add_document(name, bytes, attestations, BTreeSet::new());
     }
     if evidence.standing.iter().any(|terms| terms.header.sources.is_none())
-        || evidence.prove(changes, &rules).is_ok()
+        || evidence.prove().is_ok()
     {
         return true;
     }
@@ -135,7 +138,7 @@ pub(super) fn is_safe_to_build(
             document.whole_paths = whole_paths(&plan, &changes.prefix, config);
         }
     }
-    evidence.prove(changes, &rules).is_ok()
+    evidence.prove().is_ok()
 }
 
 /// Whether the files that a plan has by their whole text or digest change exactly as it says.
@@ -160,66 +163,95 @@ fn has_texts_of(
     })
 }
 
-/// What the verifier gets besides the change and the rules.
-#[derive(Default)]
-struct Evidence {
+/// What the verifier is asked with.
+struct Evidence<'e> {
+    changes: &'e ChangeSet,
+    trusted: &'e Trusted,
+    rules: Rules,
     documents: Vec<Document>,
     standing: Vec<SignedTerms>,
     excused: BTreeSet<String>,
+    /// Usually the gate has weighed the rejections, because only it knows a key recovery.
+    keeps_rejections: bool,
 }
 
-impl Evidence {
+impl<'e> Evidence<'e> {
+    fn new(changes: &'e ChangeSet, trusted: &'e Trusted) -> Self {
+        Self {
+            changes,
+            trusted,
+            rules: trusted.for_verifier(&changes.prefix),
+            documents: Vec::new(),
+            standing: Vec::new(),
+            excused: changes.records_of_others.clone(),
+            keeps_rejections: false,
+        }
+    }
+
+    /// Adds the plans that the gate has passed, and the paths that it has found exempt.
+    fn add_approved(&mut self, plans: &[OfferedPlan<'_>], coverage: &Coverage) {
+        let Self { changes, trusted, .. } = *self;
+        let exempt = coverage.states.iter().filter(|(_, state)| **state == PathState::Exempt);
+        self.excused.extend(exempt.map(|(path, _)| path.clone()));
+        for offered in plans.iter().filter(|offered| offered.approved) {
+            let Some(checks) = offered.checks else { continue };
+            if let Some(Basis::Standing(used)) = checks.basis() {
+                self.add_standing(used, checks);
+            } else if let Some(Basis::Unsigned(_)) = checks.basis() {
+                // The analysis has found a plan for each environment of these paths.
+                self.excused.extend(changes.paths_of_plan(checks.plan().bytes(), &trusted.config));
+            } else {
+                let OfferedPlan { name, plan, .. } = offered;
+                let mut whole = whole_paths(plan, &changes.prefix, &trusted.config);
+                // Only the analysis has compared those texts with the change.
+                if coverage.covered.iter().all(|file| file.plan.as_deref() != Some(name)) {
+                    whole.clear();
+                }
+                self.add_document(name, plan.bytes(), checks.attestations(), whole);
+            }
+        }
+    }
+
     fn add_document(
         &mut self,
         name: &str,
         bytes: &[u8],
         attestations: &Attestations,
         whole_paths: BTreeSet<String>,
-        rules: &Rules,
     ) {
         let files = &attestations.approvals;
         let document = if Change::is_meant(bytes) {
             let Ok(change) = Change::parse(bytes) else { return };
-            Document::of_change(&change, files, rules)
+            Document::of_change(&change, files, &self.rules)
         } else {
-            Document::of_plan(name, bytes, attestations.change.as_deref(), files, rules)
+            Document::of_plan(name, bytes, attestations.change.as_deref(), files, &self.rules)
         };
         // What the verifier cannot read signs nothing.
         if let Ok(mut document) = document {
-            // The gate weighs the rejections. Without a clock, the verifier could not.
-            document.retain_decisions(|said| said.decision == Decision::Approve);
+            document.retain_decisions(|said| {
+                self.keeps_rejections || said.decision == Decision::Approve
+            });
             document.whole_paths = whole_paths;
             self.documents.push(document);
         }
     }
 
     /// Adds the changes that list the approved plans. Returns whether any was missing.
-    fn add_changes_of(&mut self, plans: &[OfferedPlan<'_>], rules: &Rules) -> bool {
+    fn add_changes_of(&mut self, plans: &[OfferedPlan<'_>]) -> bool {
         let known = self.documents.len();
         for checks in plans.iter().filter(|plan| plan.approved).filter_map(|plan| plan.checks) {
             if let Some(change) = checks.change()
                 && self.documents.iter().all(|document| document.digest != change.digest())
             {
                 let name = change.content().name.as_str();
-                self.add_document(
-                    name,
-                    change.bytes(),
-                    checks.attestations(),
-                    BTreeSet::new(),
-                    rules,
-                );
+                self.add_document(name, change.bytes(), checks.attestations(), BTreeSet::new());
             }
         }
         self.documents.len() > known
     }
 
-    fn add_standing(
-        &mut self,
-        used: &StandingUse,
-        checks: &OfflineChecks,
-        changes: &ChangeSet,
-        trusted: &Trusted,
-    ) {
+    fn add_standing(&mut self, used: &StandingUse, checks: &OfflineChecks) {
+        let Self { changes, trusted, .. } = *self;
         let folder = trusted.standing.iter().find(|folder| folder.name == used.name.as_str());
         let Some(Ok(terms)) = folder.map(|folder| open_signed(folder, trusted, None)) else {
             return;
@@ -231,7 +263,8 @@ impl Evidence {
         }
     }
 
-    fn prove(&self, changes: &ChangeSet, rules: &Rules) -> Result<Signed, Vec<Unsigned>> {
+    fn prove(&self) -> Result<Signed, Vec<Unsigned>> {
+        let Self { changes, rules, .. } = self;
         let mut versions: Vec<&PathChange> = Vec::new();
         let paths = changes.differences.iter().map(|difference| &difference.path);
         for path in paths.filter(|path| !self.excused.contains(*path)) {

@@ -1,6 +1,7 @@
 //! Opens the changes and plans that a merge brings, and keeps the approvals that are used up. An approval
 //! is for the merge that brings it, whether that merge needs it or not.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -239,8 +240,7 @@ fn open_plan(
         plans.any(|(listed, entry)| listed.as_str() == name && entry.digest == digest)
     });
     // Anybody can add a change that lists the plan. That must not take it from one that is signed.
-    let listing =
-        listings.min_by_key(|(_, change)| (!change.has_rejection(), !change.has_decision()));
+    let listing = listings.min_by_key(|(_, change)| Reverse(change.weightiest_decision()));
     let approvals = records::approval_files(files);
     let change = listing.map(|(change, _)| change);
     let mut plan = Document::of_plan(name, bytes, change, &approvals, rules).ok()?;

@@ -134,22 +134,23 @@ impl Records {
         Ok(contents.filter_map(|(path, bytes)| Some((path, bytes?))).collect_map())
     }
 
-    /// The name of the first change here that lists a plan.
-    pub(in crate::request) fn change_listing(
+    /// The names of the changes here that list a plan.
+    pub(in crate::request) fn changes_listing(
         &self,
         tree: &WorkTree,
         plan: &str,
-    ) -> Result<Option<String>, RequestError> {
-        let Ok(plan) = plan.parse() else { return Ok(None) };
+    ) -> Result<Vec<String>, RequestError> {
+        let Ok(plan) = plan.parse() else { return Ok(Vec::new()) };
         let changes = self.only(|path| {
             split_plan_path(path)
                 .is_some_and(|(name, file)| file == CHANGE_FILE && is_document(name, file))
         });
-        Ok(changes.read(tree)?.into_iter().find_map(|(path, bytes)| {
+        let listing = changes.read(tree)?.into_iter().filter_map(|(path, bytes)| {
             let (name, _) = split_plan_path(&path)?;
             let change = parse_change(name, bytes)?;
             change.content().plans.contains_key(&plan).then(|| name.to_owned())
-        }))
+        });
+        Ok(listing.collect())
     }
 
     /// The name of the directory for the signatures of a plan. A plan that is committed may not be among
@@ -158,7 +159,7 @@ impl Records {
         if self.plan_names().contains(plan) {
             return Some(plan.to_owned());
         }
-        self.change_listing(tree, plan).ok()?
+        self.changes_listing(tree, plan).ok()?.into_iter().next()
     }
 
     /// The edits that write these files into a commit.

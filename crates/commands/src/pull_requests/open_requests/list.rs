@@ -168,7 +168,7 @@ fn examine(
         }
         let examined = folder
             .check_offline(
-                &folder.attestations(&[], session)?,
+                &folder.attestations(&[], &trusted.root, session)?,
                 trusted,
                 submission,
                 ledger.as_deref(),

@@ -287,7 +287,9 @@ pub fn expire(
 }
 
 fn has_expired_since(plan: &RequestPlan, seconds: i64, session: &mut Session<'_>) -> bool {
-    let Ok(papers) = plan.folder.attestations(&[], session) else { return false };
+    let Ok(papers) = plan.folder.attestations(&[], &plan.trusted.root, session) else {
+        return false;
+    };
     plan.folder.check_offline(&papers, &plan.trusted, &plan.submission, None, session).is_ok_and(|examined| {
         let mut errors = examined.approvals().iter().filter_map(|one| one.result.as_ref().err());
         !examined.refusals().is_empty()

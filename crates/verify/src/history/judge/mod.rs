@@ -174,7 +174,8 @@ impl<'w> Judge<'w> {
     fn hides_merges(&mut self, run: &Run<'w>) -> Result<bool, GitError> {
         let (first, last) = run.commits.clone().into_inner();
         for end in first..last {
-            if self.read_run(end..=end)?.committed.iter().any(Document::has_decision) {
+            let committed = self.read_run(end..=end)?.committed;
+            if committed.iter().any(|document| document.weightiest_decision().is_some()) {
                 for start in first..=end {
                     if self.is_complete(start..=end)? {
                         return Ok(true);
