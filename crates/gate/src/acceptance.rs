@@ -30,12 +30,6 @@ pub fn evaluate_policies(
     plan: &Plan,
 ) -> Result<Verdict, PolicyError> {
     let mut verdict = evaluate_plan(worker, &trusted.bundle, plan, WorkerLimits::default())?;
-    let own = &plan.document().proposal.environment;
-    for other in plan.environments().into_iter().filter(|name| *name != own) {
-        let seen = plan.as_seen_in(other);
-        verdict =
-            verdict.merge(evaluate_plan(worker, &trusted.bundle, &seen, WorkerLimits::default())?);
-    }
     // One final denial makes it pointless to accept the others.
     let denials: Option<BTreeSet<Denial>> = verdict.deny.iter().map(Finding::denial).collect();
     let denials = Vec::from_iter(denials.unwrap_or_default());

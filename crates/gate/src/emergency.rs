@@ -138,16 +138,9 @@ pub fn count_reviews(
     let count = |excluded: &BTreeSet<Label>, statements| {
         let editors = quorum::Editors { named: excluded.clone(), ..quorum::Editors::default() };
         let question = QuorumInputs {
-            by_pipeline: false,
-            environment,
-            worst: emergency.class,
             raised: &raised,
-            planner: None,
-            requested_by: None,
-            author: None,
             editors: Some(&editors),
-            statements,
-            lapsed: &[],
+            ..QuorumInputs::without_authors(environment, emergency.class, statements)
         };
         quorum::count(root, &question)
     };

@@ -81,20 +81,12 @@ impl Plan {
         self.as_change().is_some_and(|change| !change.has_other_paths())
     }
 
-    /// The environments whose quorums decide. Only a change can have several.
+    /// The environments whose quorums decide, first that of its document. Only a change can have several.
     pub fn environments(&self) -> Vec<&Label> {
         match self.as_change().filter(|change| change.has_other_paths()) {
             Some(change) => change.environments_with_other_paths().collect(),
             None => vec![&self.document.proposal.environment],
         }
-    }
-
-    /// A change as the policies of another of its environments get it.
-    #[must_use]
-    pub fn as_seen_in(&self, environment: &Label) -> Self {
-        let mut plan = self.clone();
-        plan.document.proposal.environment = environment.clone();
-        plan
     }
 
     /// Takes the diffs that the plan refers to from a change.

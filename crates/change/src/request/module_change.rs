@@ -60,6 +60,13 @@ impl ModuleChange {
 }
 
 impl ChangeSet {
+    /// Whether a plan is of a root module, and was made from other inputs than this change leaves.
+    pub fn outdates_module_of(&self, plan: &PlanDocument) -> bool {
+        let target = (plan.proposal.environment.clone(), plan.proposal.target.clone());
+        let mut own = self.modules.iter().filter(|module| module.text.name() == target);
+        plan.effect.module().is_some_and(|planned| own.any(|module| !module.is_bound_by(planned)))
+    }
+
     pub(super) fn find_modules(
         &mut self,
         tree: &WorkTree,

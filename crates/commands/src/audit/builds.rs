@@ -139,11 +139,10 @@ impl Auditor<'_> {
         {
             return Ok(None);
         }
-        let is_current = if let Some(module) = effect.module() {
+        let is_current = if effect.module().is_some() {
             // The apply has compared the plan with the files of its commit.
             let is_vouched = examined.policies_by_receipt && commits == 1;
-            let mut own = changes.modules.iter().filter(|change| change.text.name() == target);
-            is_vouched || own.all(|change| change.is_bound_by(module))
+            is_vouched || !changes.outdates_module_of(examined.checks.plan().document())
         } else if proposal.tracking.release.is_some() && !is_not_built {
             release::is_current(proposal, changes, config, session)?
         } else {

@@ -157,6 +157,13 @@ pub fn evaluate_plan(
         let bytes = canonical::to_exact(&now).map_err(PolicyError::Document)?;
         signed = signed.merge(evaluate_document(program, bundle, plan, &bytes, limits)?);
     }
+    // A change gets a view for each of its further environments.
+    for environment in plan.environments().into_iter().skip(1) {
+        let mut view = plan.document().clone();
+        view.proposal.environment.clone_from(environment);
+        let bytes = canonical::to_exact(&view).map_err(PolicyError::Document)?;
+        signed = signed.merge(evaluate_document(program, bundle, plan, &bytes, limits)?);
+    }
     signed.allowed_by = bundle.edits_that_allow(&signed.deny);
     Ok(signed)
 }

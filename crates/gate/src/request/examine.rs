@@ -226,11 +226,7 @@ pub(super) fn examine_for_publisher(
         Some(plan) if plan.proposal.tracking.release.is_some() => {
             surroundings.is_current_release(&plan.proposal, changes)?
         }
-        Some(plan) => plan.effect.module().is_none_or(|module| {
-            let target = (plan.proposal.environment.clone(), plan.proposal.target.clone());
-            let mut own = changes.modules.iter().filter(|change| change.text.name() == target);
-            own.all(|change| change.is_bound_by(module))
-        }),
+        Some(plan) => !changes.outdates_module_of(plan),
     };
     let drift = valid.and_then(|checks| {
         let drift = surroundings.drift(checks);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::remote::fetch_command;
 use super::run::GitCommand;
 use super::{GitError, ObjectId, RefName, Remote, Repository};
 
@@ -40,22 +41,9 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn fetch_commits(&self, remote: &Remote, commits: &[&ObjectId]) -> Result<(), GitError> {
-        let arguments = [
-            "fetch",
-            "--quiet",
-            "--stdin",
-            "--no-tags",
-            "--no-prune",
-            "--no-write-fetch-head",
-            "--no-recurse-submodules",
-            "--no-auto-maintenance",
-            "--refmap=",
-            "--",
-            remote.as_str(),
-        ];
         let wanted: String = commits.iter().map(|commit| format!("{commit}\n")).collect();
-        let call = GitCommand::new(format!("git fetch from {remote}"), &arguments);
-        self.run(call.stdin(wanted.into()).with_login())?.into_stdout().map(drop)
+        let call = fetch_command(remote, &["--stdin", "--no-prune", "--", remote.as_str()]);
+        self.run(call.stdin(wanted.into()))?.into_stdout().map(drop)
     }
 
     /// Whether a commit that `head` has and `base` lacks changes something beneath `path`.

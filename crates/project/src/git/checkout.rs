@@ -60,14 +60,8 @@ impl Repository {
         remote: &Remote,
         name: &RefName,
     ) -> Result<Option<ObjectId>, GitError> {
-        let call =
-            GitCommand::new(format!("git ls-remote {remote}"), &["ls-remote", "--quiet", "--"]);
-        let call = call.argument(remote.as_str()).argument(name.as_str());
-        let text = self.run(call.with_login())?.into_text()?;
         // The pattern also matches longer names with the same suffix.
-        let exact = text.lines().filter_map(|line| line.split_once('\t'));
-        let found = exact.filter(|(_, found)| *found == name.as_str()).map(|(id, _)| id).next();
-        found.map(str::parse).transpose()
+        Ok(self.remote_refs(remote, &[name.as_str()])?.refs.remove(name.as_str()))
     }
 
     /// Reads Git configuration values by lower-case name. Unset ones are omitted.

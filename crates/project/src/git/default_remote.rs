@@ -58,10 +58,7 @@ impl Repository {
         if self.run(rewritten)?.into_text()?.trim_end() != url {
             return Ok(true);
         }
-        let arguments = ["-c", "credential.interactive=false", "credential", "fill"];
-        let call =
-            GitCommand::new("git credential", &arguments).stdin(format!("url={url}\n").into());
-        Ok(self.run(call)?.code == Some(0))
+        Ok(self.environment.stored_password(&self.folder, url)?.is_some())
     }
 
     /// The full name under which this clone keeps a branch of the default remote, or its `HEAD`.

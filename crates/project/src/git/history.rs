@@ -93,21 +93,16 @@ impl Repository {
             return Ok(HashMap::new());
         }
         let arguments = [
-            "log",
             "--no-walk=unsorted",
             "--stdin",
             "--format=%x00/%H",
-            "--no-show-signature",
             merges,
             "--root",
             "--ignore-submodules=none",
             "--name-only",
-            "--no-renames",
-            "-z",
         ];
         let input: String = commits.iter().map(|commit| format!("{}\n", commit.id)).collect();
-        let call =
-            GitCommand::new("git log", &arguments).stdin(input.into()).max_output(MAX_OUTPUT);
+        let call = log_of_paths(&arguments).stdin(input.into());
         let output = self.run(call)?.into_stdout()?;
         let mut edits = HashMap::new();
         // No path begins with a slash.
@@ -130,23 +125,19 @@ impl Repository {
         text: &str,
     ) -> Result<Vec<String>, GitError> {
         let arguments = [
-            "log",
             "--first-parent",
             "--reverse",
             "--format=",
-            "--no-show-signature",
             "--name-only",
-            "--no-renames",
             "--no-textconv",
             "--diff-filter=AM",
-            "-z",
             "-S",
             text,
             tip.as_str(),
             "--",
             pattern,
         ];
-        let answer = self.run(GitCommand::new("git log", &arguments))?.into_text()?;
+        let answer = self.run(log_of_paths(&arguments))?.into_text()?;
         Ok(answer.split('\0').filter(|file| !file.is_empty()).map(str::to_owned).collect())
     }
 
@@ -161,21 +152,15 @@ impl Repository {
         pattern: &str,
     ) -> Result<Vec<DeletedFile>, GitError> {
         let arguments = [
-            "log",
             "--first-parent",
             "--format=%x01%P",
-            "--no-show-signature",
             "--raw",
-            "--no-abbrev",
-            "--no-renames",
-            "--no-relative",
             "--diff-filter=D",
-            "-z",
             tip.as_str(),
             "--",
             pattern,
         ];
-        let answer = self.run(GitCommand::new("git log", &arguments))?.into_text()?;
+        let answer = self.run(log_of_paths(&arguments))?.into_text()?;
         let mut deleted = Vec::new();
         for commit in answer.split('\u{1}').skip(1) {
             let mut fields = commit.split('\0');
@@ -202,22 +187,16 @@ impl Repository {
         pattern: &str,
     ) -> Result<Vec<(String, ObjectId)>, GitError> {
         let arguments = [
-            "log",
             "--full-history",
             "--diff-merges=first-parent",
             "--root",
             "--format=",
-            "--no-show-signature",
             "--raw",
-            "--no-abbrev",
-            "--no-renames",
-            "--no-relative",
-            "-z",
             tip.as_str(),
             "--",
             pattern,
         ];
-        let call = GitCommand::new("git log", &arguments).max_output(MAX_OUTPUT);
+        let call = log_of_paths(&arguments);
         let output = self.run(call)?.into_stdout()?;
         let answer = String::from_utf8_lossy(&output);
         let mut fields = answer.split('\0').filter(|field| !field.is_empty());
@@ -320,4 +299,11 @@ impl Repository {
         });
         Ok(commits.collect())
     }
+}
+
+/// A `git log` whose paths and ids do not depend on the user's settings. Each path ends with a NUL.
+fn log_of_paths(arguments: &[&str]) -> GitCommand {
+    let common =
+        ["log", "--no-show-signature", "--no-abbrev", "--no-renames", "--no-relative", "-z"];
+    GitCommand::new("git log", &[&common[..], arguments].concat()).max_output(MAX_OUTPUT)
 }

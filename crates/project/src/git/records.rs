@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::remote::fetch_command;
 use super::run::GitCommand;
 use super::{GitError, ObjectId, RefName, Remote, Repository};
 
@@ -44,22 +45,9 @@ impl Repository {
         pruning: &str,
         refspecs: &[String],
     ) -> Result<(), GitError> {
-        let mut arguments = vec![
-            "fetch",
-            "--quiet",
-            "--no-tags",
-            pruning,
-            "--no-prune-tags",
-            "--no-write-fetch-head",
-            "--no-recurse-submodules",
-            "--no-auto-maintenance",
-            "--refmap=",
-            "--",
-            remote.as_str(),
-        ];
+        let mut arguments = vec![pruning, "--", remote.as_str()];
         arguments.extend(refspecs.iter().map(String::as_str));
-        let call = GitCommand::new(format!("git fetch from {remote}"), &arguments);
-        self.run(call.with_login())?.into_stdout().map(drop)
+        self.run(fetch_command(remote, &arguments))?.into_stdout().map(drop)
     }
 
     /// The commit of each local ref below a prefix, by the rest of its name.

@@ -99,20 +99,7 @@ impl Repository {
     /// # Errors
     /// [`GitError`]; see [`GitError::is_missing_ref`].
     pub fn fetch(&self, remote: &Remote, refs: &[Refspec], depth: Depth) -> Result<(), GitError> {
-        let arguments = [
-            "fetch",
-            "--quiet",
-            "--force",
-            "--no-tags",
-            "--no-prune",
-            "--no-filter",
-            "--no-write-fetch-head",
-            "--no-recurse-submodules",
-            "--no-auto-maintenance",
-            // Leave the user's remote-tracking branches alone.
-            "--refmap=",
-        ];
-        let mut call = GitCommand::new(format!("git fetch from {remote}"), &arguments);
+        let mut call = fetch_command(remote, &["--force", "--no-prune", "--no-filter"]);
         if depth == Depth::Full {
             // Not `--unshallow`, which would also fetch the history of every other branch.
             call = call.argument("--depth=1000000000");
@@ -130,7 +117,7 @@ impl Repository {
         for Refspec { from, to } in refs {
             call = call.argument(format!("+{from}:{to}"));
         }
-        self.run(call.with_login())?.into_stdout().map(|_| ())
+        self.run(call)?.into_stdout().map(drop)
     }
 
     /// Updates one remote ref, only if it has its expected value.
@@ -206,6 +193,22 @@ impl Repository {
             Some(_) | None => Err(PushError::Unanswered(answer.into_error())),
         }
     }
+}
+
+/// A fetch that writes only the refs that it names: no tags, remote-tracking branches or `FETCH_HEAD`.
+pub(super) fn fetch_command(remote: &Remote, arguments: &[&str]) -> GitCommand {
+    let common = [
+        "fetch",
+        "--quiet",
+        "--no-tags",
+        "--no-prune-tags",
+        "--no-write-fetch-head",
+        "--no-recurse-submodules",
+        "--no-auto-maintenance",
+        "--refmap=",
+    ];
+    GitCommand::new(format!("git fetch from {remote}"), &[&common[..], arguments].concat())
+        .with_login()
 }
 
 /// Whether git failed before sending anything. These messages occur only while connecting.

@@ -87,6 +87,19 @@ impl GitEnvironment {
         })
     }
 
+    /// The password that Git's credential helper has for an address. Nobody is prompted.
+    pub(super) fn stored_password(
+        &self,
+        folder: &Path,
+        url: &str,
+    ) -> Result<Option<String>, GitError> {
+        let arguments = ["-c", "credential.interactive=false", "credential", "fill"];
+        let call =
+            GitCommand::new("git credential", &arguments).stdin(format!("url={url}\n").into());
+        let answer = call.run(folder, self)?.into_text().unwrap_or_default();
+        Ok(answer.lines().find_map(|line| line.strip_prefix("password=")).map(str::to_owned))
+    }
+
     /// Adds the password from Git's credential helper to a proxy's address that names only the user.
     fn with_stored_password(&self, folder: &Path, proxy: &str) -> Option<String> {
         let (scheme, address) = proxy.split_once("://").unwrap_or(("http", proxy));
@@ -94,11 +107,7 @@ impl GitEnvironment {
         if login.contains(':') {
             return None;
         }
-        let arguments = ["-c", "credential.interactive=false", "credential", "fill"];
-        let question = format!("url={scheme}://{address}\n");
-        let call = GitCommand::new("git credential", &arguments).stdin(question.into());
-        let answer = call.run(folder, self).ok()?.into_text().ok()?;
-        let password = answer.lines().find_map(|line| line.strip_prefix("password="))?;
+        let password = self.stored_password(folder, &format!("{scheme}://{address}")).ok()??;
         let escaped: Vec<String> = password.bytes().map(|byte| format!("%{byte:02X}")).collect();
         let server = address.strip_prefix(login)?;
         Some(format!("{scheme}://{login}:{}{server}", escaped.concat()))
