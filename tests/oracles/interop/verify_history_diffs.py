@@ -24,20 +24,22 @@ def lines_of(content: bytes) -> list[str]:
 def results(sources: list[Source], old: File | None, new: File | None) -> Iterator[bytes]:
     """The contents that all the sources give when they are applied in some order."""
 
-    def continue_from(content: bytes, waiting: list[Source]) -> Iterator[bytes]:
-        if not waiting:
+    def continue_from(kind: str | None, content: bytes, waiting: list[Source]) -> Iterator[bytes]:
+        if not waiting and kind == (new and new.kind):
             yield content
-        steps = [(source, apply(source, content, old, new)) for source in waiting]
-        for step in {step for _, step in steps if step is not None}:
-            yield from continue_from(step, [source for source, other in steps if other != step])
+        steps = [
+            (source, (source.after, apply(source, content, old, new)))
+            for source in waiting
+            if source.before == kind
+        ]
+        for step in {step for _, step in steps if step[1] is not None}:
+            yield from continue_from(*step, [left for left in waiting if (left, step) not in steps])
 
-    return continue_from(content_of(old), sources)
+    return continue_from(old and old.kind, content_of(old), sources)
 
 
 def apply(source: Source, content: bytes, old: File | None, new: File | None) -> bytes | None:
     """None if the source does not fit `content`, a state on the way from `old` to `new`."""
-    if (source.before, source.after) != (old and old.kind, new and new.kind):
-        return None
     ((form, value),) = source.content.items()
     if form == "digests":
         real = {"before": old and digest(old.content), "after": new and digest(new.content)}

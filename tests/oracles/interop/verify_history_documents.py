@@ -41,12 +41,13 @@ class Listing:
 class Document:
     name: str
     classes: dict[str, int]
-    sources: dict[str, Source]
+    sources: dict[str, list[Source]]
     decisions: list[Decision]
 
 
 @dataclass(eq=False)
 class Change(Document):
+    content: bytes
     listings: list[Listing]
     environments_with_other_paths: set[str]
     plans: dict[Listing, "Plan"] = field(default_factory=dict)
@@ -74,7 +75,7 @@ def find_documents(tree: Tree, names: set[str], rules: Rules) -> list[Document]:
             for change in listers:
                 change.plans[plan.listing] = plan
             if listers:
-                inherit(plan, min(listers, key=precedence))
+                inherit(plan, min(listers, key=precedence), tree, rules)
             if listers or name in names:
                 plans.append(plan)
     return [*changes, *plans]
@@ -85,14 +86,26 @@ def precedence(change: Change) -> tuple[bool, bool, str]:
     return (not is_rejected, not change.decisions, change.name)
 
 
-def inherit(plan: Plan, change: Change) -> None:
-    if change.decisions:
+def inherit(plan: Plan, change: Change, tree: Tree, rules: Rules) -> None:
+    decisions = change.decisions + document_decisions(change.content, tree, plan.name, rules)
+    if decisions:
         plan.decided_with = change
-        plan.decisions += change.decisions
-    for path in plan.sources.keys() & change.sources.keys():
-        content = change.sources[path].content
-        if plan.sources[path].content == {"inChange": digest(rfc8785.dumps(content))}:
-            plan.sources[path] = replace(plan.sources[path], content=content)
+        plan.decisions += decisions
+    for path, sources in plan.sources.items():
+        plan.sources[path] = [resolve(source, change.sources.get(path, [])) for source in sources]
+
+
+def resolve(source: Source, of_change: list[Source]) -> Source:
+    for other in of_change:
+        if source.content == {"inChange": digest(rfc8785.dumps(other.content))}:
+            return replace(source, content=other.content)
+    return source
+
+
+def has_change(tree: Tree, name: str) -> bool:
+    with suppress(*MALFORMED):
+        return read_canonical(read_record(tree, f"plans/{name}/change.json"))["kind"] == "Change"
+    return False
 
 
 def read_change(tree: Tree, name: str, rules: Rules) -> Change:
@@ -105,7 +118,8 @@ def read_change(tree: Tree, name: str, rules: Rules) -> Change:
     require((change["project"], change["directory"], change["name"]) == (rules.project, "", name))
     require(name.endswith("-change"))
     sources = read_sources(change["sources"])
-    require(list(sources) == sorted(sources))
+    source_paths = [source["path"] for source in change["sources"]]
+    require(source_paths == sorted(source_paths))
     classes, with_other_paths = {}, set()
     for environment, value in change["environments"].items():
         require_members(value, "class otherPaths")
@@ -122,10 +136,11 @@ def read_change(tree: Tree, name: str, rules: Rules) -> Change:
         listings.append(Listing(plan_name, typed(value["digest"], str), value["environment"]))
     require(classes.keys() == with_other_paths | {listing.environment for listing in listings})
     decisions = document_decisions(content, tree, name, rules)
-    return Change(name, classes, sources, decisions, listings, with_other_paths)
+    return Change(name, classes, sources, decisions, content, listings, with_other_paths)
 
 
 def read_plan(tree: Tree, name: str, rules: Rules) -> Plan:
+    require(not has_change(tree, name))
     content = read_record(tree, f"plans/{name}/plan.json")
     root = read_json(content)
     proposal = root["proposal"]
@@ -137,10 +152,11 @@ def read_plan(tree: Tree, name: str, rules: Rules) -> Plan:
     return Plan(name, classes, sources, decisions, Listing(name, digest(content), environment))
 
 
-def class_of_plan(effect: Json, sources: dict[str, Source]) -> int:
+def class_of_plan(effect: Json, sources: dict[str, list[Source]]) -> int:
     scope, changes = effect["target"].get("scope"), effect["changes"]
     classes = [CLASSES.index(change["class"]) for change in changes]
-    if scope == "edits" or any("inChange" in source.content for source in sources.values()):
+    contents = [source.content for of_path in sources.values() for source in of_path]
+    if scope == "edits" or any("inChange" in content for content in contents):
         classes.append(MUTATING)
     is_unknown = any("effect-unknown" in change.get("flags", []) for change in changes)
     if is_unknown or scope in ("rules", "unbuilt") or "plannedAfter" in (effect.get("module") or {}):
@@ -148,13 +164,13 @@ def class_of_plan(effect: Json, sources: dict[str, Source]) -> int:
     return max(classes, default=0)
 
 
-def read_sources(values: Json) -> dict[str, Source]:
+def read_sources(values: Json) -> dict[str, list[Source]]:
     sources = {}
     for value in typed(values, list):
         require_members(value, "path before after content")
         path, content = typed(value["path"], str), typed(value["content"], dict)
-        require(path not in sources and len(content) == 1)
-        sources[path] = Source(value["before"], value["after"], content)
+        require(len(content) == 1)
+        sources.setdefault(path, []).append(Source(value["before"], value["after"], content))
     return sources
 
 

@@ -68,7 +68,8 @@ class Proof:
 
     def is_signed(self, path: str, environment: str, documents: set[Document]) -> bool:
         old, new = self.old.get(path), self.new.get(path)
-        sources = [signer.sources[path] for signer in self.signers(path, environment, documents)]
+        signers = self.signers(path, environment, documents)
+        sources = [source for signer in signers for source in signer.sources[path]]
         terms_apply = old and new and old.kind == new.kind and not self.needs[path].is_rule
         terms = [one for one in self.terms if terms_apply and one.environment == environment]
         return any(

@@ -295,6 +295,30 @@ scenarios! {
         vec![merge]
     }
 
+    fn decisions_about_a_change_may_be_beside_its_plan(history) {
+        let edits = [history.scale(PROD)];
+        let [mut change, plan] = history.propose_with_plan("web", &edits);
+        change.directory = plan.directory;
+        history.approve(&change, OPERATORS);
+        history.commit();
+        vec![]
+    }
+
+    fn a_directory_with_a_change_has_no_plan(history) {
+        let edits = [history.scale(PROD)];
+        let [_, plan] = history.propose_with_plan("web", &edits);
+        history.approve(&plan, OPERATORS);
+        let copy = history.text("plans/web-change/change.json").unwrap().to_owned();
+        history.put_text("plans/web/change.json", &copy);
+        vec![history.commit()]
+    }
+
+    fn a_change_may_have_several_sources_of_one_path(history) {
+        let edits = [history.write("prod/note", "one\n"), history.write("prod/note", "two\n")];
+        history.merge(&["prod"], &edits, OPERATORS);
+        vec![]
+    }
+
     fn a_plan_with_an_unknown_effect_needs_the_highest_quorum(history) {
         let plan = propose_plan_with_flag(history, "effect-unknown");
         history.approve(&plan, OPERATORS);
