@@ -83,8 +83,8 @@ pub enum Cause {
     /// A person has rejected the whole pull request.
     #[error("{0} rejected the pull request")]
     Rejected(Label),
-    /// A document has its diff, but too few approvals.
-    #[error("plans/{document} has its diff, and does not pass in {environment}: {shortfall}")]
+    /// A document has a diff of it, which may be another, and too few approvals.
+    #[error("plans/{document} edits it too, and does not pass in {environment}: {shortfall}")]
     NotApproved {
         /// The name of the document.
         document: String,

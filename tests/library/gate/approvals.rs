@@ -401,13 +401,17 @@ fn a_future_dated_approval_does_not_override_a_later_rejection() {
 }
 
 #[test]
-fn a_rejection_by_an_ineligible_person_is_ignored() {
-    for (person, key) in [("mallory", "mallory"), ("erin", "erin"), ("bob", "mallory")] {
+fn a_rejection_counts_from_an_author_but_not_from_a_stranger() {
+    for (person, key, code) in [
+        ("mallory", "mallory", Code::Ok),
+        ("erin", "erin", Code::ApprovalInvalid),
+        ("bob", "mallory", Code::Ok),
+    ] {
         let project = Project::approved();
         let mut no = project.approval(person);
         no.decision = Decision::Reject;
         project.write_approval(&key_of(key), no);
-        project.verify().assert_code(Code::Ok);
+        project.verify().assert_code(code);
     }
 }
 

@@ -1,5 +1,6 @@
 //! The check, the audit and the verifier read the same records in the same way.
 
+use super::briefing::{SIGN, team_with_refs};
 use super::exceptions::Office;
 
 const SIGNED: &str = "sed -i s/one/two/ manifests/a.yaml; planned; approve bob";
@@ -37,14 +38,16 @@ fn a_change_counts_only_under_its_own_name() {
     let office = Office::new("", &[], "");
     let of_hook = "echo true > hook; planned; approve bob";
     for script in [
-        format!(
-            r#"{SIGNED}; cp -r plans/one-change/* "$(dirname "$(new_plan)")"; rm -r plans/one-change"#
-        ),
         format!("{of_hook}; mv plans/one-change plans/other-change"),
         format!("{of_hook}; mv plans/one-change/change.json plans/one-change/plan.json"),
     ] {
         assert_all_agree(&office, &script, false);
     }
+
+    office.ok(&format!(r#"{SIGNED}; mv plans/one-change/* "$(dirname "$(new_plan)")""#));
+    office.says("verify", 13, "move that file");
+    assert!(!office.verify("start", Some("one")).passed);
+    assert_all_agree(&office, "mv plans/*/change.json plans/one-change", true);
 }
 
 #[test]
@@ -70,4 +73,19 @@ fn the_requester_stops_a_plan_until_they_withdraw_that() {
     office.says(&reject("dave"), 0, "Your rejection does not stop");
     office.says(&reject("alice"), 12, "alice rejected");
     office.ok("sleep 1; approve alice; check");
+}
+
+#[test]
+fn the_audit_and_the_verifier_both_tell_of_a_late_signature() {
+    let team = team_with_refs();
+    team.says("git tag start main; sed -i s/one/two/ manifests/a.yaml; check", 11, "");
+    team.ok("sha256sum plans/*/plan.json | cut -c 1-64 > ../digest");
+    team.says("git clean -qfd; land", 11, "");
+    team.ok("git clean -qfd; cs approve --pr one --key ../bob --digest $(cat ../digest); cs ci merged --base HEAD^");
+    team.says("git clean -qfd; cs audit", 0, "bob signed after the merge");
+    assert!(team.verify("start", None).to_string().contains("AFTER THE MERGE"));
+
+    team.says("branch two; sed -i s/two/three/ manifests/a.yaml; check", 11, "");
+    team.ok(&format!("git clean -qfd; {SIGN}sign bob; land"));
+    assert!(!team.ok("git clean -qfd; cs audit --since HEAD^").contains("after the merge"));
 }

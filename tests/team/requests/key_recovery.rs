@@ -71,9 +71,13 @@ fn a_key_cannot_reject_its_own_revocation_before_any_judge() {
 fn a_rejection_on_the_branch_ends_with_its_file_only_in_the_recovery_of_its_key() {
     let office = office();
     office
-        .ok(r#"cs trust revoke "$(fingerprint carol)"; cs plan; approve alice; approve bob; check
-        cs reject --pr one --key ../carol --reason mine; git pull -q origin one"#);
-    office.says("check", 12, "git rm 'plans/one-rules/approvals/carol-");
+        .ok(r#"cs trust revoke "$(fingerprint carol)"; planned; approve alice; approve bob; check
+        cs reject --pr one --key ../carol --reason mine; git pull -q origin one; check"#);
+    assert!(office.verify("start", Some("one")).passed);
+    office.ok(
+        r#"forge carol approval plans/one-change/change.json now '1 hour' 's/"approve"/"reject"/'"#,
+    );
+    office.says("check", 12, "git rm 'plans/one-change/approvals/carol-");
     assert!(!office.verify("start", Some("one")).passed);
     office.ok("git rm -q plans/*/approvals/carol-*; check; git tag recovery");
     office.says(
@@ -81,7 +85,7 @@ fn a_rejection_on_the_branch_ends_with_its_file_only_in_the_recovery_of_its_key(
         12,
         "bob rejected the pull request, and a later push removed",
     );
-    office.says("git reset -q --hard recovery; land; cs audit", 0, "Applied plans/one-rules");
+    office.says("git reset -q --hard recovery; land; cs audit", 0, "The audit passes");
     assert!(office.verify("start", None).passed);
 }
 

@@ -207,7 +207,14 @@ impl Auditor<'_> {
         if causes.is_empty() && !self.covers_skipped_commits(&merge.range, has_committed_plan) {
             causes.push("no committed plan covers the commits of its first parent".to_owned());
         }
-        judged.rows.extend(covering.iter().map(|one| row.clone().with_plan(one)));
+        let first_entry = self.history.superseded_entry(merge, rules);
+        for plan in &covering {
+            let mut row = row.clone().with_plan(plan);
+            if let Some(entry) = &first_entry {
+                row.note_late_signers(plan, entry);
+            }
+            judged.rows.push(row);
+        }
         if !causes.is_empty() {
             let refusals = others.iter().filter_map(|one| {
                 Some(format!("plan {}: {}", one.name, one.checks.refusals().first()?))

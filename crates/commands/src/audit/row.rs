@@ -7,6 +7,7 @@ use countersign_core::instant::Instant;
 use countersign_manifest::document::basis::{Basis, Emergency};
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::receipt::Acceptance;
+use countersign_verify::beside::MergeEntry;
 use serde::Serialize;
 
 use super::plans::Examined;
@@ -170,6 +171,25 @@ impl Row {
                 emergency: Some((proposal.environment.clone(), emergency.clone())),
                 ..self
             },
+        }
+    }
+
+    /// Names the approvers who had not signed when the merge got its `first` entry.
+    pub(super) fn note_late_signers(&mut self, examined: &Examined, first: &MergeEntry) {
+        let plan = examined.checks.plan().digest();
+        let mut late = self.approvers.clone();
+        for said in examined.checks.spendable() {
+            let mut listed = first.approvals.iter();
+            if said.approved_at < first.time
+                || listed.any(|id| *id == said.approval_id || id.for_plan(plan) == said.approval_id)
+            {
+                late.remove(&said.principal);
+            }
+        }
+        if !late.is_empty() && self.kind != Kind::Standing {
+            let people = Vec::from_iter(late.iter().map(Label::as_str)).join(" and ");
+            let separator = if self.reason.is_empty() { "" } else { "; " };
+            self.reason = format!("{people} signed after the merge{separator}{}", self.reason);
         }
     }
 

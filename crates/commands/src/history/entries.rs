@@ -43,6 +43,19 @@ impl History {
         self.entries_at(at).next().map(|(_, merge)| merge)
     }
 
+    /// The oldest signed entry of a merge, if its records have changed since.
+    pub(crate) fn superseded_entry(
+        &self,
+        merge: &Candidate,
+        rules: &Trusted,
+    ) -> Option<MergeEntry> {
+        let signed = self.entries_at(*merge.range.start()).filter_map(|(placed, recorded)| {
+            Some((placed.position, &recorded.records, verified_entry(recorded, rules)?))
+        });
+        let (_, records, entry) = signed.min_by_key(|(position, ..)| *position)?;
+        (merge.seen_at.is_some() && *records != merge.records).then_some(entry)
+    }
+
     /// Whether an entry claims that a commit belongs to a pull request.
     pub(super) fn has_recorded_request(&self, at: usize) -> bool {
         self.recorded_at(at).is_some_and(|merge| !merge.entry.requests.is_empty())

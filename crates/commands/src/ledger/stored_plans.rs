@@ -6,7 +6,7 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_gate::ClearedPlan;
 use countersign_ledger::{Ledger, MAX_STORED_BYTES, StoredPlan};
-use countersign_project::attestations::Attestations;
+use countersign_project::attestations::{Attestations, changes_naming};
 use countersign_project::files::{self, Mode};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::change::Change;
@@ -68,6 +68,9 @@ pub fn restore(plan: Digest, session: &mut Session<'_>) -> Result<String, Workfl
     let there = read_document(&project.ensure_folder(&place)?, u64::MAX).ok();
     // The ledger keeps every document as plan.json, and a change under its own name too.
     files.retain(|file, bytes| file != PLAN_FILE || !Change::is_meant(bytes));
+    for (_, change) in changes_naming(&project.folder(&place)?) {
+        files.retain(|_, bytes| bytes.as_slice() != change.bytes());
+    }
     if there.is_some_and(|bytes| Digest::of(&bytes) != plan) {
         return Err(WorkflowError::new(Code::Error, format!("{place} has another plan"))
             .hint("move that directory away first"));

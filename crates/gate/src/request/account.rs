@@ -79,9 +79,9 @@ fn why_outdated(offered: &OfferedPlan<'_>, changes: &ChangeSet) -> Option<&'stat
     let lacks_sources = plan.effect.target.source_scope().is_none()
         && plan.proposal.sources.is_empty()
         && changes.sources_of(&offered.target()).next().is_some();
-    if offered.is_misplaced() {
+    if offered.is_misplaced_change() {
         Some(
-            "a change must be the only document in the directory of its name; delete this directory, and plan again",
+            "a change counts only as change.json in the directory of its name; delete this directory, and plan again",
         )
     } else if !is_current {
         Some("it does not match what the pull request changes; delete it, or plan again")

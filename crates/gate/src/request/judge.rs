@@ -47,12 +47,19 @@ impl<'p> OfferedPlan<'p> {
         self.name
     }
 
-    /// Whether the verifier would not find it: a directory with a change is nothing but the change of its name.
-    pub(super) fn is_misplaced(&self) -> bool {
-        let change = self.plan.as_change();
-        let expected = change.map(|change| change.digest());
-        change.is_some_and(|change| change.content().name.as_str() != self.name)
-            || self.checks.is_some_and(|checks| checks.attestations().own_change != expected)
+    /// Whether it is a change, and not the `change.json` in the directory of its name.
+    pub(super) fn is_misplaced_change(&self) -> bool {
+        let Some(change) = self.plan.as_change() else { return false };
+        change.content().name.as_str() != self.name
+            || self
+                .checks
+                .is_some_and(|checks| checks.attestations().own_change != Some(change.digest()))
+    }
+
+    /// Whether a `change.json` beside the plan keeps the verifier from reading the plan.
+    fn is_hidden_by_change(&self) -> bool {
+        self.plan.as_change().is_none()
+            && self.checks.is_some_and(|checks| checks.attestations().own_change.is_some())
     }
 
     /// Whether it is signed for an environment.
@@ -147,16 +154,22 @@ impl Judgement {
         self.is_proved
     }
 
-    /// Refuses a pull request that the verifier would refuse after its merge. A key recovery that is
-    /// merged already must stay in force, so this is for open pull requests only.
+    /// Refuses a pull request that has its quorum, and that the verifier would refuse after the merge. This
+    /// is for open pull requests only: what is merged already, such as a key recovery, must stay in force.
     pub(super) fn demand_verifiable(
         &mut self,
         changes: &ChangeSet,
         plans: &[OfferedPlan<'_>],
         trusted: &Trusted,
     ) {
-        if matches!(self.verdict, Ok(Proof::Signed))
-            && let Some(files) = find_barring_rejections(&self.coverage, changes, plans, trusted)
+        if !matches!(self.verdict, Ok(Proof::Signed)) {
+            return;
+        }
+        if let Some(hidden) = plans.iter().find(|plan| plan.is_hidden_by_change()) {
+            let because = "a change.json is beside it; move that file to plans/NAME/, where NAME is the name in it";
+            self.coverage.refuse_plan(hidden.name, because, changes);
+            self.verdict = Err(Objection::Uncovered);
+        } else if let Some(files) = find_barring_rejections(&self.coverage, changes, plans, trusted)
         {
             self.verdict = Err(Objection::Unverifiable(files));
         }
