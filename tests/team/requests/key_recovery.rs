@@ -101,6 +101,15 @@ fn any_other_rejection_of_a_revocation_stands() {
 }
 
 #[test]
+fn the_requester_of_a_recovery_can_reject_it_without_a_role() {
+    let office = Office::new("", &[], "enrol dave developer");
+    office.ok(
+        "cs trust remove carol; save; cs plan --base main --requested-by dave; approve bob; verify",
+    );
+    office.says("cs reject $(new_plan) --key ../dave --reason no; verify", 12, "dave rejected");
+}
+
+#[test]
 fn commands_and_the_doctor_name_a_trap() {
     let office = office();
     assert!(!office.ok("cs trust renew").contains("warning"));

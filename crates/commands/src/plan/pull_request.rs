@@ -202,7 +202,8 @@ impl OpenRequest<'_> {
             if is_replaced
                 && old.planner == planner.principal
                 && let Ok(folder) = root.folder(&format!("plans/{name}"))
-                && let Ok(signed) = Attestations::read_with_change(&folder)
+                && let Ok(signed) =
+                    Attestations::read_with_change(&folder, plan.digest(), &trusted.root)
                 && signed.approvals.iter().all(|file| is_approval(file, &trusted.root))
                 && write::delete_unless_applied(root, name)?
             {

@@ -40,6 +40,8 @@ pub(super) fn count(
     };
     let authors = authors(root, question);
     let mut recovery = count_without(&BTreeSet::from([absent]))?;
+    // That count knows no requester, whose rejection stands too.
+    recovery.rejected = usual.rejected.iter().filter(|person| *person != absent).cloned().collect();
     let others = count_without(&authors.iter().copied().chain([absent]).collect())?;
     let is_unchecked = recovery.missing.is_empty() && others.counted.is_empty();
     if is_unchecked || usual.counted.len() > recovery.counted.len() {
