@@ -68,6 +68,28 @@ fn a_key_cannot_reject_its_own_revocation_before_any_judge() {
 }
 
 #[test]
+fn a_rejection_on_the_branch_ends_with_its_file_only_in_the_recovery_of_its_key() {
+    let office = office();
+    office
+        .ok(r#"cs trust revoke "$(fingerprint carol)"; planned; approve alice; approve bob; check
+        cs reject --pr one --key ../carol --reason mine; git pull -q origin one; check"#);
+    assert!(office.verify("start", Some("one")).passed);
+    office.ok(
+        r#"forge carol approval plans/one-change/change.json now '1 hour' 's/"approve"/"reject"/'"#,
+    );
+    office.says("check", 12, "git rm 'plans/one-change/approvals/carol-");
+    assert!(!office.verify("start", Some("one")).passed);
+    office.ok("git rm -q plans/*/approvals/carol-*; check; git tag recovery");
+    office.says(
+        "cs reject --pr one --key ../bob --reason no; check",
+        12,
+        "bob rejected the pull request, and a later push removed",
+    );
+    office.says("git reset -q --hard recovery; land; cs audit", 0, "The audit passes");
+    assert!(office.verify("start", None).passed);
+}
+
+#[test]
 fn any_other_rejection_of_a_revocation_stands() {
     let team = revocation_in_a_ref();
     let both =
@@ -76,6 +98,15 @@ fn any_other_rejection_of_a_revocation_stands() {
     assert!(team.read("../comment").replace('`', "").contains("because alice rejected it"));
     team.says("git clean -qfd; echo '# more' >> countersign.toml; check", 12, "");
     assert!(team.read("../comment").replace('`', "").contains("because alice and bob rejected it"));
+}
+
+#[test]
+fn the_requester_of_a_recovery_can_reject_it_without_a_role() {
+    let office = Office::new("", &[], "enrol dave developer");
+    office.ok(
+        "cs trust remove carol; save; cs plan --base main --requested-by dave; approve bob; verify",
+    );
+    office.says("cs reject $(new_plan) --key ../dave --reason no; verify", 12, "dave rejected");
 }
 
 #[test]

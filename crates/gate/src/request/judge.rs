@@ -1,5 +1,7 @@
 //! The one verdict on a change in Git.
 
+use std::collections::BTreeSet;
+
 use countersign_change::request::{ChangeSet, TargetName};
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::Approval;
@@ -9,7 +11,7 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::account::account;
 use super::cover::Coverage;
-use super::proof::{Proof, ask_verifier};
+use super::proof::{Proof, ask_verifier, find_barring_rejections};
 use crate::OfflineChecks;
 use crate::standing::StandingError;
 
@@ -43,6 +45,21 @@ impl<'p> OfferedPlan<'p> {
     /// The name of its folder.
     pub fn name(&self) -> &'p str {
         self.name
+    }
+
+    /// Whether it is a change, and not the `change.json` in the directory of its name.
+    pub(super) fn is_misplaced_change(&self) -> bool {
+        let Some(change) = self.plan.as_change() else { return false };
+        change.content().name.as_str() != self.name
+            || self
+                .checks
+                .is_some_and(|checks| checks.attestations().own_change != Some(change.digest()))
+    }
+
+    /// Whether a `change.json` beside the plan keeps the verifier from reading the plan.
+    fn is_hidden_by_change(&self) -> bool {
+        self.plan.as_change().is_none()
+            && self.checks.is_some_and(|checks| checks.attestations().own_change.is_some())
     }
 
     /// Whether it is signed for an environment.
@@ -99,6 +116,8 @@ pub enum Objection {
         /// Why it would not be.
         error: StandingError,
     },
+    /// The verifier would fail on these rejections, which the gate does not count. The paths begin in `plans/`.
+    Unverifiable(BTreeSet<String>),
     /// Not all was looked at that a decision needs.
     Undecided,
 }
@@ -108,6 +127,7 @@ pub enum Objection {
 pub struct Judgement {
     coverage: Coverage,
     verdict: Result<Proof, Objection>,
+    is_proved: bool,
 }
 
 /// Proof that a change may be merged. Only [`Judgement::mergeable`] makes one.
@@ -127,6 +147,32 @@ impl Judgement {
     /// The state of every changed path.
     pub fn coverage(&self) -> &Coverage {
         &self.coverage
+    }
+
+    /// Whether the verifier has proved every path, or the project does not ask for that.
+    pub fn is_proved(&self) -> bool {
+        self.is_proved
+    }
+
+    /// Refuses a pull request that has its quorum, and that the verifier would refuse after the merge. This
+    /// is for open pull requests only: what is merged already, such as a key recovery, must stay in force.
+    pub(super) fn demand_verifiable(
+        &mut self,
+        changes: &ChangeSet,
+        plans: &[OfferedPlan<'_>],
+        trusted: &Trusted,
+    ) {
+        if !matches!(self.verdict, Ok(Proof::Signed)) {
+            return;
+        }
+        if let Some(hidden) = plans.iter().find(|plan| plan.is_hidden_by_change()) {
+            let because = "a change.json is beside it; move that file to plans/NAME/, where NAME is the name in it";
+            self.coverage.refuse_plan(hidden.name, because, changes);
+            self.verdict = Err(Objection::Uncovered);
+        } else if let Some(files) = find_barring_rejections(&self.coverage, changes, plans, trusted)
+        {
+            self.verdict = Err(Objection::Unverifiable(files));
+        }
     }
 
     /// The verdict.
@@ -152,12 +198,13 @@ pub fn judge(
         Occasion::Report if coverage.uncovered.is_empty() => Some(Objection::Undecided),
         Occasion::Report => Some(Objection::Uncovered),
     };
+    let is_proved = proof.is_some();
     let verdict = match (objection, proof) {
         (Some(objection), _) => Err(objection),
         (None, None) => Err(Objection::Uncovered),
         (None, Some(proof)) => Ok(proof),
     };
-    Judgement { coverage, verdict }
+    Judgement { coverage, verdict, is_proved }
 }
 
 fn first_objection(
