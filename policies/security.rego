@@ -9,12 +9,15 @@ deny contains object.union({"id": "escalation"}, denial) if {
 	some change in input.effect.changes
 	"escalation" in change.flags
 	not lib.allows(change, settings.escalation_allowed)
-	reach := takeover_of[change.resource.kind in {"Role", "RoleBinding"}]
-	says := sprintf("grants permissions that allow a takeover of %s; grant narrower ones if you can", [reach])
+	says := sprintf("grants permissions that allow a takeover of %s; grant narrower ones if you can", [takeover_of(change)])
 	denial := lib.denial(change, says, "escalation_allowed", lib.setting_name(change))
 }
 
-takeover_of := {true: "what runs in its namespace", false: "the cluster or account"}
+# The accounts of a system namespace control the cluster.
+takeover_of(change) := "what runs in its namespace" if {
+	change.resource.kind in {"Role", "RoleBinding"}
+	not is_system(change)
+} else := "the cluster or account"
 
 deny contains object.union({"id": "host"}, denial) if {
 	some change in input.effect.changes
@@ -56,6 +59,14 @@ only_describes(change) if {
 	not change.id in object.get(input.effect.impact, "unexamined", [])
 	change.before != change.after
 	without_annotations(change.before) == without_annotations(change.after)
+	ownership(change.before) == ownership(change.after)
+}
+
+# These decide which release or application may overwrite and delete an object.
+ownership(resource) := {key: value |
+	some key, value in resource.metadata.annotations
+	some prefix in ["meta.helm.sh/", "argocd.argoproj.io/tracking-id"]
+	startswith(key, prefix)
 }
 
 without_annotations(resource) := [

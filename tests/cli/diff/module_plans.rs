@@ -224,6 +224,7 @@ fn is_deferred_policy_denied(old_action: Option<&str>, statement: &Value, refere
     let resource = json!({"address": "aws_iam_role_policy.main", "expressions": expressions});
     plan["configuration"] = json!({"root_module": {"resources": [resource]}});
     let run = Shop::bare().fed(&["diff", "-"], plan.to_string().as_bytes()).exits(0);
+    assert!(!run.stdout.contains("no rule examined this;"), "{}", run.stdout);
     run.stdout.contains("DENIED by policy escalation")
 }
 

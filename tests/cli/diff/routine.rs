@@ -73,9 +73,40 @@ fn only_an_annotation_that_may_be_read_is_a_change_to_the_system() {
     };
     shop.write("shop/k8s/dns.yaml", map("owner"));
     commit(&shop, "Add a map");
-    for (annotation, is_reported) in [("description", false), ("dns.example/reload", true)] {
+    for (annotation, is_reported) in [
+        ("description", false),
+        ("dns.example/reload", true),
+        ("meta.helm.sh/release-name", true),
+        ("argocd.argoproj.io/tracking-id", true),
+    ] {
         shop.write("shop/k8s/dns.yaml", map(annotation));
         let review = shop.run(&["diff"]).exits(0).stdout;
         assert_eq!(review.contains("by policy system"), is_reported, "{review}");
     }
+}
+
+#[test]
+fn a_role_in_a_system_namespace_takes_over_the_cluster() {
+    let shop = committed();
+    let rule =
+        json!({"apiGroups": [""], "resources": ["serviceaccounts/token"], "verbs": ["create"]});
+    for (namespace, is_confined) in [("shop", true), ("kube-system", false)] {
+        let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role",
+            "metadata": {"name": "tokens", "namespace": namespace}, "rules": [rule]});
+        shop.write("shop/k8s/role.yaml", role.to_string());
+        let review = shop.run(&["diff"]).exits(0).stdout;
+        assert_eq!(review.contains("its namespace"), is_confined, "{review}");
+        assert_eq!(review.contains("takeover of the cluster"), !is_confined, "{review}");
+    }
+}
+
+#[test]
+fn a_broken_file_in_a_config_map_is_denied_but_not_said_to_be_refused() {
+    let shop = committed();
+    let map = json!({"apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": {"name": "files", "namespace": "shop"}, "data": {"a.json": "[1,,]"}});
+    shop.write("shop/k8s/files.yaml", map.to_string());
+    let review = shop.run(&["diff"]).stdout;
+    assert!(review.starts_with("BROKEN") && !review.contains("refused"), "{review}");
+    assert!(review.contains("DENIED by policy will_not_apply"), "{review}");
 }

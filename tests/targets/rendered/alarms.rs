@@ -19,16 +19,19 @@ spec: {chart: {spec: {chart: exporter, sourceRef: {kind: HelmRepository, name: e
 }
 
 #[test]
-fn a_repair_of_the_entry_point_is_not_headed_by_what_only_seems_new() {
+fn a_repair_of_the_entry_point_is_the_headline_unless_an_object_is_dangerous() {
     let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: all}
 rules: [{apiGroups: ['*'], resources: ['*'], verbs: ['*']}]\n";
     let team = without_project(&[
         ("clusters/prod/app.yaml", FLUX),
         ("clusters/prod/kustomization.yaml", "resources: [pap.yaml]\n"),
-        ("app/role.yaml", role),
+        ("app/a.yaml", &config_map("a")),
     ]);
     let review =
         team.ok(&with_programs("sed -i s/pap/app/ clusters/prod/kustomization.yaml; cs diff"));
-    assert!(review.contains("Repairs the build") && !review.contains("ESCALATION"), "{review}");
+    assert!(review.contains("Repairs the build"), "{review}");
+    team.ok(&format!("cat > app/role.yaml <<'END'\n{role}END"));
+    let review = team.ok(&with_programs("cs diff"));
+    assert!(review.contains("ESCALATION"), "{review}");
     assert!(review.contains("DENIED by policy escalation"), "{review}");
 }

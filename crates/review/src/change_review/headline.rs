@@ -178,7 +178,9 @@ fn repair(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>], places: &Places) ->
     let only_seem_new = entries.iter().all(|entry| {
         entry.first.description.verb == Verb::Create && entry.plans.is_subset(&repaired)
     });
-    if entries.is_empty() || !only_seem_new {
+    // A dangerous object may really be new.
+    let has_danger = entries.iter().any(|entry| entry.first.description.risk.is_dangerous());
+    if entries.is_empty() || !only_seem_new || has_danger {
         return None;
     }
     let end = Span::text(". Nothing can be compared, so all objects count as new.");

@@ -81,8 +81,10 @@ pub(super) fn danger(
             told.extend(harmless.map(|(position, _)| position));
         }
         let action = refusals::summary(plans, error_count);
+        let mut errors = plans.iter().flat_map(|plan| &plan.page.plan.effect.will_not_apply);
+        let word = if errors.all(crate::change::is_in_embedded_file) { "BROKEN" } else { REFUSAL };
         let plans = plans_where(plans, |plan| !plan.errors.is_empty());
-        return Some((REFUSAL.to_owned(), Opening { action, brief_action: None, plans, told }));
+        return Some((word.to_owned(), Opening { action, brief_action: None, plans, told }));
     };
 
     let object = entries.get(worst)?.first;

@@ -175,7 +175,8 @@ fn check_lifecycle(
         ([Step::Create], category) => {
             if !declared.unexamined.is_empty() || (category.is_none() && !change.rules.names(kind))
             {
-                out.add(Class::Additive, Certainty::Unknown, "module.unexamined", UNEXAMINED);
+                let says = describe_gap(&declared);
+                out.add(Class::Additive, Certainty::Unknown, "module.unexamined", says);
                 out.mark_unexamined();
             }
         }
@@ -194,11 +195,14 @@ fn check_lifecycle(
     }
 }
 
-const UNEXAMINED: &str = "no rule examined this";
+fn describe_gap(declared: &Evaluation<'_>) -> &'static str {
+    if declared.matches.is_empty() { "no rule examined this" } else { "was examined only in part" }
+}
 
 fn check_update(change: &ChangeView<'_>, declared: &Evaluation<'_>, out: &mut Findings) {
     if let Some(at) = declared.unexamined.first() {
-        out.add_at(at, Class::Mutating, Certainty::Unknown, "module.unexamined", UNEXAMINED);
+        let says = describe_gap(declared);
+        out.add_at(at, Class::Mutating, Certainty::Unknown, "module.unexamined", says);
         out.mark_unexamined();
     } else if !change.difference.changed.is_empty() || !change.unknown.is_empty() {
         out.add(Class::Mutating, Certainty::Certain, "module.update", "");

@@ -1,6 +1,6 @@
 //! What goes together with its users, or is taken over by another object, raises no alarm of its own.
 
-use countersign_manifest::document::effect::Flag;
+use countersign_manifest::document::effect::{Class, Flag};
 use serde_json::{Value, json};
 
 use super::harness::{Table, Trial};
@@ -130,7 +130,9 @@ fn a_secret_whose_values_are_in_git_is_not_lost() {
     let reader = deployment("x", json!({"volumes": [{"secret": {"secretName": "x"}}]}));
     for (content, with_reader, alone) in [
         (json!({"data": {"a": "ENC[a]"}, "sops": {"mac": "ENC[b]"}}), "M~", "O~"),
-        (json!({"stringData": {"a": "(secret 1)"}}), "M~", "O~"),
+        // The mask may hide a variable.
+        (json!({"stringData": {"a": "(secret 1)"}}), "D~", "D~"),
+        (json!({"data": {"a": "ENC[a]", "b": "(secret 1)"}, "sops": {"mac": "a"}}), "D~", "D~"),
         // A chart or a controller may have generated these.
         (json!({"data": {"a": ""}}), "D~", "D~"),
         (json!({"data": {"a": "(secret 1)", "b": ""}}), "D~", "D~"),
@@ -156,6 +158,9 @@ fn a_secret_that_nothing_names_is_no_outage_but_needs_people() {
     let unread = shop.clone().delete(WRITER);
     table.says(&unread, "R~", "no object of this directory names the Secret");
     assert!(unread.run().of(WRITER).is_in_doubt());
+    let chart = json!({"metadata": {"name": "chart"}});
+    let release = object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "shop", chart);
+    table.row("a chart may read it", &unread.clone().with(release), "O~", ".");
 
     let naming = |name: &str| {
         object(
@@ -177,15 +182,15 @@ fn a_secret_that_nothing_names_is_no_outage_but_needs_people() {
 }
 
 #[test]
-fn settings_store_nothing() {
-    let mut table = Table::default();
-    for (group, kind) in
-        [("gateway.networking.k8s.io", "BackendTLSPolicy"), ("helm.cattle.io", "HelmChartConfig")]
-    {
+fn settings_store_nothing_unless_they_are_the_values_of_a_chart() {
+    for (group, kind, class) in [
+        ("gateway.networking.k8s.io", "BackendTLSPolicy", Class::Outage),
+        ("helm.cattle.io", "HelmChartConfig", Class::DataLoss),
+    ] {
         let settings = directory([custom(&format!("{group}/v1"), kind, json!({}))]);
-        table.row(kind, &settings.delete(&format!("{group}/{kind}/shop/x")), "O~", ".");
+        let name = format!("{group}/{kind}/shop/x");
+        assert_eq!(settings.delete(&name).run().of(&name).class, class);
     }
-    table.end();
 }
 
 #[test]
@@ -214,6 +219,7 @@ fn a_role_may_narrow_within_its_chart_or_move_to_a_newer_api() {
         let narrowed = trial.update(ROLE, "/rules", rules);
         table.says(&narrowed, class, "can no longer get endpoints");
         assert!(narrowed.run().of(ROLE).takes_permissions());
+        assert_eq!(narrowed.run().of(ROLE).is_in_doubt(), class == "R~");
     }
     table.end();
 }

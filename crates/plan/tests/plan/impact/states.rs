@@ -128,10 +128,19 @@ fn an_input_that_another_replaces_is_no_alarm_but_needs_people() {
     let routing = |hosts: &[&str], gateways: &[&str]| json!({"hosts": hosts, "gateways": gateways});
     let service =
         custom("networking.istio.io/v1", "VirtualService", routing(&["a", "mesh"], &["edge"]));
-    let pool = custom("cilium.io/v2", "CiliumLoadBalancerIPPool", json!({"disabled": false}));
-    let selector = |operator: &str| json!({"matchExpressions": [{"key": "a", "operator": operator, "values": ["b"]}]});
     for (old, pointer, replaced, lost) in [
-        (&pool, "/spec/serviceSelector", selector("NotIn"), selector("In")),
+        (
+            &application,
+            "/spec/sources/0/helm",
+            json!({"values": "a: 1"}),
+            json!({"values": "# a: 1"}),
+        ),
+        (
+            &application,
+            "/spec/sources/0/helm",
+            json!({"valuesObject": {"a": 1}}),
+            json!({"valuesObject": {}}),
+        ),
         (&secret, "/spec/dataFrom", entries("b"), json!([])),
         (&application, "/spec/sources/0/helm/valueFiles", json!(["b.yaml"]), json!([])),
         (&application, "/spec/sources", json!([source, filtered]), json!([filtered])),
@@ -144,6 +153,26 @@ fn an_input_that_another_replaces_is_no_alarm_but_needs_people() {
         assert!(judged.is_in_doubt(), "{judged:?}");
         assert!(is_outage(old, pointer, lost), "{pointer}");
     }
+}
+
+#[test]
+fn a_repeated_input_or_that_of_another_source_replaces_nothing() {
+    let entries = |keys: [&str; 2]| json!(keys.map(|key| json!({"extract": {"key": key}})));
+    let spec = json!({"dataFrom": entries(["a", "b"])});
+    let secret = custom("external-secrets.io/v1", "ExternalSecret", spec);
+    assert!(is_outage(&secret, "/spec/dataFrom", entries(["a", "a"])));
+
+    let source = |chart: &str| json!({"chart": chart, "helm": {"valueFiles": [chart]}});
+    let spec = json!({"sources": [source("a")]});
+    let application = custom("argoproj.io/v1alpha1", "Application", spec);
+    assert!(is_outage(&application, "/spec/sources", json!([{"chart": "a"}, source("b")])));
+}
+
+#[test]
+fn a_pool_that_excludes_services_may_take_their_addresses() {
+    let pool = custom("cilium.io/v2", "CiliumLoadBalancerIPPool", json!({"disabled": false}));
+    let exclusion = json!({"key": "app", "operator": "NotIn", "values": ["web"]});
+    assert!(is_outage(&pool, "/spec/serviceSelector", json!({"matchExpressions": [exclusion]})));
 }
 
 #[test]

@@ -45,7 +45,9 @@ fn flag_new_permissions(
 ) {
     let reach = Reach::of_role(context.kind());
     if let Some(permission) = widened.takeover(reach) {
-        let place = if reach == Reach::Namespace { " in its namespace" } else { "" };
+        // The accounts of a system namespace control the cluster.
+        let is_confined = reach == Reach::Namespace && !super::metadata::is_system(context);
+        let place = if is_confined { " in its namespace" } else { "" };
         let says = format!("may {permission}, which is enough to take over{place}");
         out.flag(Flag::Escalation, rule, says);
         out.flags(&[Flag::Privilege]);
@@ -104,26 +106,26 @@ fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
 
 fn classify_narrowed_role(context: &RuleContext<'_>, lost: &str, out: &mut Findings) {
     let says = format!("accounts bound to this role can no longer {lost}");
-    match explain_narrowing(context) {
-        Some(cause) => {
-            out.add(DISRUPTIVE, POSSIBLE, ROLE_NARROWED_RULE, format!("{says}; {cause}"))
-        }
-        None => out.add(OUTAGE, POSSIBLE, ROLE_NARROWED_RULE, says),
-    }
-}
-
-/// A sign that the holders of a role do not need what it loses.
-fn explain_narrowing(context: &RuleContext<'_>) -> Option<String> {
     if context.incoming(edge_types::AGGREGATES).next().is_some() {
-        return None;
+        return out.add(OUTAGE, POSSIBLE, ROLE_NARROWED_RULE, says);
     }
     // A role that narrows together with new images for all its holders is a part of their release.
     let holders = context.incoming(edge_types::HOLDER).filter(|edge| edge.after);
     let workloads: Option<Vec<_>> =
         holders.map(|edge| context.plan().updated_workload(edge_types::part(&edge.by))).collect();
     if let Some(workload) = workloads.unwrap_or_default().first() {
-        return Some(format!("{} is updated with it", quote::object(workload)));
+        let says = format!("{says}; {} is updated with it", quote::object(workload));
+        out.add(DISRUPTIVE, POSSIBLE, ROLE_NARROWED_RULE, says);
+    } else if let Some(cause) = explain_narrowing(context) {
+        out.add(DISRUPTIVE, POSSIBLE, ROLE_NARROWED_RULE, format!("{says}; {cause}"));
+        out.leave_to_people();
+    } else {
+        out.add(OUTAGE, POSSIBLE, ROLE_NARROWED_RULE, says);
     }
+}
+
+/// A sign, but no proof, that the holders of a role do not need what it loses.
+fn explain_narrowing(context: &RuleContext<'_>) -> Option<String> {
     if super::evidence::is_shown(context, Evidence::OwnRole) {
         return Some(super::evidence::describe(Evidence::OwnRole, ""));
     }

@@ -115,7 +115,7 @@ pub(in crate::objects::class) fn implicit_deletion(
     ends
 }
 
-fn is_system(context: &RuleContext<'_>) -> bool {
+pub(super) fn is_system(context: &RuleContext<'_>) -> bool {
     const SYSTEM_NAMESPACES: [&str; 3] = ["kube-system", "kube-public", "kube-node-lease"];
     let id = &context.case.id;
     let name = id.name.as_str();

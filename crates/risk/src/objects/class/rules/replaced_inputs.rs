@@ -1,7 +1,8 @@
 //! A rule file sees only that a field changes. These rules look at the whole object, where another
 //! value may take the place of a lost one.
 
-use countersign_manifest::document::json::walk_mut;
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use crate::objects::class::aliases::DISRUPTIVE;
@@ -16,7 +17,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 7] = [
+const EXCEPTIONS: [Exception; 5] = [
     Exception {
         rule: "argo.files-excluded",
         applies: only_adds_sources,
@@ -26,16 +27,6 @@ const EXCEPTIONS: [Exception; 7] = [
         rule: "argo.values-file-removed",
         applies: moves_values,
         says: "takes values from another place",
-    },
-    Exception {
-        rule: "cilium.addresses-moved",
-        applies: only_adds_exclusions,
-        says: "selects all Services but those with the listed labels",
-    },
-    Exception {
-        rule: "cilium.addresses-removed",
-        applies: only_adds_exclusions,
-        says: "selects all Services but those with the listed labels",
     },
     Exception {
         rule: "external-secrets.entry-removed",
@@ -81,39 +72,37 @@ fn only_adds_sources(before: &Value, after: &Value) -> bool {
     sources(before).all(|old| sources(after).any(|new| content(old).eq(content(new))))
 }
 
+/// Whether each source keeps its chart, and gets values from as many places as before.
 fn moves_values(before: &Value, after: &Value) -> bool {
-    fn count_places(source: &Value) -> usize {
-        let is_inline =
-            ["/helm/values", "/helm/valuesObject"].iter().any(|at| source.pointer(at).is_some());
-        list(source, "/helm/valueFiles").len() + usize::from(is_inline)
+    fn chart(source: &Value) -> [&str; 3] {
+        ["/chart", "/path", "/helm/releaseName"].map(|at| text(source, at))
     }
-    let [old, new] = [before, after].map(|side| sources(side).map(count_places).sum::<usize>());
-    new >= old
+    sources(before).filter(|old| count_value_inputs(old) > 0).all(|old| {
+        let successors = sources(after).filter(|new| chart(new) == chart(old));
+        let fewest = successors.map(count_value_inputs).min();
+        fewest.is_some_and(|count| count >= count_value_inputs(old))
+    })
 }
 
-/// Cilium's users select all Services by `NotIn`, with a label that none of them has.
-fn only_adds_exclusions(before: &Value, after: &Value) -> bool {
-    let only_excludes = |selector: &Value| {
-        let mut expressions = list(selector, "/matchExpressions").iter();
-        selector.get("matchLabels").is_none()
-            && expressions.all(|expression| text(expression, "/operator") == "NotIn")
+fn count_value_inputs(source: &Value) -> usize {
+    let sets_key = |line: &str| line.split('#').next().is_some_and(|code| code.contains(':'));
+    // Argo CD ignores `values` beside `valuesObject`.
+    let has_inline_values = match source.pointer("/helm/valuesObject") {
+        Some(values) => members(values, "").next().is_some(),
+        None => text(source, "/helm/values").lines().any(sets_key),
     };
-    let mut rest = after.get("spec").cloned().unwrap_or_default();
-    walk_mut(&mut rest, |part| {
-        if let Some(fields) = part.as_object_mut() {
-            fields.retain(|field, value| {
-                !(matches!(field.as_str(), "selector" | "serviceSelector") && only_excludes(value))
-            });
-        }
-    });
-    before.get("spec") == Some(&rest)
+    count_distinct(strings(source, "/helm/valueFiles")) + usize::from(has_inline_values)
 }
 
 fn extracts_as_many_entries(before: &Value, after: &Value) -> bool {
     let [old, new] = [before, after].map(|side| {
-        list(side, "/spec/dataFrom").iter().filter(|entry| entry.get("extract").is_some()).count()
+        count_distinct(list(side, "/spec/dataFrom").iter().map(|entry| text(entry, "/extract/key")))
     });
     new >= old
+}
+
+fn count_distinct<'a>(names: impl Iterator<Item = &'a str>) -> usize {
+    names.filter(|name| !name.is_empty()).collect::<BTreeSet<_>>().len()
 }
 
 /// A HelmRelease names a chart in Git by its directory, which Helm's convention names after the chart.

@@ -108,7 +108,9 @@ fn unread_secret(graph: &Graph<'_>, gone: &Node<'_>, namesakes: &[&Node<'_>]) ->
         return None;
     }
     let namespace = gone.id.namespace.as_str();
-    graph.request(|lists| required_lists::contents(lists, namespace));
+    if has_unseen_pods(graph, namespace) {
+        return None;
+    }
     let neighbor = graph.in_namespace(namespace).find(|node| node.before == node.after);
     let witness = neighbor.map(|node| node.id).or(namesakes.first().map(|node| node.id))?;
     Some(Evidence::Unread.edge(gone.id, witness))
