@@ -169,7 +169,9 @@ fn repair(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>], places: &Places) ->
         entry.first.description.verb == Verb::Create && entry.plans.is_subset(&repaired)
     });
     let has_objects = !entries.is_empty() || plans.iter().any(|plan| plan.uncompared > 0);
-    if !has_objects || !only_seem_new {
+    // A dangerous object may really be new.
+    let has_danger = entries.iter().any(|entry| entry.first.description.risk.is_dangerous());
+    if !has_objects || !only_seem_new || has_danger {
         return None;
     }
     let end = Span::text(". Nothing can be compared, so all objects count as new.");
