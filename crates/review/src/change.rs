@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
-use countersign_manifest::document::effect::{ApplyError, Certainty, Change, Class, Flag, Step};
+use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, Step};
 use countersign_manifest::document::root_module::PlannedChange;
 use countersign_plan::built::marks::Cause;
 use countersign_risk::objects::assessment::Assessment;
@@ -120,7 +120,7 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
     });
     let denials = verdict.into_iter().flat_map(|verdict| &verdict.deny);
     let denied: BTreeSet<&str> = denials.map(|finding| finding.change.as_str()).collect();
-    let refusals = effect.will_not_apply.iter().filter(|error| !is_in_embedded_file(error));
+    let refusals = effect.will_not_apply.iter().filter(|error| !error.is_in_embedded_file());
     let refused: BTreeSet<&str> = refusals.map(|error| error.change.as_str()).collect();
     let operations = plan.proposal.operations.iter();
     let given: BTreeMap<&Label, &str> =
@@ -192,10 +192,4 @@ fn verb(change: &Change, planned: Option<&PlannedChange>) -> Verb {
         }
         Some(_) | None => Verb::of(&change.actions),
     }
-}
-
-/// Whether a file inside an object does not parse. The API server accepts such an object. Plans record
-/// the same cause as for a refusal, so only the message tells.
-pub(crate) fn is_in_embedded_file(error: &ApplyError) -> bool {
-    error.message.contains(": is not valid ") && error.message.ends_with(" of that text)")
 }

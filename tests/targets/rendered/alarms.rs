@@ -30,11 +30,34 @@ rules: [{apiGroups: ['*'], resources: ['*'], verbs: ['*']}]\n";
     let review =
         team.ok(&with_programs("sed -i s/pap/app/ clusters/prod/kustomization.yaml; cs diff"));
     assert!(review.contains("Repairs the build"), "{review}");
+    assert!(review.contains("+resources: [app.yaml]") && !review.contains("to add"), "{review}");
+    assert!(review.contains("Not compared: 2 objects"), "{review}");
     team.ok(&format!("cat > app/role.yaml <<'END'\n{role}END"));
     let review = team.ok(&with_programs("cs diff"));
     assert!(review.contains("ESCALATION"), "{review}");
     assert!(review.contains("DENIED by policy escalation"), "{review}");
-    assert!(review.contains("+resources: [app.yaml]") && !review.contains("to add"), "{review}");
-    assert!(review.contains("Not compared: 2 objects"), "{review}");
-    team.says(&with_programs("cs diff --full"), 0, "+ ClusterRole all");
+    team.says(&with_programs("cs diff --full"), 0, "+ ConfigMap shop/a");
+}
+
+#[test]
+fn a_claim_that_helm_would_keep_is_no_certain_loss() {
+    let claim = "apiVersion: v1\nkind: PersistentVolumeClaim
+metadata: {name: data, annotations: {helm.sh/resource-policy: keep}}\n";
+    let team = without_project(&[
+        ("chart/Chart.yaml", "{apiVersion: v2, name: shop, version: 1.0.0}\n"),
+        ("chart/templates/a.yaml", &config_map("a")),
+        ("chart/templates/data.yaml", claim),
+    ]);
+    let script = with_programs("rm chart/templates/data.yaml; cs diff");
+    team.says(&script, 0, "DATA-LOSS (unless Helm keeps it)");
+}
+
+#[test]
+fn a_new_permission_names_the_api_of_an_operator() {
+    let role =
+        "apiVersion: rbac.authorization.k8s.io/v1\nkind: Role\nmetadata: {name: r, namespace: shop}
+rules: [{apiGroups: [''], resources: [services], verbs: [get]}]\n";
+    let team = without_project(&[("app/role.yaml", role)]);
+    let script = "sed -i \"s/''/serving.knative.dev/\" app/role.yaml; cs diff";
+    team.says(script, 0, "to get services of serving.knative.dev");
 }

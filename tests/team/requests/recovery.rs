@@ -38,11 +38,7 @@ fn running_the_job_again_resumes_the_apply() {
         21,
         "1 written, 1 not",
     );
-    team.says(
-        "git checkout -q .; rm ../busy; cs ci merged --base HEAD^",
-        0,
-        "Recorded plans/first",
-    );
+    team.says("git checkout -q .; rm ../busy; cs ci merged --base HEAD^", 0, "Applied plans/first");
     assert!(team.path("../busy/worker").exists());
 }
 

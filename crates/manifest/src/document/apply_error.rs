@@ -36,6 +36,12 @@ pub enum ApplyErrorCause {
 }
 
 impl ApplyError {
+    /// Whether a file inside an object does not parse. The API server accepts such an object. The stored
+    /// format has one cause for both, so this decodes the fixed parts of the message.
+    pub fn is_in_embedded_file(&self) -> bool {
+        self.message.contains(": is not valid ") && self.message.ends_with(" of that text)")
+    }
+
     /// `file:line`, or as much of that as is known.
     pub fn place(&self) -> String {
         match self.line {

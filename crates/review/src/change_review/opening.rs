@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_manifest::document::effect::{Certainty, Class};
+use countersign_manifest::document::effect::{ApplyError, Certainty, Class};
 use countersign_manifest::document::json::text;
 use countersign_plan::diff::Side;
 
@@ -82,7 +82,7 @@ pub(super) fn danger(
         }
         let action = refusals::summary(plans, error_count);
         let mut errors = plans.iter().flat_map(|plan| &plan.page.plan.effect.will_not_apply);
-        let word = if errors.all(crate::change::is_in_embedded_file) { "BROKEN" } else { REFUSAL };
+        let word = if errors.all(ApplyError::is_in_embedded_file) { "BROKEN" } else { REFUSAL };
         let plans = plans_where(plans, |plan| !plan.errors.is_empty());
         return Some((word.to_owned(), Opening { action, brief_action: None, plans, told }));
     };

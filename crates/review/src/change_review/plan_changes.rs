@@ -220,6 +220,10 @@ impl Describer<'_> {
             && annotation(&change.before, "helm.sh/resource-policy") == "keep"
         {
             description.parts.push(Part::Note(vec![Span::text("It stays if Helm deploys it.")]));
+            if item.class == Class::DataLoss {
+                description.risk.word = Some("DATA-LOSS (unless Helm keeps it)");
+                description.risk.is_only_possible = true;
+            }
         }
         if item.is_refused && self.context.shows_sources {
             // An approver may overrule the check, and has to know what then follows.

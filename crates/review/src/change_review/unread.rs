@@ -5,6 +5,7 @@ use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 
+use super::object::Risk;
 use super::plan_changes::PlanChanges;
 use super::{ChangeContext, group_by};
 use crate::built::Story;
@@ -118,7 +119,10 @@ pub(super) fn take_uncompared(
 ) -> usize {
     let count = items.len();
     if page.draft.is_some() && detail == Detail::Folded && repairs_entry_point(&page.plan.effect) {
-        items.retain(|item| item.verb != Verb::Create || item.is_refused);
+        // A dangerous object may really be new.
+        items.retain(|item| {
+            item.verb != Verb::Create || item.is_refused || Risk::of(item, false).is_dangerous()
+        });
     }
     count - items.len()
 }
@@ -129,7 +133,7 @@ pub(super) fn repair_note(effect: &Effect, uncompared: usize) -> Option<Line> {
     let text = if uncompared > 0 {
         let objects = labels::count(uncompared as u64, "object");
         format!(
-            "Not compared: {objects}, which classes and policies count as new (--full shows them)."
+            "Not compared: {objects}, which classes and policies count as new (--full shows them). Any new object may exist already."
         )
     } else if effect.changes.iter().any(|change| change.before.is_null()) {
         "A build failed before this change, so objects that are shown as new may exist already."

@@ -232,3 +232,17 @@ fn an_app_project_is_compared_by_whole_destinations_and_by_its_denials() {
     table.row("a repository is no longer denied", &repositories, "M!", lifted);
     table.end();
 }
+
+#[test]
+fn a_deployment_without_replicas_restarts_the_pods_of_its_rollout() {
+    let mut table = Table::default();
+    let reference = json!({"workloadRef": {"kind": "Deployment", "name": "web"}});
+    let new_image = |trial: Trial| {
+        let idle = trial.live(WEB, "/spec/replicas", json!(0));
+        idle.update(WEB, &format!("{POD}/containers/0/image"), json!("web:2"))
+    };
+    let with_rollout = folder([custom("argoproj.io/v1alpha1", "Rollout", reference)]);
+    table.says(&new_image(with_rollout), "D!", "restarts its pods");
+    table.says(&new_image(folder([])), "M!", "has no replicas");
+    table.end();
+}

@@ -106,6 +106,7 @@ pub(super) fn rule_edges(
     }
     if let Some(node) = graph.node(id).filter(|_| verb != ChangeKind::Create) {
         edges.extend(graph.lost_link(node));
+        edges.extend(graph.running_rollout(node));
     }
     if is_workload(id) {
         collect_workload_edges(

@@ -207,6 +207,14 @@ impl<'a> Graph<'a> {
         edges.into_values().collect()
     }
 
+    /// An edge from the Rollout that runs the pods of a Deployment without replicas, by its `workloadRef`.
+    pub(super) fn running_rollout(&self, node: &Node<'_>) -> Option<Edge> {
+        if node.id.kind != "Deployment" || node.after?.pointer("/spec/replicas")? != 0 {
+            return None;
+        }
+        self.user_edges(node).into_iter().find(|edge| edge.after && edge.from.kind == "Rollout")
+    }
+
     /// An edge from one object that still needs something which the change to `node` takes away.
     pub(super) fn lost_link(&self, node: &Node<'_>) -> Option<Edge> {
         let kept = self.provided(node, Side::After);

@@ -63,6 +63,10 @@ fn describe(group: &str, resource: &str, verb: &str, name: Option<&str>) -> Stri
         ("*", "*") => format!("{verb} all resources"),
         ("", "*") => format!("{verb} all resources of the core API"),
         (group, "*") => format!("{verb} all resources of {}", quote::name(group)),
+        // The resources of an operator can have the names of others, such as `services`.
+        (group, resource) if group.contains('.') && !group.ends_with(".k8s.io") => {
+            format!("{verb} {} of {}", quote::name(resource), quote::name(group))
+        }
         (_, resource) => format!("{verb} {}", quote::name(resource)),
     };
     match name {

@@ -13,6 +13,7 @@ use crate::objects::class::aliases::{
 };
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{
     Workload, controller, declared_pods, is_true_at, list, members, number, resolve_int_or_percent,
     text,
@@ -201,6 +202,9 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
         );
     }
     if n == 0 {
+        if context.incoming(edge_types::USES).any(|edge| edge.from.kind == "Rollout") {
+            return out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, RESTARTS_PODS);
+        }
         let says = "has no replicas, but an autoscaler or a Rollout may run its pods";
         return out.add(MUTATING, CERTAIN, ROLLOUT_RULE, says);
     }
