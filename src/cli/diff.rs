@@ -470,7 +470,7 @@ fn exit_code(diff: &Diff, thresholds: &[Threshold], session: &mut Session<'_, '_
         return Code::ChangesPresent;
     }
     if diff.is_broken() {
-        session.warn("Failed, because the change breaks a build.");
+        session.warn("Failed, because a build fails with this change.");
         return Code::Error;
     }
     let gap = if !diff.modules.is_empty() {

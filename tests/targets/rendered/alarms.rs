@@ -19,7 +19,7 @@ spec: {chart: {spec: {chart: exporter, sourceRef: {kind: HelmRepository, name: e
 }
 
 #[test]
-fn a_repair_of_the_entry_point_is_the_headline_unless_an_object_is_dangerous() {
+fn a_repair_of_the_entry_point_is_the_headline_and_hides_no_danger() {
     let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: all}
 rules: [{apiGroups: ['*'], resources: ['*'], verbs: ['*']}]\n";
     let team = without_project(&[
@@ -34,8 +34,11 @@ rules: [{apiGroups: ['*'], resources: ['*'], verbs: ['*']}]\n";
     assert!(review.contains("Not compared: 2 objects"), "{review}");
     team.ok(&format!("cat > app/role.yaml <<'END'\n{role}END"));
     let review = team.ok(&with_programs("cs diff"));
-    assert!(review.contains("ESCALATION"), "{review}");
-    assert!(review.contains("DENIED by policy escalation"), "{review}");
+    assert!(review.contains("1 object is DANGEROUS IF NEW"), "{review}");
+    assert!(
+        review.contains("DENIED by policy escalation, in case the objects are new"),
+        "{review}"
+    );
     team.says(&with_programs("cs diff --full"), 0, "+ ConfigMap shop/a");
 }
 

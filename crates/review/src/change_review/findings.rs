@@ -100,8 +100,8 @@ pub(crate) fn of_plan(
         (Severity::NeedsApproval, format!(" {} {}", raise.count, raise.role), &raise.finding)
     }));
     // Limits also count the objects that are only missing from a build.
-    let are_counts_guessed =
-        unread.iter().any(|id| !is_unknown_effect(id)) || repairs_entry_point(effect);
+    let is_repair = repairs_entry_point(effect);
+    let are_counts_guessed = unread.iter().any(|id| !is_unknown_effect(id)) || is_repair;
     let deletes_files =
         effect.changes.iter().any(|change| change.after.is_null() && path_of(&change.id).is_some());
     let warnings = verdict.warn.iter().filter(|finding| {
@@ -135,6 +135,8 @@ pub(crate) fn of_plan(
         title.extend(rule_name(finding, context.is_verbose));
         if is_about_gap {
             title.push(Span::text(", in case what was not rendered is deleted"));
+        } else if is_repair && !is_apply_error && id.is_some_and(|id| !is_unknown_effect(id)) {
+            title.push(Span::text(", in case the objects are new"));
         } else if deletes_files && COUNTING_LIMITS.contains(&finding.rule.as_str()) {
             title.push(Span::text(", which counts deleted files as objects"));
         }

@@ -169,12 +169,15 @@ fn repair(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>], places: &Places) ->
         entry.first.description.verb == Verb::Create && entry.plans.is_subset(&repaired)
     });
     let has_objects = !entries.is_empty() || plans.iter().any(|plan| plan.uncompared > 0);
-    // A dangerous object may really be new.
-    let has_danger = entries.iter().any(|entry| entry.first.description.risk.is_dangerous());
-    if !has_objects || !only_seem_new || has_danger {
+    if !has_objects || !only_seem_new {
         return None;
     }
-    let end = Span::text(". Nothing can be compared, so all objects count as new.");
+    let dangerous = entries.iter().filter(|entry| entry.first.description.risk.is_dangerous());
+    let end = Span::text(match dangerous.count() {
+        0 => ". Nothing can be compared, so all objects count as new.".to_owned(),
+        1 => ". Nothing can be compared, and 1 object is DANGEROUS IF NEW.".to_owned(),
+        count => format!(". Nothing can be compared, and {count} objects are DANGEROUS IF NEW."),
+    });
     Some([vec![Span::text("Repairs the build")], places.in_sentence(&repaired), vec![end]].concat())
 }
 

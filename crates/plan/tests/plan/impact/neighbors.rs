@@ -242,7 +242,22 @@ fn a_deployment_without_replicas_restarts_the_pods_of_its_rollout() {
         idle.update(WEB, &format!("{POD}/containers/0/image"), json!("web:2"))
     };
     let with_rollout = folder([custom("argoproj.io/v1alpha1", "Rollout", reference)]);
-    table.says(&new_image(with_rollout), "D!", "restarts its pods");
+    table.says(&new_image(with_rollout), "R!", "restarts its pods");
     table.says(&new_image(folder([])), "M!", "has no replicas");
+    table.end();
+}
+
+#[test]
+fn a_values_file_that_gets_another_name_in_its_application_is_not_lost() {
+    let mut table = Table::default();
+    let source = json!({"path": "charts/web", "helm": {"valueFiles": ["values.yaml"]}});
+    let with_file =
+        |file: &str| {
+            let spec = json!({"sources": [{"chart": "web", "helm": {"valueFiles": [file]}}]});
+            folder([custom("argoproj.io/v1alpha1", "Application", json!({"source": source}))])
+                .update("argoproj.io/Application/shop/x", "/spec", spec)
+        };
+    table.mentions(&with_file("$git/charts/web/values.yaml"), "R?", "from another place");
+    table.mentions(&with_file("$git/other.yaml"), "O~", "loses the values");
     table.end();
 }

@@ -25,7 +25,7 @@ const EXCEPTIONS: [Exception; 5] = [
     },
     Exception {
         rule: "argo.values-file-removed",
-        applies: moves_values,
+        applies: |before, after| moves_values(before, after) || keeps_values_files(before, after),
         says: "takes values from another place",
     },
     Exception {
@@ -82,6 +82,24 @@ fn moves_values(before: &Value, after: &Value) -> bool {
         let fewest = successors.map(count_value_inputs).min();
         fewest.is_some_and(|count| count >= count_value_inputs(old))
     })
+}
+
+/// Whether the only source with values files still reads them all, under whatever name.
+fn keeps_values_files(before: &Value, after: &Value) -> bool {
+    let [old, new] = [before, after].map(|side| {
+        Vec::from_iter(sources(side).map(values_paths).filter(|paths| !paths.is_empty()))
+    });
+    matches!((old.as_slice(), new.as_slice()), ([old], [new]) if old.is_subset(new))
+}
+
+/// `$NAME/` stands for the root of a repository. Other entries start at the directory of the source.
+fn values_paths(source: &Value) -> BTreeSet<String> {
+    let entries = strings(source, "/helm/valueFiles");
+    let paths = entries.map(|entry| match entry.split_once('/') {
+        Some((reference, path)) if reference.starts_with('$') => path.to_owned(),
+        Some(_) | None => format!("{}/{entry}", text(source, "/path")),
+    });
+    paths.collect()
 }
 
 fn count_value_inputs(source: &Value) -> usize {
