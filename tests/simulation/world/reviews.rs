@@ -172,8 +172,7 @@ impl World {
         };
         let places = [branch(number), format!("refs/countersign-requests/{number}")];
         let before = places.each_ref().map(|place| self.host.find(place));
-        let said = laptop
-            .countersign(&format!("{command} --pr {number} --key {}", key_file(&laptop, signer)));
+        laptop.countersign(&format!("{command} --pr {number} --key {}", key_file(&laptop, signer)));
         let after = places.each_ref().map(|place| self.host.find(place));
         self.request(number).needs_check = true;
         if after == before {
@@ -191,7 +190,11 @@ impl World {
         }
         let time = self.clock.elapsed();
         // Without a plan, `approve` only withdraws a rejection.
-        let has_signed = decision != Decision::Approval || said.text().contains("/approvals/");
+        let has_signed = decision != Decision::Approval
+            || after.iter().flatten().any(|commit| {
+                let files = laptop.git(&format!("-C ../../origin.git ls-tree -r {commit} plans"));
+                files.contains(&format!("/approvals/{person}-"))
+            });
         self.account.add(Signature {
             request: number,
             signer,
