@@ -194,3 +194,49 @@ fn a_fast_forward_does_not_lead_around_a_hold() {
     world.revert(&pushed);
     world.publishes();
 }
+
+#[test]
+fn colleagues_approve_each_other_behind_a_hold() {
+    let world = World::new();
+    let pushed = world.push_value("b", "evil");
+    let land = |author: &str, value: &str, signer: &str| {
+        world.open(value, "main", || {
+            world.set("a", value);
+            world.git(&format!("commit -qam Edit --author {author}<{author}@example.com>"));
+        });
+        world.sign(value, signer, "");
+        world.sign(value, "carol", "");
+        world.merge(value);
+    };
+    land("alice", "one", "bob");
+    land("bob", "two", "alice");
+    world.revert(&pushed);
+    world.publishes();
+
+    let pushed = world.push_value("b", "evil");
+    world.set("a", "three");
+    world.git("commit -qam Edit --author bob<bob@example.com>");
+    world.revert(&pushed);
+    world.approve_difference("kept", &world.published("main"));
+    world.holds("authors");
+}
+
+#[test]
+fn a_quorum_that_comes_with_another_file_counts_behind_a_hold() {
+    let world = World::new();
+    world.open("early", "main", || world.set("a", "1"));
+    world.approve("early");
+    world.git("switch --quiet main");
+    let pushed = world.push_value("b", "evil");
+    world.git("switch --quiet --create stricter");
+    world.run("trust quorum prod --require approver=3");
+    world.write("CODEOWNERS", "* @alice\n");
+    world.commit();
+    world.run("plan --base main --requested-by erin");
+    world.approve("stricter-change");
+    world.merge("stricter");
+    world.holds("manifests/b.yaml");
+    world.merge("early");
+    world.revert(&pushed);
+    world.holds("2 of 3");
+}

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use countersign_change::request::export_path;
+use countersign_change::request::{Authors, export_path};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::ApprovalId;
@@ -33,6 +33,7 @@ pub(super) struct Question<'a> {
     /// The rules of `before`.
     pub(super) rules: &'a Trusted,
     pub(super) plans: &'a BTreeSet<String>,
+    pub(super) authors: &'a Authors,
     pub(super) is_used: &'a dyn Fn(&ApprovalId) -> bool,
 }
 
@@ -99,7 +100,7 @@ impl<'a> Judge<'a> {
             trusted: &rules,
             plans,
             records: &step.with_records,
-            authors: &step.authors,
+            authors: question.authors,
             rejected: &step.rejected,
             is_used,
             later_roots: &self.later_roots,

@@ -27,6 +27,15 @@ pub(super) struct Step<'a> {
     pub(super) paths: BTreeSet<String>,
     /// Who has edited what since the last published commit.
     pub(super) authors: Authors,
+    /// The same without the earlier edits of `paths` that are admitted; `None` if there are none.
+    pub(super) own_authors: Option<Authors>,
+}
+
+impl Step<'_> {
+    /// Those whose approvals do not count for a change of `paths` on top of what is admitted.
+    pub(super) fn authors_of_part(&self) -> &Authors {
+        self.own_authors.as_ref().unwrap_or(&self.authors)
+    }
 }
 
 /// What the commits since the last one that can be published have had beside the branch.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_change::request::split_plan_path;
+use countersign_change::request::{Authors, split_plan_path};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::statement::ApprovalId;
 use countersign_gate::request::Admission;
@@ -31,7 +31,7 @@ impl AdmittedTree<'_> {
         let mut attempt = || {
             let commit = step.waiting.commit.clone();
             let after = if is_whole { commit } else { self.with(&self.admitted, part)? };
-            let admission = self.ask_about(step, &after, session)?;
+            let admission = self.ask_about(step, &after, step.authors_of_part(), session)?;
             emergencies.extend(admission.offered_emergencies().map(|plan| plan.name().to_owned()));
             self.follow(step, admission)
         };
@@ -40,6 +40,24 @@ impl AdmittedTree<'_> {
         }
         emergencies.retain(|name| step.plans.contains(name));
         emergencies
+    }
+
+    /// Tries the rules of a commit together with its other edits, since a signed change counts only as a
+    /// whole. If that fails, the caller tries them apart, and notes why.
+    pub(super) fn try_together(
+        &mut self,
+        step: &Step<'_>,
+        part: &[Difference],
+        session: &mut Session<'_>,
+    ) -> Result<bool, WorkflowError> {
+        let after = self.with(&self.admitted, part)?;
+        match self.ask_about(step, &after, step.authors_of_part(), session) {
+            // Only an emergency that is tried apart can go ahead of what waits.
+            Ok(admission) if admission.offered_emergencies().next().is_none() => {
+                Ok(self.follow(step, admission)?.is_none())
+            }
+            Ok(_) | Err(_) => Ok(false),
+        }
     }
 
     /// Notes why a part of a pull request is refused, and admits none of it. A rule may allow one commit,
@@ -67,7 +85,7 @@ impl AdmittedTree<'_> {
         if self.tree.repository().differences(&self.admitted, commit)?.is_empty() {
             return Ok(true);
         }
-        let admission = self.ask_about(step, commit, session);
+        let admission = self.ask_about(step, commit, &step.authors, session);
         let refusal = admission.and_then(|admission| self.follow(step, admission));
         let Some(cause) = refusal.unwrap_or_else(|error| Some(Cause::Fault(error))) else {
             return Ok(true);
@@ -93,7 +111,8 @@ impl AdmittedTree<'_> {
             return Ok(false);
         }
         let (rules, plans, is_used) = (&self.rules, &step.plans, &|id: &_| self.is_used(id, step));
-        let question = Question { step, before, after: commit, rules, plans, is_used };
+        let question =
+            Question { step, before, after: commit, rules, plans, authors: &step.authors, is_used };
         let admission = self.judge.ask(question, session)?;
         let check = &admission.check;
         let is_planned = check.judgement.coverage().uncovered.iter().all(|file| file.planned);
@@ -156,8 +175,9 @@ impl AdmittedTree<'_> {
         part.retain(|difference| is_own(&difference.path));
         let after = &self.with(before, &part)?;
         let (rules, is_used) = (&self.rules, &|id: &_| self.is_used(id, step));
-        let admission =
-            self.judge.ask(Question { step, before, after, rules, plans, is_used }, session)?;
+        let question =
+            Question { step, before, after, rules, plans, authors: &step.authors, is_used };
+        let admission = self.judge.ask(question, session)?;
         // A standing approval must not take another edit of the same file along.
         let is_alone = admission.emergencies().count() == admission.check.plans.len();
         let Some(approvals) = used_by(&admission, commit).filter(|all| is_alone && !all.is_empty())
@@ -225,11 +245,12 @@ impl AdmittedTree<'_> {
         &self,
         step: &Step<'_>,
         after: &ObjectId,
+        authors: &Authors,
         session: &mut Session<'_>,
     ) -> Result<Admission, WorkflowError> {
         let (before, rules, plans) = (&self.admitted, &self.rules, &self.open_plans);
         let is_used = &|id: &_| self.is_used(id, step) || self.approvals.contains_key(id);
-        self.judge.ask(Question { step, before, after, rules, plans, is_used }, session)
+        self.judge.ask(Question { step, before, after, rules, plans, authors, is_used }, session)
     }
 
     /// Whether an approval has admitted another commit, which is published or about to be.

@@ -30,7 +30,7 @@ const MAX_WALKS: usize = 4;
 
 /// The result of a walk.
 pub(super) struct Walked {
-    /// The changes of the rules that were accepted for the first time.
+    /// The changes of the rules that were accepted in this walk.
     pub(super) rule_changes: Vec<RuleChange>,
     pub(super) end: End,
 }
@@ -88,6 +88,8 @@ struct AdmittedTree<'a> {
     open_records: OpenRecords,
     /// What the earlier commits of the pull request at hand have changed.
     unfinished_paths: BTreeSet<String>,
+    /// The commits since `reached` that end a merge, each with the paths that were not admitted then.
+    held: Vec<(ObjectId, BTreeSet<String>)>,
     /// The first emergency that can go ahead of what waits.
     emergency: Option<Publication>,
     refusals: Refusals,
@@ -112,7 +114,19 @@ impl<'a> AdmittedTree<'a> {
             self.restore_rules_of(waiting)?;
             self.refusals.add_whole(&waiting.commit, Cause::Fault(error));
         }
+        if self.reached.position.source != waiting.commit && !self.backlog.unfinished.contains(&at)
+        {
+            self.note_held(&waiting.commit);
+        }
         Ok(at)
+    }
+
+    /// Without the note, later commits only have more authors.
+    fn note_held(&mut self, commit: &ObjectId) {
+        if let Ok(outstanding) = self.tree.repository().differences(&self.admitted, commit) {
+            let paths = outstanding.into_iter().map(|difference| difference.path);
+            self.held.push((commit.clone(), paths.collect()));
+        }
     }
 
     /// Starts from what is published, and walks through all that waits.
@@ -138,6 +152,7 @@ impl<'a> AdmittedTree<'a> {
             open_plans: BTreeSet::new(),
             open_records: OpenRecords::default(),
             unfinished_paths: BTreeSet::new(),
+            held: Vec::new(),
             emergency: None,
             refusals: Refusals::default(),
         };
@@ -195,14 +210,12 @@ impl<'a> AdmittedTree<'a> {
             }
         }
         paths.extend(waiting.accepted_rules.iter().cloned());
-        let authors = Authors::of_merge(
-            tree.repository(),
-            &self.reached.position.source,
-            commit,
-            &self.rules,
-        )?;
+        let authors_since = |base| Authors::of_merge(tree.repository(), base, commit, &self.rules);
+        let authors = authors_since(&self.reached.position.source)?;
+        let settled = self.held.iter().rfind(|(_, outstanding)| outstanding.is_disjoint(&paths));
+        let own_authors = settled.map(|(base, _)| authors_since(base)).transpose()?;
         let rejected = self.open_records.rejected.clone();
-        Ok(Step { waiting, previous, with_records, rejected, plans, paths, authors })
+        Ok(Step { waiting, previous, with_records, rejected, plans, paths, authors, own_authors })
     }
 
     fn take(
@@ -229,7 +242,13 @@ impl<'a> AdmittedTree<'a> {
         }
         let mut emergencies = BTreeSet::new();
         if own.iter().any(|difference| !is_plan_record(tree.prefix(), &difference.path)) {
-            emergencies = self.try_part(step, &own, own.len() == all.len(), session);
+            if !rules.is_empty()
+                && self.try_together(step, &[&own[..], &rules].concat(), session)?
+            {
+                rules.clear();
+            } else {
+                emergencies = self.try_part(step, &own, own.len() == all.len(), session);
+            }
         }
         let accepted = rules.extract_if(.., |rule| waiting.accepted_rules.contains(&rule.path));
         self.restore_rules(&Vec::from_iter(accepted))?;
@@ -301,6 +320,7 @@ impl<'a> AdmittedTree<'a> {
             Position { source: commit.clone(), emergencies: BTreeSet::new(), published };
         self.reached.approvals.append(&mut self.approvals);
         self.rule_paths.clear();
+        self.held.clear();
         self.open_records = OpenRecords::default();
         self.refusals = Refusals::default();
         Ok(())
