@@ -39,16 +39,34 @@ pub fn entries(value: &Value) -> Vec<String> {
     let text = |value: &Value| value.as_str().map(str::to_owned);
     found.extend(value.pointer("/openapi/path").and_then(text));
     for generator in ["configMapGenerator", "secretGenerator"] {
-        for one in list(value, generator) {
-            for file in list(one, "files").filter_map(Value::as_str) {
-                // `KEY=FILE` stores the file under another key.
-                found.push(file.split_once('=').map_or(file, |(_, path)| path).to_owned());
-            }
-            found.extend(list(one, "envs").filter_map(text));
-            found.extend(one.get("env").and_then(text));
-        }
+        found.extend(generator_inputs(value, generator).map(|input| input.path.to_owned()));
     }
     found
+}
+
+/// A file from which a Kustomization makes a ConfigMap or a Secret.
+#[derive(Clone, Copy, Debug)]
+pub struct GeneratorInput<'k> {
+    /// Unresolved.
+    pub path: &'k str,
+    /// Whether it has lines of `NAME=value`. Otherwise all of it is one value.
+    pub has_variables: bool,
+}
+
+/// The files of `configMapGenerator` or `secretGenerator`.
+pub fn generator_inputs<'k>(
+    kustomization: &'k Value,
+    generator: &'k str,
+) -> impl Iterator<Item = GeneratorInput<'k>> {
+    list(kustomization, generator).flat_map(|entry| {
+        let files = list(entry, "files").filter_map(Value::as_str).map(|file| {
+            // `KEY=FILE` stores the file under another key.
+            let path = file.split_once('=').map_or(file, |(_, path)| path);
+            GeneratorInput { path, has_variables: false }
+        });
+        let envs = list(entry, "envs").chain(entry.get("env")).filter_map(Value::as_str);
+        files.chain(envs.map(|path| GeneratorInput { path, has_variables: true }))
+    })
 }
 
 /// Whether the Kustomization in `folder` does more than list what is in that folder, so that the

@@ -243,6 +243,19 @@ fn secrets_of_sources_stay_out_of_the_plan_and_are_still_bound() {
 }
 
 #[test]
+fn a_new_value_of_a_generated_secret_stays_hidden_if_the_build_breaks() {
+    let team = shop("");
+    rewrite_rules(
+        &team,
+        "echo A=calm-heron-42 > overlay/app.properties
+        echo 'secretGenerator: [{name: db, envs: [app.properties]}]' >> overlay/kustomization.yaml",
+    );
+    let said = team.ok("sed -i s/calm/bold/ overlay/app.properties; echo 'components: [nowhere]' >> overlay/kustomization.yaml
+        CI=true cs diff || true; cs plan || true; cat plans/*/*.json");
+    assert!(said.contains("app.properties") && !said.contains("heron"), "{said}");
+}
+
+#[test]
 fn rules_and_files_of_no_target_can_change_together() {
     let team = Team::new("", &[]);
     team.write("new/b.yaml", &config_map("b"));

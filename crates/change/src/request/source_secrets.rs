@@ -1,10 +1,12 @@
 //! Finds what the diff of a source must not copy into a plan.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::LazyLock;
 
 use countersign_manifest::document::effect::SourceScope;
+use countersign_manifest::kustomization::{first_document, generator_inputs, resolve, split};
+use countersign_manifest::object::is_kustomization_name;
 use countersign_manifest::{Limits, read, secret_values};
 use countersign_project::config::Config;
 use countersign_project::secrets::declared::{DeclaredSecrets, is_hcl_file};
@@ -12,7 +14,11 @@ use countersign_project::secrets::{Detector, Field, Genre, text};
 use regex::Regex;
 use serde_json::Value;
 
+use super::text_change::read_contents;
 use super::{ChangeSet, RequestError, WorkTree};
+
+const GENERATOR: &str = "secretGenerator";
+const KUSTOMIZATIONS: [&str; 3] = ["*kustomization.yaml", "*kustomization.yml", "*Kustomization"];
 
 impl ChangeSet {
     /// What either side of the change declares secret.
@@ -24,6 +30,7 @@ impl ChangeSet {
         let mut declared = DeclaredSecrets::default();
         let builds = self.built.values().chain(self.new_entry_points.iter().map(|new| &new.built));
         declared.add_secret_values(builds.flat_map(|built| &built.secret_values));
+        declared.add_secret_values(&self.generator_values(tree, config)?);
         for difference in &self.differences {
             declared.add_public_path(&difference.path);
         }
@@ -42,6 +49,46 @@ impl ChangeSet {
             declared.add_module_code(&String::from_utf8_lossy(code));
         }
         Ok(declared)
+    }
+
+    /// The values in the edited files that a `secretGenerator` reads. A build that fails shows none of them.
+    fn generator_values(
+        &self,
+        tree: &WorkTree,
+        config: &Config,
+    ) -> Result<Vec<String>, RequestError> {
+        let mut inputs = BTreeMap::new();
+        let mut edited_names = self.differences.iter().map(|file| split(&file.path).1);
+        let old_side = edited_names.any(is_kustomization_name).then_some(&self.before);
+        for side in old_side.into_iter().chain([&self.after]) {
+            let limit = config.limits.max_read_bytes();
+            let found = tree.repository().texts_with(side, &KUSTOMIZATIONS, &[GENERATOR], limit)?;
+            for (path, text) in found {
+                let Ok(Some(kustomization)) = first_document(text.as_bytes()) else { continue };
+                for input in generator_inputs(&kustomization, GENERATOR) {
+                    let file = resolve(split(&path).0, input.path);
+                    inputs.extend(file.map(|file| (file, input.has_variables)));
+                }
+            }
+        }
+        let mut edited = self.differences.clone();
+        edited.retain(|file| inputs.contains_key(&file.path));
+        let mut values = Vec::new();
+        if edited.is_empty() {
+            return Ok(values);
+        }
+        for (file, sides) in edited.iter().zip(read_contents(tree, &edited, config)?) {
+            for text in sides.iter().flatten().map(|bytes| String::from_utf8_lossy(bytes)) {
+                if inputs.get(&file.path) == Some(&true) {
+                    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+                    values
+                        .extend(lines.filter_map(|line| Some(line.split_once('=')?.1.to_owned())));
+                } else {
+                    values.push(text.into_owned());
+                }
+            }
+        }
+        Ok(values)
     }
 
     /// A target that cannot be built is signed as whole texts, which cannot be masked. So a file with
@@ -125,7 +172,7 @@ pub(super) fn is_secret_as_a_whole(source: &str) -> bool {
 
 /// The literals of a generator can be masked only in a text that parses.
 fn has_unreadable_generator(source: &str) -> bool {
-    source.contains("secretGenerator")
+    source.contains(GENERATOR)
         && source.contains("literals")
         && read::documents(source, &Limits::default()).is_err()
 }
@@ -144,6 +191,6 @@ fn generator_literals(kustomization: &Value) -> impl Iterator<Item = &str> {
     fn list<'v>(value: &'v Value, member: &str) -> impl Iterator<Item = &'v Value> {
         value.get(member).and_then(Value::as_array).into_iter().flatten()
     }
-    let literals = list(kustomization, "secretGenerator").flat_map(|one| list(one, "literals"));
+    let literals = list(kustomization, GENERATOR).flat_map(|one| list(one, "literals"));
     literals.filter_map(Value::as_str).flat_map(str::lines)
 }

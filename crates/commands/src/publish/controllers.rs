@@ -39,8 +39,12 @@ pub(super) fn find_commit_verification(
     published: &Remote,
 ) -> Result<Option<String>, GitError> {
     let words = ["GitRepository", "signatureKeys"];
-    let files =
-        tree.repository().yaml_files_with(commit, &words, config.limits.max_read_bytes())?;
+    let files = tree.repository().texts_with(
+        commit,
+        &super::YAML_FILES,
+        &words,
+        config.limits.max_read_bytes(),
+    )?;
     let is_published =
         |url: &str| is_own(url, config) || is_same_repository(url, &published.to_string());
     let verifies = |object: &Value| match text(object, "/kind") {
@@ -72,8 +76,12 @@ pub fn find_artifact_sources(
     config: &Config,
 ) -> Result<BTreeSet<String>, GitError> {
     let words = [&ARTIFACT_KINDS[..], &["oci://"]].concat();
-    let files =
-        tree.repository().yaml_files_with(commit, &words, config.limits.max_read_bytes())?;
+    let files = tree.repository().texts_with(
+        commit,
+        &super::YAML_FILES,
+        &words,
+        config.limits.max_read_bytes(),
+    )?;
     let objects = parse_objects(&files);
     // A source that is not in Git may be anything.
     let is_pinned = |kind: &str, name: &str| {

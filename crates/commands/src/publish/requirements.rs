@@ -32,8 +32,12 @@ pub fn ensure_met(
     forge: &Remote,
 ) -> Result<(), WorkflowError> {
     ensure_publishable_rules(config)?;
-    let files =
-        tree.repository().yaml_files_with(commit, &MARKERS, config.limits.max_read_bytes())?;
+    let files = tree.repository().texts_with(
+        commit,
+        &super::YAML_FILES,
+        &MARKERS,
+        config.limits.max_read_bytes(),
+    )?;
     let objects = parse_objects(&files);
     let forge = forge.to_string();
     let own = |url: &str| config.gitops.repositories.iter().any(|own| is_same_repository(own, url));

@@ -56,13 +56,14 @@ impl Repository {
         self.edit_tree(tree, &["--index-info"], entries, scratch)
     }
 
-    /// The YAML files of a commit or tree that contain one of `words`, each with its text.
+    /// The files of a commit or tree that match one of `patterns` and contain one of `words`, each with its text.
     ///
     /// # Errors
     /// [`GitError`], also if they have more than `limit` bytes.
-    pub fn yaml_files_with(
+    pub fn texts_with(
         &self,
         files: &ObjectId,
+        patterns: &[&str],
         words: &[&str],
         limit: u64,
     ) -> Result<Vec<(String, String)>, GitError> {
@@ -71,8 +72,11 @@ impl Repository {
         for word in words {
             call = call.argument("-e").argument(word);
         }
-        let call = call.argument(files.as_str()).argument("--");
-        let answer = self.run(call.argument("*.yaml").argument("*.yml"))?;
+        call = call.argument("--no-color").argument(files.as_str()).argument("--");
+        for pattern in patterns {
+            call = call.argument(pattern);
+        }
+        let answer = self.run(call)?;
         if answer.code == Some(1) {
             return Ok(Vec::new());
         }

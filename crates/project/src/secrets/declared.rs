@@ -120,7 +120,8 @@ impl DeclaredSecrets {
         for literal in hcl_literals::scan(source) {
             let variable = match literal.path.as_slice() {
                 [name, ..] if is_variable_file => name,
-                ["variable", name, "default", ..]
+                // The literals of a type are the defaults of its optional attributes.
+                ["variable", name, "default" | "type", ..]
                 | ["module", _, name, ..]
                 | ["inputs", name, ..] => name,
                 _ => continue,
@@ -214,6 +215,11 @@ variable "plain" {
             ("a.tfvars", "pin = <<-END\n a\n }\n END\nb = 1", "pin = <<-END\n*\n END\nb = 1"),
             ("a.tfvars", "pin = \"never closed\nb = 1", "pin = \"*\nb = 1"),
             ("a.tfvars.json", "{\"pin\":\n \"x\", \"b\": 1}", "{\"pin\":\n \"*\", \"b\": 1}"),
+            (
+                "a.tf",
+                "variable \"pin\" {\ntype = object({ a = optional(string, \"x\"), b = number })\n}",
+                "variable \"pin\" {\ntype = object({ a = optional(string, \"*\"), b = number })\n}",
+            ),
             ("terragrunt.hcl", "inputs = { pin = 1, b = 2 }", "inputs = { pin = *, b = 2 }"),
             (
                 "a.tf",
