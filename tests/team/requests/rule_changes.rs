@@ -96,6 +96,20 @@ fn an_old_approval_cannot_bring_replaced_rules_back() {
 }
 
 #[test]
+fn the_approval_of_a_kept_push_cannot_bring_it_back() {
+    let team = Team::new("", &[]);
+    let loosen = "printf '[requests]\\nexempt = [\"x\"]\\n' >> countersign.toml";
+    team.ok(&format!(
+        "git tag first main; {loosen}; merge
+        branch late; cs plan --target rules --base first; approve bob; land; git tag kept
+        branch back; git rm -qr plans; git checkout -q first countersign.toml; cs plan; approve bob; land"
+    ));
+    let again = format!("branch again; {loosen}; git checkout -q kept plans; check");
+    team.says(&again, 11, "it was merged before");
+    team.ok(&format!("branch anew; {loosen}; cs plan; approve bob; check; land"));
+}
+
+#[test]
 fn an_expired_root_and_a_policy_that_denies_everything_can_be_replaced() {
     let team = Team::new(
         "",

@@ -22,7 +22,9 @@ use super::judge::OfferedPlan;
 use super::kept::{KeptChange, find_kept_change, may_keep_change};
 use super::surroundings::Surroundings;
 use crate::verify::verify_unused;
-use crate::{OfflineChecks, Refusal, Submission, VerifyInputs, verify_offline};
+use crate::{OfflineChecks, Refusal, Submission, VerifyInputs, drift, verify_offline};
+
+const REPEATED_RULES: &str = "it was merged before, and approves only one change of the configuration; make the edit without it, on a branch with a new name";
 
 /// A plan of a pull request, and what stands against it.
 #[derive(Debug)]
@@ -183,7 +185,13 @@ pub(super) fn examine_in_request(
         Some(Outcome::Applied) => awaits_merge(&examined, files, inputs, surroundings)?,
         Some(_) | None => None,
     };
-    let is_applied = past.is_some() && is_first_merge(name, plan, inputs)?;
+    // No ledger has the approvals that have kept a direct push of the rules, so only the history tells.
+    let is_of_rules = plan.document().effect.target.is_rules();
+    let is_repeated = (past.is_some() || is_of_rules) && was_merged_before(plan, inputs)?;
+    let is_applied =
+        past.is_some() && !is_repeated && plan.document().proposal.name.as_str() == name;
+    let repetition = (is_of_rules && is_repeated)
+        .then(|| drift::stale(plan.digest(), vec![REPEATED_RULES.to_owned()]));
     let kept = kept_change(name, plan, changes, inputs, surroundings)?;
     // The plan of a root module was compared with the checkout.
     let (proposal, compared) =
@@ -199,6 +207,7 @@ pub(super) fn examine_in_request(
         examined.drift = carried
             .and_then(|plan| carry_over::refusal(plan, changes, inputs.trusted, surroundings));
     }
+    examined.drift = examined.drift.or(repetition);
     (examined.is_applied, examined.is_current) = (is_applied, is_current);
     if let Some(past) = past.filter(|_| is_applied) {
         examined.doubt = past.doubt;
@@ -346,9 +355,8 @@ fn awaits_merge(
     early_apply::awaits_merge(checks, &files.attestations, &ledger, inputs, surroundings.worker())
 }
 
-/// Whether no other merge has had this plan, under any name. An old one must not cover its edit twice.
-fn is_first_merge(
-    name: &str,
+/// Whether another merge has had this plan, under any name. An old one must not cover its edit twice.
+fn was_merged_before(
     plan: &Plan,
     CheckInputs { tree, base, place, .. }: CheckInputs<'_>,
 ) -> Result<bool, RequestError> {
@@ -359,17 +367,9 @@ fn is_first_merge(
     let directory = format!("{}{PLANS}", tree.prefix());
     // A document is one line, and is read with either line ending.
     let with_crlf = [plan.bytes().trim_ascii_end(), b"\r\n"].concat();
-    for bytes in [plan.bytes().to_vec(), with_crlf] {
-        let blob = repository.blob_id(bytes)?;
-        if repository.has_had_blob(base, &directory, &blob)? {
-            return Ok(false);
-        }
-        for merge in recorded.all() {
-            let has_it = merge.records.documents().into_values().any(|document| *document == blob);
-            if has_it && merge.entry.last != head.as_str() {
-                return Ok(false);
-            }
-        }
-    }
-    Ok(plan.document().proposal.name.as_str() == name)
+    let blobs = [repository.blob_id(plan.bytes().to_vec())?, repository.blob_id(with_crlf)?];
+    let others = recorded.all().iter().filter(|merge| merge.entry.last != head.as_str());
+    let mut documents = others.flat_map(|merge| merge.records.documents().into_values());
+    Ok(documents.any(|document| blobs.contains(document))
+        || repository.has_had_any(base, &directory, &blobs)?)
 }

@@ -123,20 +123,21 @@ impl Repository {
         self.run(call.stdin(bytes))?.into_text()?.trim_end().parse()
     }
 
-    /// Whether any first-parent commit of `tip` had this content in a file below `directory`.
+    /// Whether any first-parent commit of `tip` had one of these contents in a file below `directory`.
     ///
     /// # Errors
     /// [`GitError`].
-    pub fn has_had_blob(
+    pub fn has_had_any(
         &self,
         tip: &ObjectId,
         directory: &str,
-        blob: &ObjectId,
+        blobs: &[ObjectId],
     ) -> Result<bool, GitError> {
-        let wanted = format!("--find-object={blob}");
+        let wanted = Vec::from_iter(blobs.iter().map(|blob| format!("--find-object={blob}")));
         let place = format!(":(literal){directory}");
-        let arguments =
-            ["--first-parent", "--root", "--format=%H", &wanted, tip.as_str(), "--", &place];
+        let mut arguments = vec!["--first-parent", "--root", "--format=%H"];
+        arguments.extend(wanted.iter().map(String::as_str));
+        arguments.extend([tip.as_str(), "--", &place]);
         Ok(!self.run(log_of_paths(&arguments))?.into_stdout()?.is_empty())
     }
 
