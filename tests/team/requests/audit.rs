@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::exceptions::{Office, deployment};
-use super::team::{MODULE, OVERLAY};
+use super::team::{MODULE, OVERLAY, Team};
 use crate::cli::kube_project::KubeProject;
 use crate::support::git::git;
 
@@ -113,6 +113,14 @@ fn pushes_past_the_check_are_uncovered() {
     // Once the previous quorum has signed, the new rules count. The bypass stays on record.
     office.ok("branch late; cs plan --target rules --base first; approve bob; merge; branch next; bump manifests 4; cs plan; approve mallory; merge");
     assert_eq!(office.kinds(""), "approved uncovered uncovered rule-change approved");
+}
+
+#[test]
+fn a_branch_with_a_usual_name_does_not_hide_the_protected_one() {
+    let team = Team::new("", &[]);
+    team.ok("git switch -qc trunk main; sed -i s/one/two/ manifests/a.yaml; git commit -qam Edit; git push -q origin trunk
+        git -C $(git remote get-url origin) symbolic-ref HEAD refs/heads/trunk; git remote set-head origin -d");
+    team.says("cs audit", 11, "manifests/a.yaml");
 }
 
 /// `merge_like_a_fast_forward` merges the approved branch `one` with a merge commit, and tags that `merged`.

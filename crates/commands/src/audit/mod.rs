@@ -14,7 +14,7 @@ mod row;
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
-use countersign_change::request::{RequestError, WorkTree, protected_tip};
+use countersign_change::request::{RemoteBranches, RequestError, WorkTree, protected_tip};
 use countersign_core::document::exit_code::Code;
 use countersign_core::instant::Instant;
 use countersign_project::git::ObjectId;
@@ -116,10 +116,7 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     }
     let tip = match &args.branch {
         Some(name) => resolve(&tree, name)?,
-        None => protected_tip(&tree)?.ok_or_else(|| {
-            WorkflowError::new(Code::Usage, "cannot tell which branch is the protected one")
-                .hint("name it with --branch")
-        })?,
+        None => find_protected_tip(&tree)?,
     };
     session.progress("reading the history");
     let mut not_fetched = Vec::new();
@@ -134,6 +131,23 @@ pub fn audit(args: &AuditRequest, session: &mut Session<'_>) -> Result<Audit, Wo
     let mut audit = audit_likeliest_line(args, &tree, &tip, session)?;
     audit.not_checked.splice(0..0, not_fetched);
     Ok(audit)
+}
+
+/// Anybody can push a branch with a usual name, so names decide only if the remote cannot be asked.
+fn find_protected_tip(tree: &WorkTree) -> Result<ObjectId, WorkflowError> {
+    let repository = tree.repository();
+    let mut tip = protected_tip(tree)?;
+    if repository.default_branch()?.is_none()
+        && let Ok(protected) = RemoteBranches::list(tree).and_then(|remote| remote.protected())
+    {
+        let name = protected.branch.short();
+        let refs = [repository.tracking_ref(name)?, format!("refs/heads/{name}")];
+        tip = repository.resolve_first(&refs)?;
+    }
+    tip.ok_or_else(|| {
+        WorkflowError::new(Code::Usage, "cannot tell which branch is the protected one")
+            .hint("fetch it, or name it with --branch")
+    })
 }
 
 /// Guesses at fast-forwards, and takes back the guesses that turn out wrong. The verifier begins with the
