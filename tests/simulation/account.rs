@@ -6,6 +6,8 @@
 
 use std::collections::BTreeSet;
 
+use std::collections::BTreeMap;
+
 use crate::settings::{Edit, Environment, Setting, Values};
 use crate::story::{Number, Person, Setup, Variant};
 
@@ -83,6 +85,8 @@ pub(crate) struct Account {
     setup: Setup,
     /// Those that are neither used nor withdrawn.
     signatures: Vec<Signature>,
+    /// What the newest check of each pull request has seen.
+    pub(crate) checked_edits: BTreeMap<Number, Vec<Edit>>,
     /// Who has signed the auto-approval rule for the images of prod.
     pub(crate) rule_signers: Vec<Signer>,
 }
@@ -104,7 +108,8 @@ impl Account {
 
     /// Uses up the approvals that a merge has needed, if they have signed all of it.
     pub(crate) fn spend(&mut self, change: &Change, findings: &[Finding]) {
-        if findings.iter().any(|finding| finding.basis == Basis::Nothing) {
+        // Signatures that fall short in one environment are used in none.
+        if findings.iter().any(|finding| finding.basis < Basis::Rule) {
             return;
         }
         self.signatures.retain(|signature| {
@@ -160,7 +165,11 @@ impl Account {
                 return Basis::People(request);
             }
         }
-        if change.request.is_some_and(|request| self.is_rejected(request, rules)) {
+        // Of two pull requests with the same diff, the judges take the one that is not rejected.
+        let mut twins = self.checked_edits.iter().filter(|(_, edits)| **edits == change.edits());
+        if change.request.is_some_and(|request| self.is_rejected(request, rules))
+            && twins.all(|(twin, _)| self.is_rejected(*twin, rules))
+        {
             Basis::Nothing
         } else if environment == Environment::Prod
             && matches!(edit.setting, Setting::Image(_))

@@ -90,6 +90,20 @@ const REFUSALS: &[Limit] = &[
 /// What a judge may accept although it is not signed.
 const MISSES: &[Limit] = &[
     Limit {
+        judges: &[Judge::Audit],
+        page: "operations.md",
+        quotation: "the audit counts no key or quorum that came with it",
+        applies: |world, index| {
+            let landing = &world.landings[index];
+            let Some(number) = landing.change.request else { return false };
+            let Some(unchecked) = first_unchecked_rules(world, index) else { return false };
+            landing.findings.iter().all(|finding| {
+                let signers = world.requests[&number].signers.iter().copied();
+                meet_quorum(signers, finding.environment, &unchecked.change.before)
+            })
+        },
+    },
+    Limit {
         judges: &[Judge::Verifier, Judge::Audit],
         page: "verifier.md",
         quotation: "A fast-forward can move an unsigned push off the first parents",
@@ -120,9 +134,13 @@ const MISSES: &[Limit] = &[
         quotation: "An unsigned push can then pose as the first commit of an approved pull request",
         applies: |world, index| {
             let Some(next) = world.landings.get(index + 1) else { return false };
+            // Without diffs, people sign all that an object of the cluster gets.
+            let signs_objects = world.setup.has(Variant::FirstEdition) && world.target.is_some();
             let is_overwritten = |pushed: &Edit| {
                 next.findings.iter().any(|signed| {
-                    signed.edit.setting == pushed.setting
+                    let workload = signed.edit.setting.workload().filter(|_| signs_objects);
+                    (signed.edit.setting == pushed.setting
+                        || (workload.is_some() && workload == pushed.setting.workload()))
                         && matches!(signed.basis, Basis::People(_))
                 })
             };
@@ -150,9 +168,13 @@ const MISSES: &[Limit] = &[
 ];
 
 fn follows_unchecked_rules(world: &World, index: usize) -> bool {
+    first_unchecked_rules(world, index).is_some()
+}
+
+fn first_unchecked_rules(world: &World, index: usize) -> Option<&Landing> {
     // A late approval does not make the verifier go on.
-    let unchecked = world.landings[..index].iter().filter(|landing| landing.green.is_none());
-    unchecked.flat_map(|landing| landing.change.edits()).any(|edit| edit.setting.is_rule())
+    let mut unchecked = world.landings[..index].iter().filter(|landing| landing.green.is_none());
+    unchecked.find(|landing| landing.change.edits().iter().any(|edit| edit.setting.is_rule()))
 }
 
 fn passed_without_people(landing: &Landing) -> bool {

@@ -69,6 +69,7 @@ impl World {
             let request = self.request(number);
             request.was_replanned_after_signing |= !request.signers.is_empty();
         }
+        self.account.checked_edits.insert(number, check.change.edits());
         self.request(number).last_check = Some(check.clone());
         self.request(number).needs_check = false;
         self.ensure_green_is_signed(&check)?;

@@ -11,6 +11,7 @@ use countersign_gate::request::{
 };
 use countersign_gate::{Author, Refusal};
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::receipt::Outcome;
 use countersign_project::files::Scratch;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
@@ -59,8 +60,8 @@ pub struct CheckedMerge {
     pub(super) queue: ApplyQueue,
     order: ApplyOrder,
     pub(super) refusal: Option<WorkflowError>,
-    /// They replace the hints of the check, which cannot be followed once trust.json has changed.
-    new_plan_hints: Vec<String>,
+    /// They replace the hints of the check, where no signature can make a plan pass.
+    new_plan_hints: BTreeSet<String>,
     /// The directories of the plans that the check has made.
     pub(super) copies: Scratch,
 }
@@ -148,7 +149,7 @@ impl MergeJob<'_> {
             queue: ApplyQueue::default(),
             order: ApplyOrder::default(),
             refusal: checked.verdict().err(),
-            new_plan_hints: Vec::new(),
+            new_plan_hints: BTreeSet::new(),
             copies: checkout::temp_folder("base", session)?,
         };
         let (changes, coverage) = (&checked.found.changes, checked.found.judgement.coverage());
@@ -421,8 +422,13 @@ impl MergeJob<'_> {
             outcome = outcome.because_of(error);
         }
         let mut retry = Retry::MayHelp;
-        if let Some(ended) = self.outcome_of(plan, session).and_then(|end| hint_if_ended(name, end))
-        {
+        let end = self.outcome_of(plan, session);
+        if end == Some(Outcome::Applied) && !refused.is_applied() {
+            // The plan is that of an earlier merge, and its approvals are used.
+            retry = Retry::IsUseless;
+            outcome.next = vec![self.revert_or_keep_hint()];
+            merge.new_plan_hints.insert(self.revert_or_keep_hint());
+        } else if let Some(ended) = end.and_then(|end| hint_if_ended(name, end)) {
             retry = Retry::IsUseless;
             merge
                 .add_hint(format!("{ended}: see `countersign status plans/{}`", shell_quote(name)));
@@ -433,7 +439,7 @@ impl MergeJob<'_> {
         {
             retry = Retry::IsUseless;
             let hint = new_plan_hint(plan.document(), &self.own_merge()?);
-            merge.new_plan_hints.push(hint.clone());
+            merge.new_plan_hints.insert(hint.clone());
             outcome.next = vec![hint];
             outcome.needs_new_plan = true;
         } else if is_refused_only_by(refused, Refusal::awaits_approvals) {
