@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 
 use countersign_change::request::{FileObstacle, ObstacleCause};
-use countersign_core::document::ids::Label;
+use countersign_core::document::ids::{Label, Pointer};
 use countersign_core::document::statement::{Approval, Decision};
 use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::{CountedApproval, QuorumStatus};
@@ -60,7 +60,7 @@ pub enum NeedsSignature {
     #[error("an edited chart may render other objects in the cluster than in the check")]
     DependsOnCluster,
     /// Nobody can tell what the new values of a secret do.
-    #[error("{0} changes, and its values are hidden from the check")]
+    #[error("{0} changes, and the values of secrets are hidden from the check")]
     Secret(String),
     /// No rule knows what a change does.
     #[error("the effect of {0} is not fully known")]
@@ -186,10 +186,16 @@ fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), Nee
     }
     let name = display_id(&change.id);
     let mut doubts = assessment.reasons.iter().filter(|why| why.certainty == Certainty::Unknown);
-    Err(NeedsSignature::Unknown(match doubts.find_map(|why| why.path.segments().last()) {
+    Err(NeedsSignature::Unknown(match doubts.find_map(|why| field_name(&why.path)) {
         Some(field) => format!("the field {field} of {name}"),
         None => name,
     }))
+}
+
+/// The last two names of a path. The last alone may be a mere key, such as that of a label.
+fn field_name(path: &Pointer) -> Option<String> {
+    let names = Vec::from_iter(path.segments().filter(|name| name.parse::<usize>().is_err()));
+    names.rchunks(2).next().map(|last| last.join("."))
 }
 
 /// What takes the place of the quorum, if the plan of a merge needs none.

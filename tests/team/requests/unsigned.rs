@@ -147,7 +147,7 @@ fn only_a_higher_limit_and_a_more_lenient_probe_are_known() {
     team.ok(
         "branch more; sed -i 's/256Mi/1Gi/; s/Seconds: 2/Seconds: 5/' manifests/cart.yaml; check",
     );
-    let unknown = "the field resources of Deployment shop/cart is not fully known";
+    let unknown = "the field containers.resources of Deployment shop/cart is not fully known";
     team.says("branch less; sed -i s/256Mi/200Mi/ manifests/cart.yaml; check", 11, unknown);
 }
 

@@ -9,7 +9,7 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::{MissingApprovals, QuorumStatus};
 use countersign_gate::standing::{NotInForce, Standing, StandingError};
 use countersign_gate::{NeedsSignature, OfflineChecks, Refusal, obstacle_to_sign_from};
-use countersign_manifest::document::build_gap::BuildGap;
+use countersign_manifest::document::build_gap::{BuildGap, explain_reason};
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::object::display_id;
@@ -243,8 +243,13 @@ fn danger(
         };
         return Some((ReasonKind::DataLoss, text));
     }
-    if let Some(rule) = Denial::rules(checks.acceptable_denials()).into_iter().next() {
-        return Some((ReasonKind::Denial, format!("policy {rule} denies it in {environment}")));
+    if let Some(Denial { rule, object, .. }) =
+        checks.acceptable_denials().iter().min_by_key(|denial| denial.rule)
+    {
+        let denied = effect.changes.iter().find(|change| change.id.to_string() == *object);
+        let what = denied
+            .map_or("it".to_owned(), |change| format!("its change of {}", display_id(&change.id)));
+        return Some((ReasonKind::Denial, format!("policy {rule} denies {what} in {environment}")));
     }
     let lets_outages_pass = facts.trusted.config.sign_from(environment) > Some(Class::Outage);
     if !lets_outages_pass
@@ -268,15 +273,21 @@ fn unknown_part(plan: &Plan, environment: &Label) -> String {
             "target {target} of {environment} can be planned only after {earlier} is applied"
         );
     }
-    for change in document.effect.changes.iter().filter(|change| is_unknown_effect(&change.id)) {
-        for (record, when) in [(&change.after, "with"), (&change.before, "without")] {
-            let BuildGap { application, reason, .. } = BuildGap::of_side(record);
-            if !application.is_empty() {
-                return format!(
-                    "a part of {environment} cannot be rendered {when} this change ({application}: {reason})"
-                );
-            }
-        }
+    let records = document.effect.changes.iter().filter(|change| is_unknown_effect(&change.id));
+    let gaps =
+        records.map(|change| [&change.before, &change.after].map(|side| BuildGap::of_side(side)));
+    let named = gaps.filter(|sides| sides.iter().any(|gap| !gap.application.is_empty()));
+    // A gap that the change opens or closes says more than one that stays.
+    if let Some([old, new]) = named.min_by_key(|[old, new]| old.reason == new.reason) {
+        let (gap, what) = if old.reason == new.reason {
+            (new, "may use the edited files, and cannot be rendered before or after")
+        } else if new.application.is_empty() {
+            (old, "cannot be rendered without")
+        } else {
+            (new, "cannot be rendered with")
+        };
+        let cause = format!("{}: {}", gap.application, explain_reason(gap.reason));
+        return format!("a part of {environment} {what} this change ({cause})");
     }
     format!(
         "what it changes in target {target} of {environment} could not all be rendered or planned"

@@ -131,6 +131,16 @@ impl<'r> BuildGap<'r> {
     }
 }
 
+/// A stored reason as people read it. That of a missing source lacks the namespace where it was sought.
+pub fn explain_reason(reason: &str) -> String {
+    let is_source = reason.split(' ').next().is_some_and(|kind| kind.ends_with("Repository"));
+    if is_source && GapCause::of(reason) == Some(GapCause::NotInGit) {
+        format!("{reason}, or is in another namespace")
+    } else {
+        reason.to_owned()
+    }
+}
+
 fn missing_download(reason: &str) -> Option<&str> {
     reason.split_once(NOT_DOWNLOADED).map(|(name, _)| name)
 }
