@@ -131,11 +131,14 @@ fn difference(unit: &Quantity) -> Option<f64> {
 fn quantity(unit: &Quantity, by: f64) -> Line {
     let by = (by * 1000.0).round() / 1000.0;
     let size = (!unit.size.is_empty()).then(|| [Span::text(" "), Span::name(&unit.size)]);
+    let is_one = (by.abs() - 1.0).abs() < EPSILON;
     let known = |words: &str| vec![Span::text(format!("{by:+} {words}"))];
     let line = match unit.unit.as_str() {
+        "cpu_core" if is_one => known("CPU core"),
         "cpu_core" => known("CPU cores"),
         "memory_gib" => known("GiB of memory"),
         "storage_gib" => known("GiB of storage"),
+        "load_balancer" if is_one => known("load balancer"),
         "load_balancer" => known("load balancers"),
         other => vec![Span::text(format!("{by:+} ")), Span::name(other)],
     };

@@ -216,7 +216,7 @@ impl Report<'_> {
         {
             ""
         } else {
-            "Nothing that was rendered uses such a file. If a command renders it, add `--render 'COMMAND'`."
+            "Nothing that was rendered shows this edit. If a command renders the file, add `--render 'COMMAND'`."
         };
         let lists = [
             (

@@ -233,6 +233,8 @@ fn an_embedded_file_must_parse_unless_it_is_a_template_or_did_not_before() {
         "not valid YAML",
     );
     assert_finds(&team, &write("a.json", "{\"a\": 1,}"), "k8s/settings.yaml:5", "not valid JSON");
+    let review = team.ok(&format!("{}\ncs diff", write("a.json", "{\"a\": 1,}")));
+    assert!(review.contains("has 1 error.") && !review.contains("more change"), "{review}");
     assert_finds_nothing(&team, &write("a.yaml", "a: !secret b\na: 2\n"));
     assert_finds_nothing(&team, &write("a.yaml", "{{ if .a }}\na: 1\n{{ end }}\n"));
     assert_finds_nothing(&team, &write("a.json", "{\n  // why\n  \"a\": 1\n}"));

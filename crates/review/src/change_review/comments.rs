@@ -7,6 +7,7 @@ use countersign_plan::diff::Side;
 use super::group_by;
 use super::object::Part;
 use super::row_values::RowValues;
+use crate::excerpt::comparable_part;
 use crate::span::{Span, comma_list};
 use crate::text_diff::{DiffLine, texts_on};
 use crate::{Detail, labels};
@@ -14,16 +15,22 @@ use crate::{Detail, labels};
 /// More lines of comments than this are counted.
 const MAX_COMMENTS: usize = 40;
 
-/// The comments on added lines that no removed line had, and no row has. Those of a new file are no
-/// remarks on an edit.
+/// How the comments begin that are for tools. In a new file, they say nothing about the change.
+const DIRECTIVES: [&str; 5] =
+    ["yaml-language-server:", "yamllint ", "renovate:", "Source: ", "{\"$"];
+
+/// The comments on added lines that no removed line had, and no row has.
 pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<String> {
-    if !lines.iter().any(DiffLine::is_header) {
-        return Vec::new();
-    }
+    let is_new_file = !lines.iter().any(DiffLine::is_header);
     let mut removed: BTreeSet<&str> =
-        texts_on(Side::Before, lines).filter_map(comment_in).collect();
+        texts_on(Side::Before, lines).filter_map(comment_in).map(comparable_part).collect();
     // A line that is commented out is no remark.
-    removed.extend(texts_on(Side::Before, lines).map(str::trim));
+    removed.extend(texts_on(Side::Before, lines).map(str::trim).map(comparable_part));
+    let is_remark = |comment: &&str| {
+        let is_directive = DIRECTIVES.iter().any(|start| comment.starts_with(start));
+        let is_known = removed.contains(comparable_part(comment)) || rows.have_comment(comment);
+        comment.contains(char::is_alphanumeric) && !(is_known || (is_new_file && is_directive))
+    };
     let mut comments = Vec::new();
     let mut is_continued = true;
     for line in lines {
@@ -33,7 +40,7 @@ pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<String
             DiffLine::Text(Side::After, _, text) if !text.contains("(secret ") => comment_in(text),
             DiffLine::Text(..) | DiffLine::Meta(_) => None,
         };
-        match comment.filter(|comment| !removed.contains(comment) && !rows.have_comment(comment)) {
+        match comment.filter(is_remark) {
             // Lines that do not follow each other must not read as one sentence.
             Some(comment) if !is_continued && !comments.is_empty() => {
                 comments.push(format!("… {comment}"))

@@ -12,7 +12,7 @@ use countersign_manifest::object::is_manifest_name;
 use countersign_plan::diff::{self, Side};
 use countersign_plan::source_diff;
 
-use super::comments::{added_comments, comment_notes};
+use super::comments::{added_comments, comment_in, comment_notes};
 use super::object::{ObjectChange, Part};
 use super::row_values::RowValues;
 use super::rows::Entry;
@@ -190,12 +190,17 @@ pub(super) fn of_plan(
         let reading = match without_objects.contains(&file.path) {
             true if is_long(file) || !with_row.contains(&file.path) => Reading::OnlyText,
             false if has_edited_files && (is_edited || rendered == Reading::NoEffect) => rendered,
+            false if has_edited_files && has_comments(file) => Reading::Cause,
             true | false => continue,
         };
         let (path, diff) = source_diffs::of_whole_file(page.plan, file, detail, masker);
         edits.push(Edit { path, diff, content: Content::of_file(file), reading });
     }
     edits
+}
+
+fn has_comments(file: &FileChange) -> bool {
+    file.after.iter().flat_map(|text| text.lines()).any(|line| comment_in(line).is_some())
 }
 
 fn is_hidden_manifest(edit: &SourceEdit) -> bool {

@@ -115,6 +115,9 @@ pub(crate) fn headline(
     };
     let mut gap = unrendered_environments(edits, places, context);
     gap.extend(gap_sentence(plans, &(&plans_of(&entries) | &opening.plans), places, context));
+    if gap.is_empty() && is_only_as_written(plans, &entries) {
+        gap.push(Span::text(" No build shows that."));
+    }
     let room = MAX_COLUMNS.saturating_sub(alarm.as_ref().map_or(0, String::len) + width(&gap));
     let others = others(&entries, &opening.told).map(|count| vec![Span::text(count)]);
     let count_width = others.as_deref().map_or(0, width);
@@ -167,6 +170,14 @@ pub(crate) fn headline(
     }
     line.extend(gap);
     Headline { alarm, line, errors }
+}
+
+/// Whether all objects are read from files that may be patches or samples, or that an overlay overrides.
+fn is_only_as_written(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> bool {
+    let of_files = plans_where(plans, |plan| {
+        plan.page.plan.proposal.target.as_str() == edited_file::OTHER_FILES_TARGET
+    });
+    entries.iter().any(|entry| entry.first.has_effect()) && plans_of(entries).is_subset(&of_files)
 }
 
 fn count_dangerous(entries: &[&Entry<'_>]) -> usize {

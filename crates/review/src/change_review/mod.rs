@@ -193,7 +193,7 @@ impl<'c> ChangeReview<'c> {
 }
 
 /// Edits that no target binds have a plan in every environment, and may be those of a base that a
-/// target builds. Their objects are told once, and a draft says that no build has them.
+/// target builds. Their objects are told once, and a note says that no build has them.
 fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
     let (of_edits, of_targets): (Vec<_>, Vec<_>) =
         plans.iter_mut().partition(|plan| plan.page.plan.effect.target.is_edits());
@@ -218,7 +218,7 @@ fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
             plan.objects.iter_mut().for_each(object::ObjectChange::doubt_deployment);
         }
         let as_written = Vec::from_iter(plan.objects.iter().filter(|object| object.has_effect()));
-        if is_of_files && plan.page.draft.is_some() && !as_written.is_empty() {
+        if is_of_files && !as_written.is_empty() {
             let start = vec![Span::text(
                 "Read from files without a build, so perhaps not deployed like this: ",
             )];

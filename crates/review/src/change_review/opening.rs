@@ -71,8 +71,12 @@ pub(super) fn danger(
         }
     };
     let Some(worst) = worst else {
-        let refused = entries.iter().enumerate().filter(|(_, entry)| entry.first.is_refused);
-        let mut told: BTreeSet<usize> = refused.map(|(position, _)| position).collect();
+        let errors = || plans.iter().flat_map(|plan| &plan.page.plan.effect.will_not_apply);
+        let subjects: BTreeSet<&str> = errors().map(|error| error.change.as_str()).collect();
+        let faulty = entries.iter().enumerate().filter(|(_, entry)| {
+            entry.first.is_refused || subjects.contains(entry.first.change.id.to_string().as_str())
+        });
+        let mut told: BTreeSet<usize> = faulty.map(|(position, _)| position).collect();
         // The errors are about values or files, which any of the rows may come from.
         if told.is_empty() {
             let harmless = entries.iter().enumerate();
@@ -81,8 +85,7 @@ pub(super) fn danger(
             told.extend(harmless.map(|(position, _)| position));
         }
         let action = refusals::summary(plans, error_count);
-        let mut errors = plans.iter().flat_map(|plan| &plan.page.plan.effect.will_not_apply);
-        let word = if errors.all(ApplyError::is_in_embedded_file) { "BROKEN" } else { REFUSAL };
+        let word = if errors().all(ApplyError::is_in_embedded_file) { "BROKEN" } else { REFUSAL };
         let plans = plans_where(plans, |plan| !plan.errors.is_empty());
         return Some((word.to_owned(), Opening { action, brief_action: None, plans, told }));
     };

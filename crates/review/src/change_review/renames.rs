@@ -23,6 +23,10 @@ const MIN_SIMILARITY: usize = 70;
 /// With more pairs to compare than this, none are.
 const MAX_COMPARISONS: usize = 10_000;
 
+/// The ends of the paths of the fields that say what an object is for.
+const SUBJECT_FIELDS: [&str; 4] =
+    ["/containers/0/image", "/chart", "/targetRef/name", "/scaleTargetRef/name"];
+
 /// The labels that repeat the name of an application, as a path spells them.
 const NAME_LABELS: [&str; 5] = [
     "app",
@@ -67,9 +71,9 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
             }
             let renaming = Renaming { old: &old.id, new: &new.id };
             let similarity = renaming.similarity(old_values, new_values);
-            // Any two applications of a repository have most of their settings in common.
-            let is_unrelated =
-                is_application(&old.id) && renaming.common_words() == 0 && similarity < 100;
+            let is_unrelated = similarity < 100
+                && (renaming.has_unrelated_names()
+                    || renaming.has_other_subject(old_values, new_values));
             if similarity >= MIN_SIMILARITY && !is_unrelated {
                 let rank = (similarity, renaming.common_words());
                 candidates.push((std::cmp::Reverse(rank), *old_position, *new_position));
@@ -101,6 +105,12 @@ fn values_of(change: &Change) -> Option<BTreeMap<Pointer, &Value>> {
     Some(scalars.filter(|(path, _)| !is_identity(path.as_str())).collect_map())
 }
 
+/// The image without its registry and tag, the chart or the workload that a field names.
+fn subject_in<'v>(path: &Pointer, value: &'v Value) -> Option<&'v str> {
+    let is_subject = SUBJECT_FIELDS.iter().any(|end| path.as_str().ends_with(end));
+    value.as_str().filter(|_| is_subject)?.rsplit('/').next()?.split([':', '@']).next()
+}
+
 struct Renaming<'r> {
     old: &'r ResourceId,
     new: &'r ResourceId,
@@ -126,6 +136,29 @@ impl Renaming<'_> {
         // Objects without a body, such as namespaces, have only their names to go by.
         let by_name = if self.common_words() > 0 { 100 } else { 0 };
         (100 * alike).checked_div(old.len().max(new.len())).unwrap_or(by_name)
+    }
+
+    /// Any two applications of a repository have most of their settings in common, and so do the
+    /// objects that each namespace gets.
+    fn has_unrelated_names(&self) -> bool {
+        let Self { old, new } = self;
+        let is_elsewhere = old.namespace != new.namespace
+            && old.name != new.name
+            && old.name.replacen(&old.namespace, &new.namespace, 1) != new.name;
+        is_elsewhere || (is_application(old) && self.common_words() == 0)
+    }
+
+    /// Whether they differ in what they run or act on, by more than their names.
+    fn has_other_subject(
+        &self,
+        old: &BTreeMap<Pointer, &Value>,
+        new: &BTreeMap<Pointer, &Value>,
+    ) -> bool {
+        let mut subjects = old.iter().filter_map(|(path, value)| {
+            Some((subject_in(path, value)?, subject_in(path, new.get(path)?)?))
+        });
+        self.old.name != self.new.name
+            && subjects.any(|(old, new)| old != new && !self.explains(old, new))
     }
 
     /// The common stem, if the names differ only in the hash that a generator appends.

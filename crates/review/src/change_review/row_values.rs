@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::comments::{comment_in, without_comment};
 use super::rows::Entry;
+use crate::excerpt::comparable_part;
 use crate::text_diff::{DiffLine, texts_on};
 
 /// A value that comes or goes, with the name of its field. An item of a list has no name.
@@ -19,6 +20,15 @@ struct Assignment {
 }
 
 impl Assignment {
+    fn new(is_new: bool, name: &str, value: &str) -> Self {
+        Self { is_new, name: name.to_owned(), value: value.to_owned() }
+    }
+
+    /// As a row and the excerpt of a line both have it.
+    fn comparable(self) -> Self {
+        Self { value: comparable_part(&self.value).to_owned(), ..self }
+    }
+
     /// Reads a line as `name: value` or `name = value`; `None` if it only opens or closes a block, or is
     /// a comment.
     fn parse(is_new: bool, line: &str, separator: char) -> Option<Self> {
@@ -30,9 +40,8 @@ impl Assignment {
         {
             return None;
         }
-        let [name, value] =
-            [name, value].map(|part| part.trim().trim_matches(['"', '\'']).to_owned());
-        Some(Self { is_new, name, value })
+        let [name, value] = [name, value].map(|part| part.trim().trim_matches(['"', '\'']));
+        Some(Self::new(is_new, name, value))
     }
 }
 
@@ -95,7 +104,7 @@ impl RowValues {
         self.words.extend(words(line).map(str::to_owned));
         self.comments.extend(comment_in(line).map(str::to_owned));
         if let Some(assignment) = Assignment::parse(is_new, line, ':') {
-            *self.assignments.entry(assignment).or_default() += 1;
+            *self.assignments.entry(assignment.comparable()).or_default() += 1;
         }
     }
 
@@ -115,8 +124,8 @@ impl RowValues {
         if value.contains('\n') {
             value.lines().for_each(|line| self.add_line(is_new, line));
         }
-        let assignment = Assignment { is_new, name: name.to_owned(), value };
-        *self.assignments.entry(assignment).or_default() += 1;
+        let assignment = Assignment::new(is_new, name, &value);
+        *self.assignments.entry(assignment.comparable()).or_default() += 1;
     }
 
     /// Whether a word that a diff adds or removes is in the rows.
@@ -177,7 +186,7 @@ impl RowValues {
         let assignments = assignments(lines, ':');
         let mut has_all = !assignments.is_empty();
         for assignment in assignments {
-            match self.assignments.get_mut(&assignment) {
+            match self.assignments.get_mut(&assignment.comparable()) {
                 Some(count @ 1..) => *count -= 1,
                 Some(_) | None => has_all = false,
             }

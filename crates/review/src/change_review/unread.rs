@@ -1,7 +1,7 @@
 //! Tells of the parts of a plan that could not be built. Policies count their objects as deleted,
 //! and a review must not read as if they were.
 
-use countersign_manifest::document::build_gap::{BuildGap, GapCause};
+use countersign_manifest::document::build_gap::{BuildGap, GapCause, explain_reason};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 
@@ -120,9 +120,12 @@ fn was_mistake(gap: &BuildGap<'_>) -> bool {
     )
 }
 
-/// Whether the files of an application were broken before the change, and are not any more.
+/// Whether the files of an application were broken before the change, and none are after it.
 pub(super) fn repairs_build(effect: &Effect) -> bool {
+    let mut records =
+        effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
     closed_gaps(effect).any(|gap| was_mistake(&gap) && !gap.awaits_download())
+        && !records.any(|record| was_mistake(&BuildGap::of_side(&record.after)))
 }
 
 /// The same for the files of the entry point itself.
@@ -237,5 +240,6 @@ fn reason_of(effect: &Effect, item: &ChangeItem, context: ChangeContext<'_>) -> 
     } else {
         ": "
     };
+    let reasons = Vec::from_iter(reasons.into_iter().map(explain_reason));
     Some(vec![Span::text(qualifier), Span::prose(reasons.join("; "))])
 }

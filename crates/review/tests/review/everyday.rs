@@ -186,6 +186,50 @@ fn comments_are_not_spliced_and_not_repeated() {
 }
 
 #[test]
+fn a_new_file_has_its_comments_without_those_for_tools() {
+    let file = "# yaml-language-server: $schema=x\n# -----\n# For the winter sale.\nsize: large\n";
+    let edits = [SourceEdit { before: None, ..edit("a.yaml", "", file) }];
+    let plan =
+        plan("prod", &[create("example.com/Queue/shop/web", json!({}), json!({"size": "large"}))]);
+    let [text, _] = print(&with_edits(plan, &edits), ChangeContext::default());
+    assert!(text.contains("Comment in a.yaml: \"For the winter sale.\""), "{text}");
+}
+
+#[test]
+fn ciphertext_that_is_commented_out_is_no_remark() {
+    let line = format!("key: {}\n", "QUJD".repeat(200));
+    let edits = [edit("a.yaml", &line, &format!("# {line}"))];
+    let plan = plan("prod", &[update("/ConfigMap/shop/web", json!({"key": "a"}), json!({}))]);
+    let [text, _] = print(&with_edits(plan, &edits), ChangeContext::default());
+    assert!(!text.contains("Comment in"), "{text}");
+}
+
+#[test]
+fn similar_objects_for_different_things_are_no_rename() {
+    let autoscaler = |target: &str, most: u32| {
+        let spec =
+            json!({"targetRef": {"name": target}, "most": most, "steps": [1, 2, 3, 4, 5, 6]});
+        json!({"metadata": {"name": "x"}, "spec": spec})
+    };
+    let is_rename = |name: &str, target: &str| {
+        let old = "example.com/Scaler/shop/web-size";
+        let deletion =
+            change(old, json!(["delete"]), "mutating", autoscaler("web", 1), json!(null));
+        let creation = change(
+            &format!("example.com/Scaler/{name}"),
+            json!(["create"]),
+            "additive",
+            json!(null),
+            autoscaler(target, 2),
+        );
+        text_of(&[deletion, creation]).contains("-/+")
+    };
+    assert!(is_rename("shop/store-size", "store") && is_rename("shop/web-limits", "web"));
+    assert!(is_rename("store/web-size", "web"));
+    assert!(!is_rename("shop/mail-size", "postfix") && !is_rename("office/mail-size", "mail"));
+}
+
+#[test]
 fn a_withheld_file_of_values_has_no_diff_that_leaves_the_machine() {
     let mut declared = DeclaredSecrets::default();
     declared.withhold(vec!["chart/values.yaml".to_owned()]);
