@@ -10,7 +10,7 @@ use crate::adopt::secret_file;
 use crate::computer::{self, Computer, Output};
 use crate::promise::{Promise, Violation};
 use crate::settings::{Edit, Environment, Setting, Values, Workload};
-use crate::story::Mishap;
+use crate::story::{Mishap, Variant};
 use crate::support::crash;
 use crate::support::git::write_script;
 
@@ -70,7 +70,11 @@ impl World {
     }
 
     fn run_job_in_time(&mut self, index: usize) -> Result<(), Violation> {
+        // Without diffs, a plan that a duplicate has left over counts as a proposal, and that can be stale.
+        let is_proposal =
+            self.setup.has(Variant::FirstEdition) && self.landings[index].change.edits().is_empty();
         let is_all_well = !self.is_target_disturbed
+            && !is_proposal
             && self
                 .landings
                 .iter()

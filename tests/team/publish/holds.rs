@@ -1,5 +1,7 @@
 //! The ways past a hold, and what goes on behind one.
 
+use countersign_core::document::ids::Digest;
+
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -233,7 +235,15 @@ fn a_quorum_that_comes_with_another_file_counts_behind_a_hold() {
     world.write("CODEOWNERS", "* @alice\n");
     world.commit();
     world.run("plan --base main --requested-by erin");
-    world.approve("stricter-change");
+    let [rules, change] = ["stricter-rules/plan.json", "stricter-change/change.json"].map(|file| {
+        Digest::of(&std::fs::read(world.project.file(&format!("plans/{file}"))).unwrap())
+    });
+    for person in ["alice", "bob"] {
+        world.run(&format!(
+            "approve plans/stricter-change --key ../keys/{person} --digest {rules},{change}"
+        ));
+    }
+    world.commit();
     world.merge("stricter");
     world.holds("manifests/b.yaml");
     world.merge("early");

@@ -199,8 +199,7 @@ impl World {
 
     #[track_caller]
     fn sign(&self, name: &str, person: &str, more: &str) {
-        let read = |file| std::fs::read(self.project.file(&format!("plans/{name}/{file}")));
-        let plan = read("change.json").or_else(|_| read("plan.json")).unwrap();
+        let plan = std::fs::read(self.project.file(&format!("plans/{name}/plan.json"))).unwrap();
         let (digest, all) = (Digest::of(&plan), "--acknowledge=data-loss,outage");
         self.run(&format!(
             "approve plans/{name} --key ../keys/{person} --digest {digest} {all}{more}"

@@ -134,6 +134,28 @@ fn a_merge_queue_checks_and_plans_nothing() {
 }
 
 #[test]
+fn a_queue_entry_fails_behind_the_end_of_an_auto_approval_rule() {
+    let shop = Shop::approved();
+    let request = shop.git(&["rev-parse", "HEAD"]);
+    shop.git(&["switch", "--quiet", "main"]);
+    let rule = "standing create flags --env prod --until 2026-06-01 --object /ConfigMap/shop/flags \
+        --version-field /data/beta --class disruptive --key ../keys/alice";
+    shop.project.run_ok(&Vec::from_iter(rule.split_whitespace()));
+    shop.commit("Propose a rule");
+    remote(&shop);
+    shop.git(&["switch", "--quiet", "--detach"]);
+    shop.git(&["rm", "--quiet", "-r", "standing-approvals"]);
+    shop.commit("End the rule");
+    let ahead = shop.git(&["rev-parse", "HEAD"]);
+    shop.git(&["merge", "--quiet", "--no-edit", &request]);
+    let group = json!({"merge_group": {
+        "base_sha": ahead, "base_ref": "refs/heads/main", "head_sha": shop.git(&["rev-parse", "HEAD"]),
+    }});
+    ci(&shop, &shop.path(), &group, &["request"])
+        .assert_message(Code::PlanStale, "queue this one again");
+}
+
+#[test]
 fn a_plan_whose_files_are_not_merged_keeps_its_approvals() {
     let shop = Shop::new();
     shop.edit();
