@@ -139,3 +139,58 @@ fn a_limit_says_that_it_counts_files() {
     let text = review(&team, &format!("{scripts}; sed -i s/one/two/ app/a.yaml"));
     assert!(text.contains("too_many_deletes, which counts deleted files as objects"), "{text}");
 }
+
+const WEB: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web, namespace: shop}
+spec:
+  strategy: {rollingUpdate: {maxUnavailable: 1}}
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: main, image: 'registry.example/web:1.0'}]}
+";
+
+#[test]
+fn a_copy_of_a_root_application_is_no_second_cluster() {
+    let root = application("path: app");
+    for (copy, count) in [("argo/root.yaml", "1 to change"), ("argo/dev/root.yaml", "2 to change")]
+    {
+        let files = [("app/web.yaml", WEB), ("argo/prod/root.yaml", &root), (copy, &root)];
+        let text = review(&without_project(&files), "sed -i s/1.0/1.1/ app/web.yaml");
+        assert!(text.contains(count), "{text}");
+    }
+}
+
+#[test]
+fn only_a_single_running_pod_is_said_to_be_down() {
+    let scaler = "---\napiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: web, namespace: shop}\n\
+        spec: {minReplicas: 2, maxReplicas: 4, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}\n";
+    for (more, says) in [
+        ("", "its only pod is down"),
+        ("  replicas: 0\n", "starts a pod"),
+        (scaler, "restarts its pods\n"),
+    ] {
+        let team = without_project(&[("app/web.yaml", &format!("{WEB}{more}"))]);
+        let text = review(&team, "sed -i 's/1.0/1.1/; s/replicas: 0/replicas: 1/' app/web.yaml");
+        assert!(text.contains(says), "{text}");
+    }
+}
+
+#[test]
+fn what_an_unbuilt_kustomization_may_add_is_not_missed() {
+    let team = without_project(&[
+        (
+            "app/kustomization.yaml",
+            "resources: [web.yaml, 'https://git.example/vendor/base.yaml']\n",
+        ),
+        ("app/web.yaml", WEB),
+        ("root/app.yaml", &application("path: app")),
+    ]);
+    assert!(review(&team, "sed -i /selector/d app/web.yaml").contains("WILL NOT APPLY"));
+    let ingress = "---\napiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {name: web}\n\
+        spec: {defaultBackend: {service: {name: vendor-server, port: {number: 80}}}}\n";
+    team.write("app/web.yaml", &(team.read("app/web.yaml") + ingress));
+    let text = review(&team, "echo 'commonLabels: {app: web}' >> app/kustomization.yaml");
+    assert!(!text.contains("WILL NOT APPLY") && !text.contains("missing_reference"), "{text}");
+}

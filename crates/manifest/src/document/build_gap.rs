@@ -131,13 +131,11 @@ impl<'r> BuildGap<'r> {
     }
 }
 
-/// A stored reason as people read it. That of a missing source lacks the namespace where it was sought.
+/// A stored reason as people read it. Git may well have a missing object, in another namespace or target.
 pub fn explain_reason(reason: &str) -> String {
-    let is_source = reason.split(' ').next().is_some_and(|kind| kind.ends_with("Repository"));
-    if is_source && GapCause::of(reason) == Some(GapCause::NotInGit) {
-        format!("{reason}, or is in another namespace")
-    } else {
-        reason.to_owned()
+    match reason.strip_suffix(" is not in Git").filter(|object| object.split(' ').count() == 2) {
+        Some(object) => format!("this target has no {object} in the namespace where it is needed"),
+        None => reason.to_owned(),
     }
 }
 

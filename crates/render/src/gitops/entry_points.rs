@@ -102,6 +102,18 @@ impl Deployment {
         candidate.marks.iter().all(reads)
     }
 
+    /// Whether it has the very applications of an entry point below it. Two beside each other may be
+    /// equal clusters.
+    fn is_copy_of(&self, other: &Self) -> bool {
+        let [own, others] = [self, other]
+            .map(|deployment| deployment.nodes.iter().skip(1).map(|node| &node.application.object));
+        self.entry.path != other.entry.path
+            && other.entry.path.as_str().starts_with(&self.entry.path.prefix())
+            && self.nodes.first().map(|root| root.output_digest())
+                == other.nodes.first().map(|root| root.output_digest())
+            && own.eq(others)
+    }
+
     fn deploys_own_files(&self) -> bool {
         let mut applications =
             self.nodes.iter().filter(|node| node.application.kind != Kind::EntryPoint);
@@ -219,6 +231,8 @@ impl Engine {
             }
         }
         chosen.sort_by(|a, b| a.0.path.cmp(&b.0.path));
+        let all = Vec::from_iter(chosen.iter().map(|(_, deployment, _)| Arc::clone(deployment)));
+        chosen.retain(|(_, deployment, _)| !all.iter().any(|other| deployment.is_copy_of(other)));
         for (entry, deployment, _) in chosen {
             let urls = deployment.nodes.iter().flat_map(|node| &node.inputs.unavailable);
             survey.sources.extend(urls.filter_map(|url| address::owner_prefix(url)));

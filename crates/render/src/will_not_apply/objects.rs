@@ -146,7 +146,15 @@ impl Examiner<'_> {
         }
         let definitions = self.definitions.of(after)?;
         let is_unknown = definitions.is_empty() && !schema::is_known(after);
-        let refusals = schema::refusals(before, after, form, definitions);
+        let mut refusals = schema::refusals(before, after, form, definitions);
+        let lacks_selector =
+            |fault: &Mismatch| fault.is_omission && fault.pointer.as_str() == "/spec/selector";
+        if form != Form::Final
+            && refusals.new.iter().any(lacks_selector)
+            && self.sources.have_generated_selectors()?
+        {
+            refusals.new.retain(|fault| !lacks_selector(fault));
+        }
         if is_unknown {
             // The cluster may have other definitions than this program knows, so these only warn.
             let mut mismatches = schema::introduced_in_controller_kind(before, after);

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::ApplyErrorCause;
-use countersign_manifest::document::json::{text, to_text};
+use countersign_manifest::document::json::{list, text, to_text};
 use countersign_manifest::kustomization::{is_within, patches, resolve, split};
 use countersign_manifest::read::{self, Document};
 use countersign_manifest::{Limits, object};
@@ -134,6 +134,17 @@ impl<'o> Sources<'o> {
             patches(&kustomization.value).filter_map(move |entry| resolve(folder, entry))
         });
         Ok((!above.is_empty()).then(|| listed.collect()))
+    }
+
+    /// Whether a kustomization above the edited files writes its labels into selectors.
+    pub(super) fn have_generated_selectors(&self) -> Result<bool, WorkflowError> {
+        let Some(repository) = self.repository else { return Ok(false) };
+        let paths: Vec<&str> = self.files.iter().map(|file| file.path.as_str()).collect();
+        Ok(repository.kustomizations_above(&paths)?.iter().any(|kustomization| {
+            let mut labels = list(&kustomization.value, "/labels").iter();
+            kustomization.value.get("commonLabels").is_some()
+                || labels.any(|entry| entry.get("includeSelectors") == Some(&Value::Bool(true)))
+        }))
     }
 
     /// The edited documents that may be the source of an object, the likeliest first. A build may add

@@ -264,8 +264,10 @@ fn stateful_objects(
     reached: &BTreeSet<ResourceId>,
     facts: &Facts,
 ) -> BTreeSet<ResourceId> {
+    // A Job ends anyway, and the claims that it mounts stay.
     let own = cases
         .iter()
+        .filter(|case| (case.id.group.as_str(), case.id.kind.as_str()) != ("batch", "Job"))
         .filter(|case| both_sides(case).iter().any(|v| !v.is_null() && is_stateful(&case.id, v)));
     let declared: BTreeSet<&ResourceId> =
         facts.declared.iter().filter(|fact| fact.stateful).map(|fact| &fact.workload).collect();

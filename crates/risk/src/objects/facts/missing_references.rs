@@ -12,6 +12,7 @@ use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Edge;
+use countersign_manifest::document::json::{at, list, walk};
 use countersign_manifest::object::is_cluster_scoped;
 use serde_json::Value;
 
@@ -122,7 +123,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut B
         let dropped: Vec<&Reference> = old.difference(&new).collect();
         for added in new.difference(&old) {
             let Some(name) = added.candidates.first() else { continue };
-            if check.is_missing(&change.id, added, &dropped) {
+            if !is_for_tls(change.after, name) && check.is_missing(&change.id, added, &dropped) {
                 let by = edge_label(edge_types::USES_ABSENT, &added.key);
                 edges.insert(Edge { before: false, ..edge(&change.id, &as_stored(name), &by) });
             }
@@ -318,7 +319,7 @@ fn has_possible_creator(
     is_by_operator
         || applications.any(|(_, application)| {
             application.id != user
-                && may_deploy(application, name)
+                && (may_deploy(application, name) || may_download_service(graph, application, name))
                 && is_incomplete(graph, application)
         })
 }
@@ -359,6 +360,27 @@ fn may_deploy(application: &Node<'_>, name: &ResourceId) -> bool {
     let namespace = target_namespace(application.id, object);
     namespace.is_none_or(|namespace| namespace == name.namespace || as_stored(name) != *name)
         && parts.any(|part| !part.is_empty() && name.name.contains(part))
+}
+
+/// Whether a kustomization for the namespace of a Service lacks a chart or base. Its own fields do not
+/// tell how that names its objects.
+fn may_download_service(graph: &Graph<'_>, application: &Node<'_>, name: &ResourceId) -> bool {
+    let Some(object) = application.after else { return false };
+    let has_directory = object.pointer("/spec/path").is_some()
+        || sources(object).any(|source| source.get("path").is_some());
+    let is_for_namespace = target_namespace(application.id, object) == Some(&name.namespace)
+        || application.id.name.ends_with(&name.namespace);
+    name.kind == "Service"
+        && has_directory
+        && is_for_namespace
+        && gaps_of(graph, application.id).any(|gap| gap.awaits_download())
+}
+
+/// Whether a chart's values name a Secret as the certificate of an Ingress, which cert-manager creates.
+fn is_for_tls(object: &Value, name: &ResourceId) -> bool {
+    let mut entries =
+        at(object, "/spec/values").into_iter().flat_map(walk).flat_map(|value| list(value, "/tls"));
+    name.kind == "Secret" && entries.any(|entry| text(entry, "/secretName") == name.name)
 }
 
 /// The namespace to which an application deploys, if it has one.

@@ -272,8 +272,9 @@ fn describe_escalation(context: &RuleContext<'_>, is_for_everybody: bool) -> Opt
         return None;
     }
     if !is_modest && role.kind == "ClusterRole" && role.name.starts_with("system:") {
+        // The API server restores the rules of its own roles, whatever a manifest says.
         return Some(
-            "which is one of Kubernetes' own roles and may be enough to take over".to_owned(),
+            "whose name is reserved for Kubernetes, which may give it more rules".to_owned(),
         );
     }
     let Some(rules) = rules else { return unseen() };

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{list, members, text};
@@ -133,6 +134,14 @@ fn check_limit_range(context: &RuleContext<'_>, out: &mut Findings) {
     );
 }
 
+/// Whether a fixed `maxUnavailable` holds for the old pods and others. A share or a minimum would get easier
+/// to meet.
+fn limits_more_pods(context: &RuleContext<'_>) -> bool {
+    let [old, new] = [context.before(), context.after()].map(|side| side.pointer("/spec/selector"));
+    context.after().pointer("/spec/maxUnavailable").is_some_and(Value::is_number)
+        && old.zip(new).is_some_and(|(old, new)| new.is_object() && selector_covers(new, old))
+}
+
 fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
     let mut bounds = LimitChanges::default();
     for (name, upper) in [("minAvailable", false), ("maxUnavailable", true)] {
@@ -144,7 +153,7 @@ fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
             "budget.looser",
             format!("may let more of its pods be evicted at once ({change})"),
         );
-    } else if context.differs("/spec/selector") {
+    } else if context.differs("/spec/selector") && !limits_more_pods(context) {
         out.loosens("budget.looser", "protects other pods than before from eviction");
     }
     let allows_none = |budget: &Value| {

@@ -216,13 +216,14 @@ fn classify_lost_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
         _ => label(context.before(), "kubernetes.io/service-name"),
     };
     let service = id("", "Service", &context.case.id.namespace, name);
-    let has_selector = context
-        .change_for(&service)
-        .is_some_and(|change| members(change.after, "/spec/selector").next().is_some());
+    let changed = context.change_for(&service).map_or(&Value::Null, |change| change.after);
+    let has_selector = members(changed, "/spec/selector").next().is_some();
     let rule = "slice.by-hand";
     if has_selector {
         let says = "its Service selects pods instead, and has no endpoints unless one is ready";
         out.add(OUTAGE, POSSIBLE, rule, says);
+    } else if text(changed, "/spec/type") == "ExternalName" {
+        out.add(OUTAGE, POSSIBLE, rule, "its Service points at an external name instead");
     } else {
         out.add(OUTAGE, CERTAIN, rule, "its Service has no endpoints left");
     }

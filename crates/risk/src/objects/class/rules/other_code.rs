@@ -38,7 +38,9 @@ fn describe_container(before: &Value, after: &Value, new: &Value) -> Option<Stri
         return Some(format!("adds the container {name}"));
     };
     let repository = image_name(text(new, "/image"));
-    if repository != image_name(text(old, "/image")) {
+    if without_default_registry(repository)
+        != without_default_registry(image_name(text(old, "/image")))
+    {
         return Some(format!("container {name} runs another image, {}", quote::name(repository)));
     }
     let has_new_side_command = COMMAND_HOLDERS.iter().any(|holder| {
@@ -53,6 +55,16 @@ fn describe_container(before: &Value, after: &Value, new: &Value) -> Option<Stri
         source.is_some() && source != source_of_file(before, old, word)
     })?;
     Some(format!("container {name} takes {} from another volume", quote::name(&file)))
+}
+
+/// `nginx` for `docker.io/library/nginx`. A first part that could be a host keeps its registry.
+fn without_default_registry(name: &str) -> &str {
+    let short = name.strip_prefix("docker.io/").unwrap_or(name);
+    match short.split_once('/') {
+        Some(("library", official)) if !official.contains('/') => official,
+        Some((first, _)) if first == "localhost" || first.contains(['.', ':']) => name,
+        Some(_) | None => short,
+    }
 }
 
 /// Where a container gets a file from, if that is a volume. Each generation of a generated ConfigMap or

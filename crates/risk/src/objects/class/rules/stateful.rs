@@ -57,7 +57,7 @@ fn check_rollout(context: &RuleContext<'_>, out: &mut Findings) {
             >= n
     {
         // Each pod is deleted before its replacement is created.
-        add_full_stop(after, n, rule, out);
+        add_full_stop(context, n, rule, out);
     } else {
         out.add(DISRUPTIVE, CERTAIN, rule, RESTARTS_PODS);
     }

@@ -215,14 +215,20 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
     }
     let rolling = |name: &str| after.pointer(&format!("/spec/strategy/rollingUpdate/{name}"));
     let recreate = text(after, "/spec/strategy/type") == "Recreate";
-    let surge = resolve_int_or_percent(rolling("maxSurge"), "25%", n, true);
-    let away = match resolve_int_or_percent(rolling("maxUnavailable"), "25%", n, false) {
-        // The rollout could not make progress otherwise.
-        0 if surge == 0 => 1,
-        away => away,
+    let stops_all = |pods: i64| {
+        let surge = resolve_int_or_percent(rolling("maxSurge"), "25%", pods, true);
+        let away = match resolve_int_or_percent(rolling("maxUnavailable"), "25%", pods, false) {
+            // The rollout could not make progress otherwise.
+            0 if surge == 0 => 1,
+            away => away,
+        };
+        recreate || away >= pods
     };
-    if recreate || away >= n {
-        add_full_stop(after, n, ROLLOUT_RULE, out);
+    let least = context.declared().and_then(|size| i64::try_from(size.min?).ok());
+    let is_kept_up = after.pointer("/spec/replicas").is_none()
+        && least.is_some_and(|pods| pods > 1 && !stops_all(pods));
+    if stops_all(n) && !is_kept_up {
+        add_full_stop(context, n, ROLLOUT_RULE, out);
     } else {
         out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, RESTARTS_PODS);
     }
@@ -230,8 +236,12 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
 
 /// Adds the finding for a rollout that stops all `pods` at once. Whoever runs a single pod has
 /// accepted that it is gone during each restart.
-pub(super) fn add_full_stop(workload: &Value, pods: i64, rule: &str, out: &mut Findings) {
-    if has_unknown_replicas(workload) {
+pub(super) fn add_full_stop(context: &RuleContext<'_>, pods: i64, rule: &str, out: &mut Findings) {
+    let mut scalers = context.incoming(edge_types::SCALES);
+    let is_autoscaled = scalers.any(|edge| edge.from.kind != "VerticalPodAutoscaler");
+    if pods == 1 && !is_autoscaled && number(context.before(), "/spec/replicas") == Some(0) {
+        out.add(DISRUPTIVE, CERTAIN, rule, "starts a pod, after it had none");
+    } else if has_unknown_replicas(context.after()) || (pods == 1 && is_autoscaled) {
         let says = "restarts its pods, perhaps all at once, since their number is not known";
         out.add(DISRUPTIVE, CERTAIN, rule, says);
     } else if pods == 1 {
