@@ -142,8 +142,9 @@ fn a_queue_entry_fails_behind_the_end_of_an_auto_approval_rule() {
         --version-field /data/beta --class disruptive --key ../keys/alice";
     shop.project.run_ok(&Vec::from_iter(rule.split_whitespace()));
     shop.commit("Propose a rule");
+    shop.git(&["switch", "--quiet", "-"]);
     remote(&shop);
-    shop.git(&["switch", "--quiet", "--detach"]);
+    shop.git(&["switch", "--quiet", "--detach", "main"]);
     shop.git(&["rm", "--quiet", "-r", "standing-approvals"]);
     shop.commit("End the rule");
     let ahead = shop.git(&["rev-parse", "HEAD"]);
