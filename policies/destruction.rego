@@ -87,7 +87,7 @@ deny contains object.union({"id": "stateful_removed"}, denial) if {
 	lib.at_least(change, "disruptive")
 	not loses_data(change) # data_loss denies that under the same conditions
 	not loss_allowed(change)
-	denial := lib.removal_denial(change, "holds persistent data and is removed")
+	denial := lib.removal_denial(change, "uses persistent data and is removed")
 }
 
 # What takes other objects along that the plan does not list; data_loss leaves these to the two
@@ -256,7 +256,7 @@ guard_labels[change.id] := lib.label(change) if {
 }
 
 removed_with(others) := sprintf(
-	"is removed in the same plan as its protection %s; lift the protection in an earlier plan",
+	"is removed in the same plan as the protection %s; lift the protection in an earlier plan",
 	[concat(", ", others)],
 ) if {
 	count(others) > 0

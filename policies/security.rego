@@ -31,7 +31,7 @@ same_host_access contains id if some id in input.effect.impact.sameHostAccess
 
 host_says := {
 	false: "gives pods new access to a node; check what a compromised pod could do there",
-	true: "runs another image repository, command or container in pods that can already take over their node; check that you trust the new code",
+	true: "runs another image repository, command or container in pods that already have access to their node; check that you trust the new code",
 }
 
 deny contains object.union({"id": "system"}, denial) if {

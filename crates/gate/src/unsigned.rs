@@ -56,8 +56,8 @@ pub enum NeedsSignature {
     /// The selector changes at once, and the pods that it selects may start much later.
     #[error("{0} gets another selector, and may have no ready pod for a while")]
     Selector(String),
-    /// A chart asks the cluster, which a build cannot do.
-    #[error("an edited chart may render other objects in the cluster than in the check")]
+    /// A chart or a substitution asks the cluster, which a build cannot do.
+    #[error("what is edited depends on values or objects that only the cluster has, and may render otherwise there")]
     DependsOnCluster,
     /// Nobody can tell what the new values of a secret do.
     #[error("{0} changes, and the values of secrets are hidden from the check")]

@@ -47,7 +47,10 @@ pub(super) fn of_whole_file(
 ) -> (String, FileDiff) {
     let path = plan.effect.target.path_in_project(&file.path);
     let masked = masker.map(|masker| masker.file(file));
-    let diff = text_diff::diff_file(masked.as_ref().unwrap_or(file), Span::name(&path), detail);
+    // The files of a build are not in Git.
+    let is_built = check::of(&plan.effect.target).has_built_files(&plan.effect.target);
+    let name = if is_built { Span::text("a rendered manifest") } else { Span::name(&path) };
+    let diff = text_diff::diff_file(masked.as_ref().unwrap_or(file), name, detail);
     (path, diff)
 }
 

@@ -11,7 +11,7 @@ use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
 use countersign_project::config::{Config, Exclude, Target, TargetPath};
-use countersign_project::git::ObjectId;
+use countersign_project::git::{Difference, ObjectId};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::environment::{environment_in, or_default};
 use countersign_render::discovery::names::unique_name;
@@ -170,6 +170,7 @@ pub(super) fn discover_for_change(
                 !entry_point(target).is_some_and(TargetPath::is_project)
             });
         }
+        drop_moved_entry_points(&mut config, &mut before, &differences);
         add_removed_targets(&mut config, before, &orphans);
     }
     drop_untouched_modules(&mut config, &changed);
@@ -273,6 +274,30 @@ fn module_tables(discovery: &Discovery, default: &Label) -> String {
 
 fn may_be_deployed(path: &str) -> bool {
     object::is_manifest_name(path) || is_module_file(path) || path.ends_with(".hcl")
+}
+
+/// A root Application that moves is still the same cluster. As two targets, all its objects would seem to
+/// go and come. Without them, the edits are shown as text, and count as not understood.
+fn drop_moved_entry_points(after: &mut Config, before: &mut Config, differences: &[Difference]) {
+    let only_in = |config: &Config, other: &Config| -> Vec<TargetPath> {
+        let own = entry_points(config).filter(|path| entry_points(other).all(|kept| kept != *path));
+        own.cloned().collect()
+    };
+    let (gone, added) = (only_in(before, after), only_in(after, before));
+    let ([old], [new]) = (gone.as_slice(), added.as_slice()) else { return };
+    let below = |directory: &TargetPath| {
+        let prefix = directory.prefix();
+        differences.iter().filter(move |file| file.path.starts_with(&prefix))
+    };
+    let arrived: BTreeSet<&ObjectId> =
+        below(new).filter_map(|file| file.after.as_ref()?.id.as_ref()).collect();
+    let deleted = below(old).filter(|file| file.after.is_none());
+    let left = Vec::from_iter(deleted.filter_map(|file| file.before.as_ref()?.id.as_ref()));
+    let is_same_place = environment_in(old.as_str()) == environment_in(new.as_str());
+    if is_same_place && !left.is_empty() && left.iter().all(|content| arrived.contains(content)) {
+        retain_targets(before, |target| entry_point(target) != Some(old));
+        retain_targets(after, |target| entry_point(target) != Some(new));
+    }
 }
 
 /// Adds the targets from before the change that had one of the `orphans`, and are gone.

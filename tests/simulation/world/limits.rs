@@ -76,7 +76,8 @@ const REFUSALS: &[Limit] = &[
         page: "verifier.md",
         quotation: "A fast-forward after merging `main` that the [records do not show]",
         applies: |world, index| {
-            world.setup.commits_records() && is_hidden_fast_forward(world, index)
+            world.setup.commits_records()
+                && (is_hidden_fast_forward(world, index) || brings_direct_push(world, index))
         },
     },
     Limit {
@@ -194,6 +195,15 @@ fn is_hidden_fast_forward(world: &World, index: usize) -> bool {
     landing.green == Some(Method::FastForward)
         && !world.host.is_ancestor(&landing.base, &own)
         && !(has_changes && is_signed(landing) && brought.count() > 1)
+}
+
+/// Whether a fast-forward has moved the unchecked landing before it off the first parents. No reading of
+/// that history passes, so a judge may blame the commit that has merged main.
+fn brings_direct_push(world: &World, index: usize) -> bool {
+    world.landings[index].green == Some(Method::FastForward)
+        && world.landings[..index].last().is_some_and(|pushed| {
+            pushed.green.is_none() && !world.host.commits("main").contains(pushed.last())
+        })
 }
 
 /// Committed records never get an entry of the applier.

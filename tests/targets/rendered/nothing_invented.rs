@@ -153,11 +153,11 @@ spec:
 
 #[test]
 fn a_copy_of_a_root_application_is_no_second_cluster() {
-    let root = application("path: app");
-    for (copy, count) in [("argo/root.yaml", "1 to change"), ("argo/dev/root.yaml", "2 to change")]
-    {
-        let files = [("app/web.yaml", WEB), ("argo/prod/root.yaml", &root), (copy, &root)];
-        let text = review(&without_project(&files), "sed -i s/1.0/1.1/ app/web.yaml");
+    for (directory, count) in [("argo/dev/app", "1 to change"), ("app", "2 to change")] {
+        let root = application(&format!("path: {directory}"));
+        let web = format!("{directory}/web.yaml");
+        let files = [(web.as_str(), WEB), ("argo/root.yaml", &root), ("argo/dev/root.yaml", &root)];
+        let text = review(&without_project(&files), &format!("sed -i s/1.0/1.1/ {web}"));
         assert!(text.contains(count), "{text}");
     }
 }
@@ -193,4 +193,52 @@ fn what_an_unbuilt_kustomization_may_add_is_not_missed() {
     team.write("app/web.yaml", &(team.read("app/web.yaml") + ingress));
     let text = review(&team, "echo 'commonLabels: {app: web}' >> app/kustomization.yaml");
     assert!(!text.contains("WILL NOT APPLY") && !text.contains("missing_reference"), "{text}");
+}
+
+#[test]
+fn a_manifest_without_a_valid_name_is_judged_too() {
+    let team = without_project(&[("app/web.yaml", WEB)]);
+    for (metadata, says) in [
+        ("generateName: job-", "DENIED by policy host"),
+        ("name: job, namespace: ''", "DENIED by policy host"),
+        ("name: my_job", "WILL NOT APPLY"),
+    ] {
+        let spec = "{hostPID: true, containers: [{name: main, image: job}]}";
+        team.write(
+            "app/job.yaml",
+            &format!("apiVersion: v1\nkind: Pod\nmetadata: {{{metadata}}}\nspec: {spec}\n"),
+        );
+        team.says(&with_programs("cs diff --fail-on deny"), 10, says);
+    }
+}
+
+#[test]
+fn a_root_that_moves_deletes_nothing_and_passes_no_threshold() {
+    let team = without_project(&[("app/data.yaml", CLAIM), ("root/app.yaml", &application("path: app"))]);
+    let text = review(&team, "git mv root bootstrap");
+    assert!(text.contains("Moved: root/app.yaml") && !text.contains("DATA-LOSS"), "{text}");
+    assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
+}
+
+#[test]
+fn a_rendered_manifest_without_a_version_is_an_error_and_has_no_path() {
+    let team = without_project(&[
+        ("app/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("app/web.yaml", WEB),
+        ("app/space.yaml", "piVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n"),
+        ("root/app.yaml", &application("path: app")),
+    ]);
+    let text = review(&team, "sed -i 's/]/, space.yaml]/' app/kustomization.yaml");
+    assert!(text.starts_with("WILL NOT APPLY") && !text.contains("_cluster"), "{text}");
+}
+
+#[test]
+fn a_secret_that_a_hook_is_named_after_is_not_missing() {
+    let team = without_project(&[("app/web.yaml", WEB), ("root/app.yaml", &application("path: app"))]);
+    let edit = "sed -i 's/name: main,/&  envFrom: [{secretRef: {name: login}}],/' app/web.yaml";
+    assert!(review(&team, edit).contains("missing_reference"));
+    team.write("app/hook.yaml", "apiVersion: batch/v1\nkind: Job\n\
+        metadata: {name: login-create, annotations: {helm.sh/hook: pre-upgrade}}\n\
+        spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: keys}]}}}\n");
+    assert!(!review(&team, "true").contains("missing_reference"));
 }

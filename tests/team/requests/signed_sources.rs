@@ -256,6 +256,14 @@ fn a_new_value_of_a_generated_secret_stays_hidden_if_the_build_breaks() {
 }
 
 #[test]
+fn a_generator_that_nobody_signs_hides_no_diff() {
+    let team = Team::new("", &[]);
+    team.write("docs/kustomization.yaml", "secretGenerator: [{name: x, files: [../deploy.sh]}]\n");
+    team.write("deploy.sh", "kubectl delete namespace shop\n");
+    team.says("cs diff", 0, "+kubectl delete namespace shop");
+}
+
+#[test]
 fn rules_and_files_of_no_target_can_change_together() {
     let team = Team::new("", &[]);
     team.write("new/b.yaml", &config_map("b"));

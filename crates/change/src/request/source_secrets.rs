@@ -64,6 +64,10 @@ impl ChangeSet {
             let limit = config.limits.max_read_bytes();
             let found = tree.repository().texts_with(side, &KUSTOMIZATIONS, &[GENERATOR], limit)?;
             for (path, text) in found {
+                // Nobody signs such a file, so it must not hide the diffs of others.
+                if config.not_deployed.matches(&path, false) || tree.is_exempt(&path, config) {
+                    continue;
+                }
                 let Ok(Some(kustomization)) = first_document(text.as_bytes()) else { continue };
                 for input in generator_inputs(&kustomization, GENERATOR) {
                     let file = resolve(split(&path).0, input.path);

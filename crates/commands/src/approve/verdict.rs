@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use countersign_core::document::denial::Denial;
+use countersign_core::document::denial::{AcceptableRule, Denial};
 use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::{MissingApprovals, QuorumStatus};
 use countersign_gate::standing::{NotInForce, Standing, StandingError};
@@ -228,7 +228,7 @@ fn danger(
         return Some((ReasonKind::UnknownEffect, unknown_part(plan, environment)));
     }
     // No target shows the objects of other files, so the environment that signs them may not have them.
-    let place = if effect.target.is_edits() { String::new() } else { format!(" in {environment}") };
+    let place = if effect.target.is_edits() { ", if its file is deployed".to_owned() } else { format!(" in {environment}") };
     let mut lost = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
     lost.retain(|(change, _)| change.class == Class::DataLoss);
     // A loss that a rule knows of is named first.
@@ -243,13 +243,14 @@ fn danger(
         };
         return Some((ReasonKind::DataLoss, text));
     }
+    // What will not apply does no other harm.
     if let Some(Denial { rule, object, .. }) =
-        checks.acceptable_denials().iter().min_by_key(|denial| denial.rule)
+        checks.acceptable_denials().iter().min_by_key(|denial| (denial.rule != AcceptableRule::WillNotApply, denial.rule))
     {
         let denied = effect.changes.iter().find(|change| change.id.to_string() == *object);
         let what = denied
             .map_or("it".to_owned(), |change| format!("its change of {}", display_id(&change.id)));
-        return Some((ReasonKind::Denial, format!("policy {rule} denies {what} in {environment}")));
+        return Some((ReasonKind::Denial, format!("policy {rule} denies {what}{place}")));
     }
     let lets_outages_pass = facts.trusted.config.sign_from(environment) > Some(Class::Outage);
     if !lets_outages_pass
@@ -373,7 +374,9 @@ fn unexplained_file(plan: &Plan, environment: &Label, facts: &RequestFacts<'_>) 
     let read: BTreeSet<&String> =
         of_targets.flat_map(|document| &document.proposal.sources).map(|edit| &edit.path).collect();
     let edits = &plan.document().proposal.sources;
-    if let Some(edit) = edits.iter().find(|edit| !read.contains(&edit.path)) {
+    let unread = edits.iter().filter(|edit| !read.contains(&edit.path));
+    // A new file says more than one that may only have another layout.
+    if let Some(edit) = unread.min_by_key(|edit| edit.before.is_some()) {
         return Some(format!("no target shows an effect of editing {}", edit.path));
     }
     // Only an environment that has nothing but manifests can be shown to stay as it is.

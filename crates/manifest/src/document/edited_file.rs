@@ -1,6 +1,7 @@
 //! Resource ids for the non-object content of edited files, so that plans can classify and count it
 //! like an object.
 
+use serde_json::Value;
 use countersign_core::document::ids::{IdParts, ResourceId};
 
 use super::operation::ResourceRef;
@@ -62,6 +63,16 @@ pub fn is_plain(id: &ResourceId) -> bool {
 /// Whether an id is that of the object which a build puts in place of a part that it cannot build.
 pub fn is_unknown_effect(id: &ResourceId) -> bool {
     id.group == "countersign.invalid" && id.kind == "UnknownEffect"
+}
+
+/// The documents on one side of a file's change that are no objects of the plan, for example because they
+/// have `generateName`, or an invalid name.
+pub fn other_documents<'v>(id: &ResourceId, side: &'v Value) -> &'v [Value] {
+    match side.get("content").filter(|_| id.group == GROUP) {
+        Some(Value::Array(documents)) => documents,
+        Some(document) => std::slice::from_ref(document),
+        None => &[],
+    }
 }
 
 #[cfg(test)]

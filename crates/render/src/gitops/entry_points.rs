@@ -102,16 +102,21 @@ impl Deployment {
         candidate.marks.iter().all(reads)
     }
 
-    /// Whether it has the very applications of an entry point below it. Two beside each other may be
-    /// equal clusters.
-    fn is_copy_of(&self, other: &Self) -> bool {
-        let [own, others] = [self, other]
-            .map(|deployment| deployment.nodes.iter().skip(1).map(|node| &node.application.object));
+    /// Whether it is a copy of the root of `other`, and points into the directory of that. Equal roots that
+    /// point elsewhere may be two clusters.
+    fn is_copy_of(&self, other: &Self, project: &str) -> bool {
+        let ([root, application, ..], [other_root, ..]) =
+            (self.nodes.as_slice(), other.nodes.as_slice())
+        else {
+            return false;
+        };
+        let directory = format!("{project}{}", other.entry.path.prefix());
+        let read = &application.inputs.paths;
         self.entry.path != other.entry.path
             && other.entry.path.as_str().starts_with(&self.entry.path.prefix())
-            && self.nodes.first().map(|root| root.output_digest())
-                == other.nodes.first().map(|root| root.output_digest())
-            && own.eq(others)
+            && root.output_digest() == other_root.output_digest()
+            && !read.is_empty()
+            && read.iter().all(|path| path.starts_with(&directory))
     }
 
     fn deploys_own_files(&self) -> bool {
@@ -232,7 +237,9 @@ impl Engine {
         }
         chosen.sort_by(|a, b| a.0.path.cmp(&b.0.path));
         let all = Vec::from_iter(chosen.iter().map(|(_, deployment, _)| Arc::clone(deployment)));
-        chosen.retain(|(_, deployment, _)| !all.iter().any(|other| deployment.is_copy_of(other)));
+        chosen.retain(|(_, deployment, _)| {
+            !all.iter().any(|other| deployment.is_copy_of(other, &self.setup.prefix))
+        });
         for (entry, deployment, _) in chosen {
             let urls = deployment.nodes.iter().flat_map(|node| &node.inputs.unavailable);
             survey.sources.extend(urls.filter_map(|url| address::owner_prefix(url)));

@@ -65,6 +65,7 @@ pub(super) fn find(
     for change in effect.changes.iter().filter(|change| writes_object(change)) {
         examiner.examine_change(change, replace)?;
     }
+    effect.changes.iter().try_for_each(|change| examiner.examine_identities(change))?;
     for file in &sources.files {
         // A plan has no values of Secrets, so those are always examined in their sources.
         if lacks_objects || file.mentions("stringData") {
@@ -84,15 +85,7 @@ fn writes_object(change: &Change) -> bool {
 impl Examiner<'_> {
     fn examine_change(&mut self, change: &Change, replace: Consent) -> Result<(), WorkflowError> {
         let object = &*change.after;
-        let form = match &self.patch_files {
-            None => Form::Final,
-            Some(patches) if patches.is_empty() => Form::Base,
-            Some(_) => {
-                let documents = self.sources.documents_of(object);
-                let is_patch = documents.iter().any(|(file, _)| self.form_of(file) == Form::Patch);
-                if is_patch { Form::Patch } else { Form::Base }
-            }
-        };
+        let form = self.form_of_object(object);
         let mut refusals = self.refusals(earlier_version(self.effect, change), object, form)?;
         if replace == Consent::Refused && form != Form::Patch && !self.is_recreated(object) {
             let changed = change.replace_paths.iter().filter(|path| is_known_at(object, path));
@@ -102,6 +95,34 @@ impl Examiner<'_> {
             let place = self.sources.locate_field(object, &refusal.pointer);
             self.errors.push(error(object, change.id.to_string(), &refusal, place));
             self.seen.insert(refusal.stable_key());
+        }
+        Ok(())
+    }
+
+    /// A manifest without a valid name or an `apiVersion` is no object of the plan, but a part of its file.
+    fn examine_identities(&mut self, file: &Change) -> Result<(), WorkflowError> {
+        let old = edited_file::other_documents(&file.id, &file.before);
+        for object in edited_file::other_documents(&file.id, &file.after) {
+            // The name of a patch can be a pattern, or of no importance.
+            if !is_for_a_cluster(object) || self.form_of_object(object) == Form::Patch {
+                continue;
+            }
+            if old.iter().any(|old| is_same_object(old, object)) {
+                continue;
+            }
+            let mut refusals = Vec::new();
+            if schema::is_known(object) {
+                refusals = self.refusals(&Value::Null, object, Form::Base)?;
+                refusals.retain(|refusal| refusal.pointer.as_str().starts_with("/metadata/name"));
+            } else if object.get("apiVersion").is_none() && !self.effect.target.is_edits() {
+                refusals.push(missing_api_version());
+            }
+            for refusal in refusals {
+                let documents = self.sources.documents_of(object);
+                let place = documents.first().map(|(source, at)| source.place_of(at, &refusal.pointer));
+                self.errors.push(error(object, file.id.to_string(), &refusal, place));
+                self.seen.insert(refusal.stable_key());
+            }
         }
         Ok(())
     }
@@ -179,6 +200,18 @@ impl Examiner<'_> {
         for mismatch in mismatches {
             if self.warned.insert(mismatch.stable_key()) {
                 self.warnings.push(warning(object, effect, &mismatch));
+            }
+        }
+    }
+
+    fn form_of_object(&self, object: &Value) -> Form {
+        match &self.patch_files {
+            None => Form::Final,
+            Some(patches) if patches.is_empty() => Form::Base,
+            Some(_) => {
+                let documents = self.sources.documents_of(object);
+                let is_patch = documents.iter().any(|(file, _)| self.form_of(file) == Form::Patch);
+                if is_patch { Form::Patch } else { Form::Base }
             }
         }
     }

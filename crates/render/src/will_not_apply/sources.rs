@@ -10,6 +10,7 @@ use countersign_manifest::document::json::{list, text, to_text};
 use countersign_manifest::kustomization::{is_within, patches, resolve, split};
 use countersign_manifest::read::{self, Document};
 use countersign_manifest::{Limits, object};
+use countersign_manifest::object::is_kustomization_name;
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
@@ -186,8 +187,9 @@ impl<'o> Sources<'o> {
         let words = scalar.into_iter().filter(|scalar| scalar.len() > 1).chain(name);
         let by_word = words.filter_map(|word| self.added_line_with(&word)).next();
         let by_object = documents.first().map(|(file, document)| file.place_of(document, pointer));
+        // A kustomization may only bring in a file that had the fault before.
         if value.is_some() { by_word.or(by_object) } else { by_object.or(by_word) }
-            .or_else(|| self.only_edit())
+            .or_else(|| self.only_edit(|file| !is_kustomization_name(split(&file.path).1)))
     }
 
     /// The line that the message of a failed build is about.
@@ -204,7 +206,12 @@ impl<'o> Sources<'o> {
         } else {
             self.locate_in_inputs(fault)
         };
-        Ok(place.or_else(|| self.only_edit()))
+        let is_related = |file: &SourceFile| {
+            fault.cause == ApplyErrorCause::Values
+                || fault.inputs.as_ref().is_none_or(|inputs| inputs.iter().any(|input| is_within(&file.path, input)))
+                || file.mentions(split(&fault.subject).1)
+        };
+        Ok(place.or_else(|| self.only_edit(is_related)))
     }
 
     fn locate_in_inputs(&self, fault: &BuildFault) -> Option<Place> {
@@ -242,8 +249,8 @@ impl<'o> Sources<'o> {
         only(self.files.iter().filter_map(|file| file.added_line(|line| line.contains(word))))
     }
 
-    fn only_edit(&self) -> Option<Place> {
-        self.files.first().filter(|_| self.changed_count == 1).map(SourceFile::place_of_edit)
+    fn only_edit(&self, may_be_cause: impl Fn(&SourceFile) -> bool) -> Option<Place> {
+        self.files.first().filter(|file| self.changed_count == 1 && may_be_cause(file)).map(SourceFile::place_of_edit)
     }
 }
 

@@ -17,7 +17,7 @@ use super::opening::{
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::{Entry, without_namespace};
-use super::unread::{repairs_build, repairs_entry_point};
+use super::unread::{repairs_build, repairs_entry_point, was_broken_before};
 use super::{ChangeContext, ChangeReview};
 use crate::span::{Line, Span, comma_list, plain};
 use crate::verb::Verb;
@@ -75,11 +75,17 @@ pub(crate) fn headline(
             // Without a lead it would read as a part of the last error.
             Placed::everywhere(vec![Span::text("Not rendered: "), Span::prose(message)])
         }));
+        if entries.iter().any(|entry| entry.first.has_effect() && !entry.plans.is_disjoint(&broken)) {
+            let caveat = "The rows of an application that does not build take effect only once it does.";
+            errors.push(Placed::everywhere(vec![Span::text(caveat)]));
+        }
         let mut line = places.in_sentence(&broken);
         let repaired = plans_where(plans, |plan| repairs_entry_point(&plan.page.plan.effect));
-        let was_broken = broken.is_subset(&repaired);
-        line.push(Span::text(if was_broken {
+        let failed = plans_where(plans, |plan| was_broken_before(&plan.page.plan.effect));
+        line.push(Span::text(if broken.is_subset(&repaired) {
             ": the build gets further, but still fails."
+        } else if broken.is_subset(&failed) {
+            ": the build failed before, and has a new error."
         } else {
             ": the change breaks the build."
         }));

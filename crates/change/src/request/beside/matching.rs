@@ -172,10 +172,14 @@ impl Candidate {
             self.request.records.only(|path| path.ends_with(file)).read(tree).unwrap_or_default()
         });
         let change = changes.values().find_map(|bytes| Change::parse(bytes).ok());
-        if plans.is_empty() {
-            return change.is_some_and(|change| {
-                !Document::of_change(&change, decisions, &rules).is_ok_and(has_quorum)
-            });
+        if let Some(change) = &change {
+            let mut parts = change.content().environments.values();
+            let has_own_paths = plans.is_empty() || parts.any(|part| !part.other_paths.is_empty());
+            if has_own_paths
+                && !Document::of_change(change, decisions, &rules).is_ok_and(has_quorum)
+            {
+                return true;
+            }
         }
         !plans.iter().all(|(path, bytes)| {
             Document::of_plan(path, bytes, change.as_ref(), decisions, &rules).is_ok_and(has_quorum)

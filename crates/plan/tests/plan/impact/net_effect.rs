@@ -222,7 +222,7 @@ fn network_policies_add_up() {
     table.row("wider", &range("10.0.0.0/8"), "M!", "exposure");
     table.row("narrower", &range("10.0.0.0/25"), "O~", ".");
     let denied = |trial: Trial| trial.with(policy("deny-all", json!({}), &[]));
-    table.says(&denied(live()).delete(name), "O~", "no longer allows traffic from 10.0.0.0/24");
+    table.says(&denied(live()).delete(name), "O~", "no longer allows all traffic from 10.0.0.0/24");
     table.row(
         "one more under a denial",
         &denied(Trial::shop()).create(web("b", &["10.0.0.0/24"])),

@@ -108,6 +108,7 @@ fn apply_rules<'a>(context: &RuleContext<'a>, index: &'a FactIndex<'a>, out: &mu
         by_data::classify(context, out);
         rules::run(context, out);
     }
+    rules::unnamed::evaluate(context.case, index, out);
     if let Some(certainty) = rules::metadata::implicit_deletion(context, out) {
         evaluate_as_deletion(context, index, certainty, out);
     }

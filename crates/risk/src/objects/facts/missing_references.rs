@@ -13,6 +13,7 @@ use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::json::{at, list, walk};
+use countersign_manifest::hook;
 use countersign_manifest::object::is_cluster_scoped;
 use serde_json::Value;
 
@@ -301,6 +302,12 @@ fn has_possible_creator(
         }
     });
     let is_by_operator = graph.in_namespace(&name.namespace).any(|node| {
+        // A chart names the hook that makes a certificate or a password after that Secret.
+        if (node.id.kind.as_str(), name.kind.as_str()) == ("Job", "Secret") {
+            return node.id != user
+                && node.id.name.starts_with(&format!("{}-", name.name))
+                && node.after.is_some_and(hook::is_made_anew);
+        }
         // No rule file says what these provide.
         let has_unknown_objects = graph.is_unknown_kind(node.id)
             || node.id.kind == "SecretProviderClass"

@@ -206,8 +206,8 @@ fn check_schema(context: &RuleContext<'_>, old: &Value, new: &Value, out: &mut F
 }
 
 /// Fields that one served or stored version has and another prunes, without a conversion webhook.
-/// Each is given as the two versions and its path.
-fn pruned_across_versions(object: &Value) -> BTreeSet<(&str, &str, String)> {
+/// Each is given as the version that prunes it, and its path.
+fn pruned_across_versions(object: &Value) -> BTreeSet<(&str, String)> {
     if text(object, "/spec/conversion/strategy") == "Webhook" {
         return BTreeSet::new();
     }
@@ -218,10 +218,10 @@ fn pruned_across_versions(object: &Value) -> BTreeSet<(&str, &str, String)> {
         .map(|version| (text(version, "/name"), SchemaFields::from_version(version)))
         .collect();
     let mut found = BTreeSet::new();
-    for (wide, fields) in &versions {
+    for (_, fields) in &versions {
         for (narrow, others) in &versions {
             let lost = fields.pruned_by(others).into_iter();
-            found.extend(lost.map(|path| (*wide, *narrow, path)));
+            found.extend(lost.map(|path| (*narrow, path)));
         }
     }
     found
@@ -230,7 +230,7 @@ fn pruned_across_versions(object: &Value) -> BTreeSet<(&str, &str, String)> {
 fn check_version_compatibility(context: &RuleContext<'_>, out: &mut Findings) {
     let known = pruned_across_versions(context.before());
     let pruned = pruned_across_versions(context.after());
-    let paths: Vec<&String> = pruned.difference(&known).map(|(_, _, path)| path).collect();
+    let paths: Vec<&String> = pruned.difference(&known).map(|(_, path)| path).collect();
     let Some(first) = paths.first() else { return };
     // No object can have a field yet that is new in all versions.
     let old_versions: Vec<SchemaFields> =

@@ -35,6 +35,7 @@ mod network_policy;
 pub(super) mod rbac_diff;
 mod replaced_inputs;
 mod routing;
+pub(super) mod unnamed;
 mod workload;
 
 use super::rule_context::{Findings, RuleContext};

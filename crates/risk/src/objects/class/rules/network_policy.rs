@@ -129,7 +129,7 @@ fn check_closed(context: &RuleContext<'_>, direction: Direction, out: &mut Findi
             class,
             POSSIBLE,
             "policy.narrowed",
-            format!("no longer allows traffic {traffic}{users}"),
+            format!("no longer allows all traffic {traffic}{users}"),
         );
     }
 }
