@@ -258,6 +258,7 @@ fn a_new_value_of_a_generated_secret_stays_hidden_if_the_build_breaks() {
 #[test]
 fn a_generator_that_nobody_signs_hides_no_diff() {
     let team = Team::new("", &[]);
+    rewrite_rules(&team, "printf '[requests]\\nexempt = [\"docs\"]\\n' >> countersign.toml");
     team.write("docs/kustomization.yaml", "secretGenerator: [{name: x, files: [../deploy.sh]}]\n");
     team.write("deploy.sh", "kubectl delete namespace shop\n");
     team.says("cs diff", 0, "+kubectl delete namespace shop");
