@@ -1,8 +1,8 @@
 //! Resource ids for the non-object content of edited files, so that plans can classify and count it
 //! like an object.
 
-use serde_json::Value;
 use countersign_core::document::ids::{IdParts, ResourceId};
+use serde_json::Value;
 
 use super::operation::ResourceRef;
 

@@ -119,8 +119,9 @@ impl Examiner<'_> {
             }
             for refusal in refusals {
                 let documents = self.sources.documents_of(object);
-                let place = documents.first().map(|(source, at)| source.place_of(at, &refusal.pointer));
-                self.errors.push(error(object, file.id.to_string(), &refusal, place));
+                let place =
+                    documents.first().map(|(source, at)| source.place_of(at, &refusal.pointer));
+                self.errors.push(error(object, String::new(), &refusal, place));
                 self.seen.insert(refusal.stable_key());
             }
         }

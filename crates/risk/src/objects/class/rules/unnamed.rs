@@ -31,7 +31,8 @@ pub(in crate::objects::class) fn evaluate<'a>(
         let before = before.unwrap_or(&Value::Null);
         let difference = Arc::new(ObjectDiff::between(resource, before, after));
         let id = resource.id();
-        let change = ChangeView { id, resource, actions, before, after, difference, ..file.clone() };
+        let change =
+            ChangeView { id, resource, actions, before, after, difference, ..file.clone() };
         let context = RuleContext::new(&change, index);
         let mut found = Findings::default();
         pod_security::evaluate(&context, &mut found);
