@@ -57,7 +57,9 @@ pub enum NeedsSignature {
     #[error("{0} gets another selector, and may have no ready pod for a while")]
     Selector(String),
     /// A chart or a substitution asks the cluster, which a build cannot do.
-    #[error("what is edited depends on values or objects that only the cluster has, and may render otherwise there")]
+    #[error(
+        "what is edited depends on values or objects that only the cluster has, and may render otherwise there"
+    )]
     DependsOnCluster,
     /// Nobody can tell what the new values of a secret do.
     #[error("{0} changes, and the values of secrets are hidden from the check")]

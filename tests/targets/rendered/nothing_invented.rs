@@ -163,6 +163,19 @@ fn a_copy_of_a_root_application_is_no_second_cluster() {
 }
 
 #[test]
+fn a_kustomization_that_is_passed_by_is_no_second_cluster() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: sets").replace("name: app", "name: root")),
+        ("sets/kustomization.yaml", "resources: [config/app.yaml]\n"),
+        ("sets/config/kustomization.yaml", "resources: [app.yaml]\n"),
+        ("sets/config/app.yaml", &application("path: app")),
+        ("app/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i s/1.0/1.1/ app/web.yaml");
+    assert!(text.contains("1 to change"), "{text}");
+}
+
+#[test]
 fn only_a_single_running_pod_is_said_to_be_down() {
     let scaler = "---\napiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: web, namespace: shop}\n\
         spec: {minReplicas: 2, maxReplicas: 4, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}\n";
@@ -214,7 +227,8 @@ fn a_manifest_without_a_valid_name_is_judged_too() {
 
 #[test]
 fn a_root_that_moves_deletes_nothing_and_passes_no_threshold() {
-    let team = without_project(&[("app/data.yaml", CLAIM), ("root/app.yaml", &application("path: app"))]);
+    let team =
+        without_project(&[("app/data.yaml", CLAIM), ("root/app.yaml", &application("path: app"))]);
     let text = review(&team, "git mv root bootstrap");
     assert!(text.contains("Moved: root/app.yaml") && !text.contains("DATA-LOSS"), "{text}");
     assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
@@ -234,7 +248,8 @@ fn a_rendered_manifest_without_a_version_is_an_error_and_has_no_path() {
 
 #[test]
 fn a_secret_that_a_hook_is_named_after_is_not_missing() {
-    let team = without_project(&[("app/web.yaml", WEB), ("root/app.yaml", &application("path: app"))]);
+    let team =
+        without_project(&[("app/web.yaml", WEB), ("root/app.yaml", &application("path: app"))]);
     let edit = "sed -i 's/name: main,/&  envFrom: [{secretRef: {name: login}}],/' app/web.yaml";
     assert!(review(&team, edit).contains("missing_reference"));
     team.write("app/hook.yaml", "apiVersion: batch/v1\nkind: Job\n\

@@ -228,7 +228,11 @@ fn danger(
         return Some((ReasonKind::UnknownEffect, unknown_part(plan, environment)));
     }
     // No target shows the objects of other files, so the environment that signs them may not have them.
-    let place = if effect.target.is_edits() { ", if its file is deployed".to_owned() } else { format!(" in {environment}") };
+    let place = if effect.target.is_edits() {
+        ", if its file is deployed".to_owned()
+    } else {
+        format!(" in {environment}")
+    };
     let mut lost = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
     lost.retain(|(change, _)| change.class == Class::DataLoss);
     // A loss that a rule knows of is named first.
@@ -244,8 +248,10 @@ fn danger(
         return Some((ReasonKind::DataLoss, text));
     }
     // What will not apply does no other harm.
-    if let Some(Denial { rule, object, .. }) =
-        checks.acceptable_denials().iter().min_by_key(|denial| (denial.rule != AcceptableRule::WillNotApply, denial.rule))
+    if let Some(Denial { rule, object, .. }) = checks
+        .acceptable_denials()
+        .iter()
+        .min_by_key(|denial| (denial.rule != AcceptableRule::WillNotApply, denial.rule))
     {
         let denied = effect.changes.iter().find(|change| change.id.to_string() == *object);
         let what = denied

@@ -13,7 +13,7 @@ use countersign_project::git::ObjectId;
 use super::RenderError;
 use super::application::Kind;
 use super::cache::Memo;
-use super::discover::{Deployment, EntryPoint};
+use super::discover::{Deployment, EntryPoint, Node};
 use super::download::address;
 use super::engine::Engine;
 use super::failure::Built;
@@ -117,6 +117,21 @@ impl Deployment {
             && root.output_digest() == other_root.output_digest()
             && !read.is_empty()
             && read.iter().all(|path| path.starts_with(&directory))
+    }
+
+    /// Whether `other` deploys the manifests in its directory past its kustomization, with the same result.
+    fn is_part_of(&self, other: &Self, project: &str) -> bool {
+        let Some((root, applications)) = self.nodes.split_first() else { return false };
+        let directory = format!("{project}{}", self.entry.path.prefix());
+        let mut manifests =
+            root.inputs.paths.iter().filter(|path| !object::is_kustomization_name(split(path).1));
+        let is_read =
+            |path| other.nodes.iter().skip(1).any(|node| node.inputs.paths.contains(path));
+        let is_deployed =
+            |own: &Node| other.nodes.iter().any(|node| node.fingerprint() == own.fingerprint());
+        self.nodes.len() < other.nodes.len()
+            && manifests.all(|path| path.starts_with(&directory) && is_read(path))
+            && applications.iter().all(is_deployed)
     }
 
     fn deploys_own_files(&self) -> bool {
@@ -236,9 +251,12 @@ impl Engine {
             }
         }
         chosen.sort_by(|a, b| a.0.path.cmp(&b.0.path));
+        let project = &self.setup.prefix;
         let all = Vec::from_iter(chosen.iter().map(|(_, deployment, _)| Arc::clone(deployment)));
         chosen.retain(|(_, deployment, _)| {
-            !all.iter().any(|other| deployment.is_copy_of(other, &self.setup.prefix))
+            !all.iter().any(|other| {
+                deployment.is_copy_of(other, project) || deployment.is_part_of(other, project)
+            })
         });
         for (entry, deployment, _) in chosen {
             let urls = deployment.nodes.iter().flat_map(|node| &node.inputs.unavailable);

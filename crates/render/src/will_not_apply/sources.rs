@@ -8,9 +8,9 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::ApplyErrorCause;
 use countersign_manifest::document::json::{list, text, to_text};
 use countersign_manifest::kustomization::{is_within, patches, resolve, split};
+use countersign_manifest::object::is_kustomization_name;
 use countersign_manifest::read::{self, Document};
 use countersign_manifest::{Limits, object};
-use countersign_manifest::object::is_kustomization_name;
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
@@ -208,8 +208,11 @@ impl<'o> Sources<'o> {
         };
         let is_related = |file: &SourceFile| {
             fault.cause == ApplyErrorCause::Values
-                || fault.inputs.as_ref().is_none_or(|inputs| inputs.iter().any(|input| is_within(&file.path, input)))
-                || file.mentions(split(&fault.subject).1)
+                || fault
+                    .inputs
+                    .as_ref()
+                    .is_none_or(|inputs| inputs.iter().any(|input| is_within(&file.path, input)))
+                || file.mentions(split(&fault.application).1)
         };
         Ok(place.or_else(|| self.only_edit(is_related)))
     }
@@ -250,7 +253,10 @@ impl<'o> Sources<'o> {
     }
 
     fn only_edit(&self, may_be_cause: impl Fn(&SourceFile) -> bool) -> Option<Place> {
-        self.files.first().filter(|file| self.changed_count == 1 && may_be_cause(file)).map(SourceFile::place_of_edit)
+        self.files
+            .first()
+            .filter(|file| self.changed_count == 1 && may_be_cause(file))
+            .map(SourceFile::place_of_edit)
     }
 }
 

@@ -75,8 +75,10 @@ pub(crate) fn headline(
             // Without a lead it would read as a part of the last error.
             Placed::everywhere(vec![Span::text("Not rendered: "), Span::prose(message)])
         }));
-        if entries.iter().any(|entry| entry.first.has_effect() && !entry.plans.is_disjoint(&broken)) {
-            let caveat = "The rows of an application that does not build take effect only once it does.";
+        if entries.iter().any(|entry| entry.first.has_effect() && !entry.plans.is_disjoint(&broken))
+        {
+            let caveat =
+                "The rows of an application that does not build take effect only once it does.";
             errors.push(Placed::everywhere(vec![Span::text(caveat)]));
         }
         let mut line = places.in_sentence(&broken);

@@ -136,9 +136,12 @@ pub(super) fn repairs_entry_point(effect: &Effect) -> bool {
 /// Whether each application with broken files had such files before the change too.
 pub(super) fn was_broken_before(effect: &Effect) -> bool {
     let records = effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
-    let mut broken = records.filter(|record| was_mistake(&BuildGap::of_side(&record.after))).peekable();
+    let mut broken =
+        records.filter(|record| was_mistake(&BuildGap::of_side(&record.after))).peekable();
     broken.peek().is_some()
-        && broken.map(|record| BuildGap::of_side(&record.before)).all(|old| was_mistake(&old) && !old.awaits_download())
+        && broken
+            .map(|record| BuildGap::of_side(&record.before))
+            .all(|old| was_mistake(&old) && !old.awaits_download())
 }
 
 /// Takes out the objects that may only seem new, and counts them. Who signs has to accept them as
