@@ -58,7 +58,7 @@ pub enum NeedsSignature {
     Selector(String),
     /// A chart or a substitution asks the cluster, which a build cannot do.
     #[error(
-        "what is edited depends on values or objects that only the cluster has, and may render otherwise there"
+        "an edited application also uses values or objects that only the cluster has, and may render otherwise there"
     )]
     DependsOnCluster,
     /// Nobody can tell what the new values of a secret do.
@@ -107,7 +107,7 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
         return Err(NeedsSignature::Unread(file.path.clone()));
     }
     // A comment can be code, and an object that only moves may end in a file that is not deployed.
-    if effect.changes.is_empty() {
+    if effect.changes.iter().all(|change| Record::of(&change.id) == Some(Record::RemoteSources)) {
         return Err(NeedsSignature::Unknown("an edit that changes no object".to_owned()));
     }
     // The refusal names the worst change, and a known danger before a doubt.
@@ -190,6 +190,7 @@ fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), Nee
     let mut doubts = assessment.reasons.iter().filter(|why| why.certainty == Certainty::Unknown);
     Err(NeedsSignature::Unknown(match doubts.find_map(|why| field_name(&why.path)) {
         Some(field) => format!("the field {field} of {name}"),
+        None if is_object && is_previewed => format!("{name}, which no risk rule covers,"),
         None => name,
     }))
 }

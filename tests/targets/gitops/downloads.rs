@@ -13,6 +13,7 @@ use crate::support::git::git;
 use crate::support::git_http::{AccessRules, GitHttp};
 use crate::support::http::{Connection, build_response};
 use crate::support::tcp_server::{Listener, Port};
+use crate::team::requests::signed_sources::rewrite_rules;
 
 /// `alice:secret`, as a header and as a line of `htpasswd`.
 const BASIC: &str = "Basic YWxpY2U6c2VjcmV0";
@@ -92,6 +93,37 @@ fn a_chart_is_mirrored_verified_and_cached_by_digest() {
     assert_eq!(fixture.deploy(&release("https://charts.example", "1.x")), objects);
     let swapped = fixture.deploy(&release("https://charts.example", "2.0.0"));
     assert!(unknown(&swapped).ends_with("echo 2.0.0 cannot be downloaded"), "{swapped:?}");
+}
+
+#[test]
+fn another_url_for_the_same_objects_needs_a_signature() {
+    let home = tempfile::tempdir().unwrap();
+    let settings = |name: &str| {
+        format!(
+            "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, namespace: shop}}\ndata: {{size: small}}\n"
+        )
+    };
+    for name in ["site/one.yaml", "site/two.yaml"] {
+        super::write(&home.path().join(name), &settings("remote"));
+    }
+    let server = file_server(home.path());
+    let url = format!("http://{}", server.address);
+    let overlay = format!("resources: [local.yaml, '{url}/one.yaml']\n");
+    let files =
+        [("cluster/kustomization.yaml", &*overlay), ("cluster/local.yaml", &settings("local"))];
+    let team = super::signed_sources::team("flux", &json!(url).to_string(), &files);
+    rewrite_rules(
+        &team,
+        r#"printf '\n[requests]\nrecords = "ref"\n[environments.prod]\nsign-from = "outage"\n' >> countersign.toml"#,
+    );
+    let routine = "sed -i s/small/large/ cluster/local.yaml";
+    team.ok(&format!("{routine}; check"));
+    for (branch, beside) in [("alone", "true"), ("beside", routine)] {
+        let edit = format!(
+            "branch {branch}; {beside}; sed -i s/one.yaml/two.yaml/ cluster/kustomization.yaml"
+        );
+        team.says(&format!("{edit}; check"), 11, "changes no object");
+    }
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use countersign_change::request::{ChangeSet, ObstacleCause, SourceChange, changes_nothing};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::object::display_id;
+use countersign_plan::built::records::is_list_of_downloads;
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::workflow_error::WorkflowError;
 
@@ -77,8 +78,9 @@ fn has_effect(
         for (environment, target) in &source.readers {
             let compared = builds.compare(&trusted.config, environment, target, side, &edited);
             let built = compared.map_err(|error| error.of_target(target))?;
-            if built
-                .is_some_and(|diff| diff.failure.is_some() || diff.differences().next().is_some())
+            let Some(diff) = built else { continue };
+            if diff.failure.is_some()
+                || diff.differences().any(|(path, ..)| !is_list_of_downloads(path))
             {
                 return Ok(true);
             }

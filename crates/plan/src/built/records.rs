@@ -72,6 +72,11 @@ pub fn is_unbinding_path(path: &str) -> bool {
     path.starts_with("_cluster/unusedvalues.countersign.invalid-")
 }
 
+/// Whether a built file is a `RemoteSources`. It differs for another URL, even if no object does.
+pub fn is_list_of_downloads(path: &str) -> bool {
+    path.starts_with("_cluster/remotesources.countersign.invalid-")
+}
+
 /// A cause of an unknown effect that has a next step of its own. The member `cause` of the record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
