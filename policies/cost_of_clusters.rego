@@ -57,6 +57,7 @@ per_pod := {spec: units |
 }
 
 pods(change, side) := [{"unit": unit, "size": "", "range": [each * range[0], each * range[1]]} |
+	not change.id in sized_later
 	units := per_pod[sizing[change.id][side]]
 	range := replicas(change, side)
 	some unit, each in units
@@ -256,6 +257,28 @@ uncounted contains {"kind": change.resource.kind, "because": "its replicas are f
 	some change in objects
 	some side in ["before", "after"]
 	is_string(change[side].spec.replicas)
+}
+
+uncounted contains {"kind": change.resource.kind, "because": "its requests are filled in later"} if {
+	some change in objects
+	change.id in sized_later
+}
+
+# With one side unknown, the other would pass for the difference.
+sized_later contains id if {
+	count(with_variables) > 0
+	some id, sides in sizing
+	some spec in sides
+	spec in with_variables
+}
+
+with_variables contains spec if {
+	some spec in distinct_sizing
+	some container in spec.containers
+	some resource in ["cpu", "memory"]
+	value := asked(container, resource)
+	is_string(value)
+	strings.any_prefix_match(value, ["${", "unknown--"])
 }
 
 without_requests contains spec if {

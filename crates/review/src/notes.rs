@@ -7,6 +7,7 @@ use countersign_manifest::document::effect::{Effect, Flag, UnreadFile};
 use countersign_manifest::document::stack::Stack;
 
 use super::change::ChangeItem;
+use super::source_diffs::name_of_built_file;
 use super::span::{Line, MAX_NAMES, Span, comma_list};
 use super::{Detail, built, dependency_paths, labels, lost_comments};
 
@@ -45,7 +46,7 @@ pub(super) fn plan_notes(
     for UnreadFile { path, cause } in unread.iter().take(most) {
         let told = [
             Span::text("Not read, although it names a changed object: "),
-            Span::name(path),
+            Span::name(name_of_built_file(&effect.target, path).as_ref().unwrap_or(path)),
             Span::text(": "),
             Span::prose(cause),
         ];

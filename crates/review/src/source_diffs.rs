@@ -4,8 +4,9 @@ use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::{
     Hunk, SourceContent, SourceEdit, SourceKind, SourceLine,
 };
-use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::effect::{FileChange, TargetIdentity};
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::kustomization::split;
 use countersign_manifest::object::is_manifest_name;
 use countersign_plan::{check, source_diff};
 use countersign_verify::place::depth;
@@ -45,13 +46,22 @@ pub(super) fn of_whole_file(
     detail: Detail,
     masker: Option<&PageMasker>,
 ) -> (String, FileDiff) {
-    let path = plan.effect.target.path_in_project(&file.path);
+    let target = &plan.effect.target;
+    let path = name_of_built_file(target, &file.path)
+        .unwrap_or_else(|| target.path_in_project(&file.path));
     let masked = masker.map(|masker| masker.file(file));
-    // The files of a build are not in Git.
-    let is_built = check::of(&plan.effect.target).has_built_files(&plan.effect.target);
-    let name = if is_built { Span::text("a rendered manifest") } else { Span::name(&path) };
-    let diff = text_diff::diff_file(masked.as_ref().unwrap_or(file), name, detail);
+    let diff = text_diff::diff_file(masked.as_ref().unwrap_or(file), Span::name(&path), detail);
     (path, diff)
+}
+
+/// The files of a build are not in Git, so they must not read as paths. `None` for other targets.
+pub(super) fn name_of_built_file(target: &TargetIdentity, path: &str) -> Option<String> {
+    let (namespace, file) = split(path);
+    let object = file.trim_end_matches(".yaml");
+    check::of(target).has_built_files(target).then(|| match namespace {
+        "_cluster" => format!("rendered:{object}"),
+        _ => format!("rendered:{namespace}:{object}"),
+    })
 }
 
 /// The diff of one edit. Its lines have no numbers, because the plan has none.

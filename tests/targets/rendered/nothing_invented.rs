@@ -176,6 +176,40 @@ fn a_kustomization_that_is_passed_by_is_no_second_cluster() {
 }
 
 #[test]
+fn an_archived_root_does_not_take_the_place_of_the_real_one() {
+    let root = application("path: prod");
+    let files =
+        [("prod/root.yaml", root.as_str()), ("prod/web.yaml", WEB), ("_archive/root.yaml", &root)];
+    let json = without_project(&files)
+        .ok(&with_programs("sed -i s/1.0/1.1/ prod/web.yaml; cs -q diff -o json"));
+    assert!(json.contains("shop/web") && !json.contains("archive"), "{json}");
+}
+
+#[test]
+fn the_record_of_a_gap_is_no_manifest() {
+    let broken = application("path: missing").replace("namespace: argocd", "namespace: '${HOME}'");
+    let files = [
+        ("root/a.yaml", broken.as_str()),
+        ("root/b.yaml", &application("path: app")),
+        ("app/web.yaml", WEB),
+    ];
+    let team = without_project(&files);
+    team.write("missing/a.yaml", &config_map("a"));
+    let text = review(&team, "true");
+    assert!(text.starts_with("Repairs the build") && !text.contains("Manifest"), "{text}");
+}
+
+#[test]
+fn a_request_that_becomes_a_variable_frees_no_memory() {
+    let web =
+        WEB.replace("name: main,", "name: main, resources: {requests: {cpu: 1, memory: '2Gi'}},");
+    let team = without_project(&[("app/web.yaml", &web)]);
+    assert!(review(&team, "sed -i s/2Gi/3Gi/ app/web.yaml").contains("+1 GiB"));
+    let text = review(&team, "sed -i 's/3Gi/${MEMORY}/' app/web.yaml");
+    assert!(!text.contains("GiB"), "{text}");
+}
+
+#[test]
 fn only_a_single_running_pod_is_said_to_be_down() {
     let scaler = "---\napiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: web, namespace: shop}\n\
         spec: {minReplicas: 2, maxReplicas: 4, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}\n";

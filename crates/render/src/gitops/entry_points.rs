@@ -218,7 +218,12 @@ impl Engine {
             let words = ["cluster", "flux", "bootstrap", "root", "app-of-app"];
             let is_likely =
                 folder.split('/').take(2).any(|name| words.iter().any(|word| name.contains(word)));
-            (!is_likely, !folder.starts_with("clusters"), folder.matches('/').count())
+            (
+                is_archive(folder),
+                !is_likely,
+                !folder.starts_with("clusters"),
+                folder.matches('/').count(),
+            )
         });
         let mut survey = Survey {
             kustomize_plugins: self.declare_kustomize_plugins(tree),
@@ -243,6 +248,10 @@ impl Engine {
                 if let Some(reason) = deployment.defect() {
                     survey.unbuilt.extend(deployment.as_unbuilt(folder, &reason));
                     survey.rejected.insert(folder.clone(), reason);
+                    continue;
+                }
+                if is_archive(folder) && chosen.iter().any(|(.., its)| deployment.deploys(its)) {
+                    survey.rejected.insert(folder.clone(), "it is a copy of another root".into());
                     continue;
                 }
                 chosen
@@ -388,6 +397,13 @@ impl Engine {
         }
         Ok(separate_alternatives(found, tree))
     }
+}
+
+/// Whether a directory is for old or sample files. A root there does not take the place of the one that it
+/// points at.
+fn is_archive(folder: &str) -> bool {
+    const NAMES: [&str; 6] = ["archive", "archived", "deprecated", "docs", "examples", "old"];
+    folder.split('/').any(|name| NAMES.contains(&name.trim_start_matches('_')))
 }
 
 /// Gives each alternative in a folder a candidate of its own, in place of the folder's.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
 use countersign_manifest::emit;
+use countersign_manifest::names::is_subdomain;
 use countersign_project::config::{Config, DirectoryTarget};
 use serde_json::{Value, json};
 
@@ -249,7 +250,11 @@ pub(super) fn notes_of(nodes: &[&Node]) -> BTreeSet<String> {
 
 /// An object that exists only in plans.
 pub(super) fn record(kind: &str, about: &str, fields: &Value) -> Placed {
-    let name = unique_name(&about.to_lowercase().replace([' ', '/'], "."));
+    let mut name = unique_name(&about.to_lowercase().replace([' ', '/'], "."));
+    // A variable or a URL leaves a dash beside a dot, and with an invalid name it would be no object.
+    if !is_subdomain(&name) {
+        name = name.replace('.', "-");
+    }
     let mut value =
         json!({"apiVersion": "countersign.invalid/v1", "kind": kind, "metadata": {"name": name}});
     merge(&mut value, fields);
